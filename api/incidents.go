@@ -15,7 +15,7 @@ func incidentRoutes(l Limits) []route {
 	return []route{
 		writeRoute(l, "POST", incidentsPath+"/application", rbac.ContainApplication,
 			withBody((*Server).containApplication)),
-		writeRoute(l, "POST", incidentsPath+"/person", rbac.ContainUser, withBody((*Server).containPerson)),
+		writeRoute(l, "POST", incidentsPath+"/person", rbac.ContainUser, withBody((*Server).containUser)),
 		writeRoute(l, "POST", incidentsPath+"/node", rbac.ContainNode, withBody((*Server).containNode)),
 		writeRoute(l, "POST", incidentsPath+"/recovery", rbac.ContainRecovered, withBody((*Server).containRecovered)),
 	}
@@ -26,8 +26,8 @@ func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) e
 	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
-func (s *Server) containPerson(x *exchange, in *wire.PersonIncident) error {
-	plan, err := s.config.Engine.ContainPerson(x.r.Context(), &x.call, in.User, iam.PersonIncident{
+func (s *Server) containUser(x *exchange, in *wire.PersonIncident) error {
+	plan, err := s.config.Engine.ContainPerson(x.r.Context(), &x.call, in.User, iam.UserIncident{
 		Offboard: in.Left, Revoke: in.RevokeApplications, NewOwner: in.HandOverTo,
 	}, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)

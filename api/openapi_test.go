@@ -70,7 +70,7 @@ func TestRoutesAreTheDocument(t *testing.T) {
 	}
 }
 
-// rolesOf returns who may call a route, as package rights decides.
+// rolesOf returns who may call a route, as package rbac decides.
 func rolesOf(r api.RouteInfo) []string {
 	if r.Anonymous {
 		return []string{"anybody"}

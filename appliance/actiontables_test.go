@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// The tests in this file generate tables of the manual from the action table of package rights. They fail if a table
+// The tests in this file generate tables of the manual from the action table of package rbac. They fail if a table
 // is stale, and rewrite it when run with -update-reference.
 
 // checkGeneratedTable compares the text between the markers "<!-- NAME: begin -->" and "<!-- NAME: end -->" with a

@@ -31,9 +31,9 @@ func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
 func Serve(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = host.WithAdvice(errors.Join(err, n.Close()), cfg.DataDir) }()
-	n.hangups = make(chan os.Signal, 1)
-	signal.Notify(n.hangups, syscall.SIGHUP)
-	defer signal.Stop(n.hangups)
+	n.reloadSignals = make(chan os.Signal, 1)
+	signal.Notify(n.reloadSignals, syscall.SIGHUP)
+	defer signal.Stop(n.reloadSignals)
 	err = n.prepare()
 	if errors.Is(err, datadir.ErrUnprovisioned) {
 		provisioned, err := n.awaitSetup(ctx, out)
@@ -41,7 +41,7 @@ func Serve(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (er
 			return err
 		}
 		n.onClose(provisioned)
-		provisioned.hangups = n.hangups
+		provisioned.reloadSignals = n.reloadSignals
 		if err != nil {
 			return err
 		}

@@ -64,10 +64,10 @@ type node struct {
 	closers       []io.Closer
 
 	// What ends or interrupts serve.
-	seal     stopSignal
-	shutdown stopSignal
-	upgrades upgradeState
-	hangups  chan os.Signal
+	seal          stopSignal
+	shutdown      stopSignal
+	upgrades      upgradeState
+	reloadSignals chan os.Signal
 
 	// What the background tasks have observed.
 	clusterStatus atomic.Pointer[fleet.ClusterStatus] // nil while unknown

@@ -180,7 +180,7 @@ func (n *node) provisionFirstNode(
 	if custodians != nil {
 		record.Custodians = fmt.Sprintf("ceremony %s: %d of its %d shares bring the keys back; ", custodians.ID,
 			custodians.Needed, custodians.Shares)
-		if record.Shares = ceremony.Papers(custodians, shares); shares == nil {
+		if record.Shares = ceremony.ShareSheets(custodians, shares); shares == nil {
 			record.Custodians += "write the master key's check value on each, and compare its "
 		}
 		record.Custodians += "recovery key " + ceremony.RecoveryFingerprint(custodians)

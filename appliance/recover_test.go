@@ -49,7 +49,7 @@ func TestCustodianRecovery(t *testing.T) {
 	if _, err := old.setCustodians(t.Context(), held); err != nil {
 		t.Fatal(err)
 	}
-	shares := ceremony.Papers(held, secrets)
+	shares := ceremony.ShareSheets(held, secrets)
 	file := backUpAndClose(t, old)
 
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)

@@ -137,7 +137,7 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 		case <-n.upgrades.restart.done():
 			n.log.Info("restarting: requests that run are answered first")
 			return ErrUpgrade
-		case <-n.hangups:
+		case <-n.reloadSignals:
 			n.reload()
 		case err := <-n.cluster.Failed():
 			n.log.Error("replicated state failed, so this node stops", "error", err)

@@ -39,8 +39,8 @@ func (n *node) state() wire.State {
 	}
 }
 
-// unfitReason returns why this node could not replace another one, apart from its replicated state; empty if it could.
-func (n *node) unfitReason() string {
+// notReadyReason returns why this node could not replace another one, apart from its replicated state; empty if it could.
+func (n *node) notReadyReason() string {
 	if n.upgrades.leaving.Load() {
 		return "it restarts into another program"
 	}

@@ -48,7 +48,7 @@ func (n *Node) beginSolo() {
 	defer n.soloMu.Unlock()
 	if n.fsm.failure() == nil {
 		n.solo.Store(true)
-		n.fence.SetAlone(true)
+		n.fence.SetSolo(true)
 	}
 }
 
@@ -57,7 +57,7 @@ func (n *Node) endSolo() {
 	n.soloMu.Lock()
 	defer n.soloMu.Unlock()
 	n.solo.Store(false)
-	n.fence.SetAlone(false)
+	n.fence.SetSolo(false)
 }
 
 // renewSoloLease gives a node that is still alone its lease without end back: the fence takes it with every snapshot. What is restored is
@@ -66,6 +66,6 @@ func (n *Node) renewSoloLease() {
 	n.soloMu.Lock()
 	defer n.soloMu.Unlock()
 	if n.solo.Load() {
-		n.fence.SetAlone(true)
+		n.fence.SetSolo(true)
 	}
 }

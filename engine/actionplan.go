@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// PlanAct says what an act of package danger would do to its target, and does nothing. Only who may do the act is told.
+// PlanAct says what an act of package impact would do to its target, and does nothing. Only who may do the act is told.
 func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
 	r := c.Begin(rbac.PlanAction)
 	r.Resource = target

@@ -30,10 +30,10 @@ func listed(items []incident.Item, word string) []string {
 func TestPersonIncident(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	contain := func(by *rbac.Subject, in iam.PersonIncident, seen string) (*incident.Plan, error) {
+	contain := func(by *rbac.Subject, in iam.UserIncident, seen string) (*incident.Plan, error) {
 		return a.engine.ContainPerson(t.Context(), callOf(by), a.developer.ID, in, seen)
 	}
-	left := iam.PersonIncident{Offboard: true, Revoke: true, NewOwner: a.other.ID}
+	left := iam.UserIncident{Offboard: true, Revoke: true, NewOwner: a.other.ID}
 	plan, err := contain(a.admin, left, "")
 	if err != nil || a.engine.SessionSubject(a.developer.Session) == nil {
 		t.Fatalf("the plan changed something: %v", err)
@@ -59,14 +59,14 @@ func TestPersonIncident(t *testing.T) {
 	for name, c := range map[string]struct {
 		by   *rbac.Subject
 		id   string
-		in   iam.PersonIncident
+		in   iam.UserIncident
 		want fault.Kind
 	}{
-		"a developer":               {a.other, a.viewer.ID, iam.PersonIncident{}, fault.Forbidden},
-		"an administrator an owner": {a.admin, a.owner.ID, iam.PersonIncident{}, fault.Forbidden},
-		"himself":                   {a.owner, a.owner.ID, iam.PersonIncident{}, fault.Forbidden},
-		"of another tenant":         {a.foreign, a.viewer.ID, iam.PersonIncident{}, fault.NotFound},
-		"to one who may not":        {a.owner, a.other.ID, iam.PersonIncident{NewOwner: a.viewer.ID}, fault.Malformed},
+		"a developer":               {a.other, a.viewer.ID, iam.UserIncident{}, fault.Forbidden},
+		"an administrator an owner": {a.admin, a.owner.ID, iam.UserIncident{}, fault.Forbidden},
+		"himself":                   {a.owner, a.owner.ID, iam.UserIncident{}, fault.Forbidden},
+		"of another tenant":         {a.foreign, a.viewer.ID, iam.UserIncident{}, fault.NotFound},
+		"to one who may not":        {a.owner, a.other.ID, iam.UserIncident{NewOwner: a.viewer.ID}, fault.Malformed},
 	} {
 		for _, seen := range []string{"", usecase.AnyPlan} {
 			if _, err := a.engine.ContainPerson(t.Context(), callOf(c.by), c.id, c.in, seen); fault.Of(err) != c.want {

@@ -73,7 +73,7 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = legacyLabel(number)
-	about := usecase.Approvable{Act: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
+	about := usecase.Approvable{Action: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
 	return e.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*directory.User) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason

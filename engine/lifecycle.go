@@ -157,7 +157,7 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 	r.Resource = keyID
 	var out Destruction
 	var err error
-	about := usecase.Approvable{Act: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: keyID, Reason: reason}
+	about := usecase.Approvable{Action: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: keyID, Reason: reason}
 	out.Approval, err = e.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*directory.User) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// fakeHSM is a fleet.MasterKeeper that holds check values only.
+// fakeHSM is a fleet.MasterKeyStore that holds check values only.
 type fakeHSM struct {
 	hsmMasterKeys
 
@@ -45,24 +45,24 @@ func (h *fakeHSM) remove(generation uint32) {
 	delete(h.creators, generation)
 }
 
-func (h *fakeHSM) MasterKeys() map[uint32]directory.KeyCheckValues { return maps.Clone(h.held) }
-func (h *fakeHSM) FindMasterKeys(context.Context) error            { return nil }
-func (h *fakeHSM) CanMakeMasterKey(context.Context, uint32) error  { return nil }
-func (h *fakeHSM) CanWrapMasterKey() error                         { return h.pinErr }
-func (h *fakeHSM) InheritedKeys() bool                             { return h.inherited }
+func (h *fakeHSM) MasterKeys() map[uint32]directory.KeyCheckValues    { return maps.Clone(h.held) }
+func (h *fakeHSM) FindMasterKeys(context.Context) error               { return nil }
+func (h *fakeHSM) CanGenerateMasterKey(context.Context, uint32) error { return nil }
+func (h *fakeHSM) CanWrapMasterKey() error                            { return h.pinErr }
+func (h *fakeHSM) InheritedKeys() bool                                { return h.inherited }
 
 func (h *fakeHSM) MasterKeyCreator(_ context.Context, generation uint32) (keys.Creator, error) {
 	return h.creators[generation], nil
 }
 
-func (h *fakeHSM) MakeMasterKey(_ context.Context, generation uint32) error {
+func (h *fakeHSM) GenerateMasterKey(_ context.Context, generation uint32) error {
 	if h.makeErr == nil && h.creators[generation] == keys.NoObjects {
 		h.put(generation, keys.ThisCluster)
 	}
 	return h.makeErr
 }
 
-func (h *fakeHSM) AskMasterKey(_ context.Context, generation uint32) (directory.MasterRequest, error) {
+func (h *fakeHSM) RequestMasterKey(_ context.Context, generation uint32) (directory.MasterRequest, error) {
 	h.asked = append(h.asked, generation)
 	return directory.MasterRequest{NodeKey: []byte{1}, JoinKey: []byte{2}, OAEP: "SHA-256", Signature: []byte{3}}, nil
 }

@@ -30,7 +30,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// hsmMasterKeys is the real token as a fleet.MasterKeeper. What moves keys from token to token is pretended.
+// hsmMasterKeys is the real token as a fleet.MasterKeyStore. What moves keys from token to token is pretended.
 type hsmMasterKeys struct{ wrapped []directory.MasterRequest }
 
 func (k *hsmMasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
@@ -43,12 +43,12 @@ func (k *hsmMasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
 
 func (k *hsmMasterKeys) FindMasterKeys(ctx context.Context) error { return sharedHSM.Load(ctx) }
 
-func (k *hsmMasterKeys) MakeMasterKey(ctx context.Context, generation uint32) error {
+func (k *hsmMasterKeys) GenerateMasterKey(ctx context.Context, generation uint32) error {
 	_, err := sharedHSM.MakeGeneration(ctx, generation)
 	return err
 }
 
-func (k *hsmMasterKeys) AskMasterKey(context.Context, uint32) (directory.MasterRequest, error) {
+func (k *hsmMasterKeys) RequestMasterKey(context.Context, uint32) (directory.MasterRequest, error) {
 	return directory.MasterRequest{}, fault.New(fault.Internal, "test", "this node has the key")
 }
 
@@ -73,7 +73,7 @@ func (k *hsmMasterKeys) MasterKeyCreator(ctx context.Context, generation uint32)
 	return sharedHSM.Creator(ctx, generation)
 }
 
-func (k *hsmMasterKeys) CanMakeMasterKey(ctx context.Context, generation uint32) error {
+func (k *hsmMasterKeys) CanGenerateMasterKey(ctx context.Context, generation uint32) error {
 	return sharedHSM.CanMakeGeneration(ctx, generation)
 }
 

@@ -184,7 +184,7 @@ func (c *Config) selectProfile(m p11.Module, token pkcs11.TokenInfo) (*Profile, 
 	if err != nil {
 		return nil, err
 	}
-	return profile.ForMaker(info.ManufacturerID, token.ManufacturerID), nil
+	return profile.ForManufacturer(info.ManufacturerID, token.ManufacturerID), nil
 }
 
 // sessionCount is how many calls may run at once.

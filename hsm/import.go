@@ -43,7 +43,7 @@ func (t *Token) ImportPair(ctx context.Context, tenant string) (public, blob []b
 		if err := t.checkSupported(op, importPairKind); err != nil {
 			return err
 		}
-		public, blob, oaepHash, err = t.makeImportPair(ctx, op, s, tenant)
+		public, blob, oaepHash, err = t.generateImportKeyPair(ctx, op, s, tenant)
 		return err
 	})
 	if err != nil {
@@ -52,7 +52,7 @@ func (t *Token) ImportPair(ctx context.Context, tenant string) (public, blob []b
 	return public, blob, oaepHash, nil
 }
 
-func (t *Token) makeImportPair(ctx context.Context, op string, s *session, tenant string) (public, blob []byte, hash algs.Name, err error) {
+func (t *Token) generateImportKeyPair(ctx context.Context, op string, s *session, tenant string) (public, blob []byte, hash algs.Name, err error) {
 	keys, err := t.loadedKeys(op)
 	if err != nil {
 		return nil, nil, "", err

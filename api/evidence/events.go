@@ -107,11 +107,11 @@ func (w *eventWriter) open() (err error) {
 
 func (w *eventWriter) close() error {
 	err := w.all.close()
-	w.tables = append(w.tables, sheet{Name: tableName, Title: "All records", What: "in the order of their times", Files: w.all.files, Rows: w.all.total})
+	w.tables = append(w.tables, packTable{Name: tableName, Title: "All records", What: "in the order of their times", Files: w.all.files, Rows: w.all.total})
 	for _, k := range eventTables {
 		if s := w.byTable[k.name]; s != nil {
 			err = errors.Join(err, s.close())
-			w.tables = append(w.tables, sheet{Name: k.name, Title: k.title, What: k.description, Files: s.files, Rows: s.total})
+			w.tables = append(w.tables, packTable{Name: k.name, Title: k.title, What: k.description, Files: s.files, Rows: s.total})
 		}
 	}
 	return err

@@ -55,8 +55,8 @@ func Pack(ctx context.Context, from Records, dir string, e Export) (*Manifest, e
 	return m, errors.Join(p.pack(ctx, verified), f.Close())
 }
 
-// sheet is a table of an evidence pack.
-type sheet struct {
+// packTable is a table of an evidence pack.
+type packTable struct {
 	Name  string
 	Title string
 	What  string   // one sentence about it
@@ -68,7 +68,7 @@ type packer struct {
 	Records
 	exporter
 	names  map[string]string // of people and applications, by their ids
-	tables []sheet
+	tables []packTable
 }
 
 func (p *packer) pack(ctx context.Context, verified *Report) error {
@@ -100,7 +100,7 @@ func (p *packer) pack(ctx context.Context, verified *Report) error {
 }
 
 // writeInventory writes a table of current objects. The table is omitted if the caller may not read them.
-func (p *packer) writeInventory(of sheet, columns []string, rows func(write func(...string) error) error) error {
+func (p *packer) writeInventory(of packTable, columns []string, rows func(write func(...string) error) error) error {
 	to, err := p.createCSV(of.Name, columns...)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func forEach[T any](list iter.Seq2[T, error], do func(*T) error) error {
 }
 
 func (p *packer) writeUsers(ctx context.Context) error {
-	return p.writeInventory(sheet{Name: "people", Title: "People and their roles", What: "with their state, and how they sign in"},
+	return p.writeInventory(packTable{Name: "people", Title: "People and their roles", What: "with their state, and how they sign in"},
 		[]string{"id", "name", "display_name", "email", "roles", "status", "identity_provider", "password", "passkeys", "created_at"},
 		func(write func(...string) error) error {
 			return forEach(p.AllUsers(ctx, nil), func(u *wire.User) error {
@@ -147,7 +147,7 @@ func yesNo(b bool) string {
 }
 
 func (p *packer) writeApplications(ctx context.Context) error {
-	return p.writeInventory(sheet{Name: "applications", Title: "Applications and their grants", What: "a row for each context that one may use"},
+	return p.writeInventory(packTable{Name: "applications", Title: "Applications and their grants", What: "a row for each context that one may use"},
 		[]string{
 			"id", "name", "team", "environment", "status", "context", "encrypt", "decrypt", "decrypt_with_compromised_keys", "created_by", "created_at",
 			"tokens_revoked_at",
@@ -175,7 +175,7 @@ func atLeastOne[T any](list []T) []T {
 }
 
 func (p *packer) writeKeys(ctx context.Context) error {
-	return p.writeInventory(sheet{Name: "keys", Title: "Key versions", What: "with their states and dates"},
+	return p.writeInventory(packTable{Name: "keys", Title: "Key versions", What: "with their states and dates"},
 		[]string{
 			"context", "key", "version", "key_id", "algorithm", "imported", "state", "in_use", "created_at", "deactivated_at", "destroy_at", "destroyed_at",
 			"reason",
@@ -200,7 +200,7 @@ func (p *packer) writeKeys(ctx context.Context) error {
 }
 
 func (p *packer) writeApprovals(ctx context.Context) error {
-	return p.writeInventory(sheet{Name: "approvals", Title: "Approvals", What: "a row for each person who decided; what ended more than 90 days ago can be gone, and is under Decisions"},
+	return p.writeInventory(packTable{Name: "approvals", Title: "Approvals", What: "a row for each person who decided; what ended more than 90 days ago can be gone, and is under Decisions"},
 		[]string{
 			"id", "act", "on", "state", "needs", "requester", "requester_id", "reason", "created_at", "decided_at", "person", "person_id", "decision", "at",
 			"their_reason",

@@ -14,7 +14,7 @@ const (
 )
 
 // newClient returns the client for one provider. It follows no redirect: a token request must not wander, and all other
-// addresses are those that the provider itself published. An answer that is longer than maxAnswerBytes is an error.
+// addresses are those that the provider itself published. An answer that is longer than maxResponseBytes is an error.
 func newClient(roots *x509.CertPool, timeout time.Duration) *http.Client {
 	return &http.Client{
 		Transport: limitedTransport{&http.Transport{

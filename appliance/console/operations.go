@@ -26,7 +26,7 @@ type operation struct {
 	// after names the operation whose button this one always follows; empty for operations that pages offer by name.
 	after string
 	title string // {} is what it is about
-	// planName names the row of package danger that sets the confirmation level and selects the node's plan; empty if
+	// planName names the row of package impact that sets the confirmation level and selects the node's plan; empty if
 	// the operation is not destructive.
 	planName string
 	// button is what the person presses; empty is label.
@@ -60,7 +60,7 @@ type outcome struct {
 // allOperations lists all operations, and operationsByName indexes them.
 var (
 	allOperations = slices.Concat(contextOperations, versionOperations, keyOperations, policyOperations, applicationOperations, userOperations, accountOperations, passkeyOperations, approvalOperations,
-		tenantOperations, clusterOperations, backupOperations, settingsOperations, holdOperations, oldKeyOperations, []*operation{compareDigestsOperation, explainContextOperation})
+		tenantOperations, clusterOperations, backupOperations, settingsOperations, holdOperations, legacyKeyOperations, []*operation{compareDigestsOperation, explainContextOperation})
 	operationsByName = indexByName(allOperations)
 )
 
@@ -177,7 +177,7 @@ func (a *operation) level() rbac.Confirmation {
 // destructive reports whether the operation is destructive.
 func (a *operation) destructive() bool {
 	row := impact.Find(a.planName)
-	return row != nil && !row.Harmless
+	return row != nil && !row.NonDestructive
 }
 
 // needsConfirmation reports whether the user must type the target's name. Where it has none, the form asks for it.

@@ -33,7 +33,7 @@ func views() []view {
 		{path: "tenants", group: "Cluster", name: "Tenants", permission: rbac.ListTenants, show: tenantsPage},
 		{path: "contexts", group: "Keys", name: "Contexts", permission: rbac.ListContexts, show: contextsPage},
 		{path: "keys", group: "Keys", name: "Named keys", permission: rbac.ListKeys, show: keysPage},
-		{path: "old-keys", group: "Keys", name: "Old keys in use", permission: rbac.KeyUsage, show: oldKeysPage},
+		{path: "old-keys", group: "Keys", name: "Old keys in use", permission: rbac.KeyUsage, show: legacyKeysPage},
 		{path: "policies", group: "Keys", name: "Policies", permission: rbac.ListPolicies, show: policiesPage},
 		{path: "applications", group: "Access", name: "Applications", permission: rbac.ListApplications, show: applicationsPage},
 		{path: "users", group: "Access", name: "People", permission: rbac.ListUsers, show: usersPage},

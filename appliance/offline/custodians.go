@@ -42,7 +42,7 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	}
 	for i := range list {
 		if err := atomicfile.Replace(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)),
-			[]byte(ceremony.Paper(c, &list[i]))); err != nil {
+			[]byte(ceremony.ShareSheet(c, &list[i]))); err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,7 @@
 //   - Bounds are read when the coordinator has applied i. A tick that comes later has a higher index: case 2. A snapshot
 //     before that resets them to now, one after it changes nothing about i.
 //   - Alone. A node whose newest configuration names only itself is in every majority of that and of the one before, so nobody
-//     commits without it; after a barrier it has published all there is. SetAlone(false) comes before anybody is added, so
+//     commits without it; after a barrier it has published all there is. SetSolo(false) comes before anybody is added, so
 //     before anybody else could coordinate. Who ever had another member goes on with ticks, for few small entries: what
 //     removed members still do then needs no case of its own.
 //   - Clocks. Forward (a suspended machine) ends leases and waits, rightly. Backward is a broken clock: it is noticed against

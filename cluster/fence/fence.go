@@ -64,7 +64,7 @@ type Fence struct {
 	lastReading atomic.Int64
 
 	mu             sync.Mutex
-	alone          bool
+	solo           bool
 	granted        int64 // the newest end that an applied and published tick has granted; 0 for none
 	outstanding    []outstandingNonce
 	pending        []grant          // of ticks that are applied, but not published yet
@@ -183,7 +183,7 @@ func (f *Fence) Restored() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.now()
-	f.alone = false
+	f.solo = false
 	f.applied = 0
 	f.restart()
 }
@@ -193,20 +193,20 @@ func (f *Fence) Restored() {
 func (f *Fence) Revoke() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.alone = false
+	f.solo = false
 	f.dropGrants()
 }
 
-// SetAlone tells whether this node is the whole cluster: then its lease has no end, as nobody else can commit anything.
+// SetSolo tells whether this node is the whole cluster: then its lease has no end, as nobody else can commit anything.
 //
 // True is right only when the newest configuration in the log, committed or not, names this node and no other, non-voters
 // being others; when no other member was ever known; and when a barrier has shown that everything in the log is applied
 // and published. False must be set before Raft is asked to add anybody. It ends the endless lease at once, for uses that
 // are under way too; what is left is what ticks have granted.
-func (f *Fence) SetAlone(alone bool) {
+func (f *Fence) SetSolo(alone bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.alone = alone
+	f.solo = alone
 	f.publish()
 }
 
@@ -275,7 +275,7 @@ func (f *Fence) dropGrants() {
 
 // publish makes the lease visible; f.mu is held.
 func (f *Fence) publish() {
-	if f.alone {
+	if f.solo {
 		f.lease.Store(infiniteLease)
 		return
 	}

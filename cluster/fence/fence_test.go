@@ -193,7 +193,7 @@ func TestRevoke(t *testing.T) {
 	f, _ := newTestFence()
 	grantLease(f, 7)
 	lease, underway := f.Lease(), f.Refresh()
-	f.SetAlone(true)
+	f.SetSolo(true)
 	f.Revoke()
 	if f.Lease() != 0 || !f.Expired(lease) {
 		t.Error("the lease was not revoked")
@@ -240,13 +240,13 @@ func TestRestored(t *testing.T) {
 
 func TestAlone(t *testing.T) {
 	f, c := newTestFence()
-	f.SetAlone(true)
+	f.SetSolo(true)
 	lease := f.Lease()
 	c.advance(1000 * time.Hour)
 	if lease != math.MaxInt64 || f.Expired(lease) || f.Remaining() != math.MaxInt64 {
 		t.Errorf("lease %d, expired %v, remaining %v", lease, f.Expired(lease), f.Remaining())
 	}
-	f.SetAlone(false)
+	f.SetSolo(false)
 	if !f.Expired(lease) || f.Lease() != 0 {
 		t.Error("the endless lease has not ended")
 	}
@@ -255,13 +255,13 @@ func TestAlone(t *testing.T) {
 		t.Error("after a tick only its lease counts")
 	}
 
-	f.SetAlone(true)
+	f.SetSolo(true)
 	lease = f.Lease()
-	f.SetAlone(false)
+	f.SetSolo(false)
 	if !f.Expired(lease) || f.Expired(f.Lease()) {
 		t.Error("what ticks have granted did not stay")
 	}
-	f.SetAlone(true)
+	f.SetSolo(true)
 	f.Restored()
 	if f.Lease() != 0 {
 		t.Error("alone after a snapshot")
@@ -337,7 +337,7 @@ func TestSharedFence(t *testing.T) {
 		grantLease(f, i)
 		if i%50 == 0 {
 			f.Restored()
-			f.SetAlone(i%100 == 0)
+			f.SetSolo(i%100 == 0)
 		}
 	}
 	stop.Store(true)
@@ -419,7 +419,7 @@ func BenchmarkExpired(b *testing.B) {
 	})
 	b.Run("alone", func(b *testing.B) {
 		f := New(Config{Node: "a"})
-		f.SetAlone(true)
+		f.SetSolo(true)
 		lease := f.Lease()
 		for b.Loop() {
 			if f.Expired(lease) {

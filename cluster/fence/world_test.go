@@ -108,7 +108,7 @@ func newWorld(seed uint64, r rule) *world {
 		w.nodes = append(w.nodes, newSimNode(w, i, first))
 	}
 	if members == 1 {
-		w.nodes[0].f.SetAlone(true)
+		w.nodes[0].f.SetSolo(true)
 	}
 	return w
 }
@@ -336,7 +336,7 @@ func (w *world) grow() {
 			return
 		case (w.voters|w.removed)&bit == 0:
 			if !w.rule.alone {
-				leader.f.SetAlone(false) // before Raft is asked to add anybody
+				leader.f.SetSolo(false) // before Raft is asked to add anybody
 			}
 			w.propose(leader.i, entry{kind: add, node: i})
 			return

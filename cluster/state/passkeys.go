@@ -45,12 +45,12 @@ func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
 	switch {
 	case k == nil:
 		return passkeyNotFound
-	case k.Answered(c.Answer.Challenge):
+	case k.HasSigned(c.Answer.Challenge):
 		return unauthenticated("replay", "the sign-in was used before")
 	case k.Cloned(c.Counter):
 		return unauthenticated("counter", "the passkey has signed more often elsewhere")
 	}
-	next := k.Answer(c.Answer, c.Counter)
+	next := k.WithAssertion(c.Answer, c.Counter)
 	if next == nil {
 		return rejection(fault.RateLimited, "too many sign-ins with this passkey: try again in some minutes")
 	}

@@ -27,7 +27,7 @@ func noPasskeys(n int) command.RemovePasskey {
 func showPasskey(n int, id string, challenge byte, counter uint32) command.UsePasskey {
 	return command.UsePasskey{
 		Tenant: "ten-a", User: statetest.UserID("ten-a", n), Passkey: id, Counter: counter,
-		Answer:  directory.PasskeyAnswer{Challenge: [32]byte{challenge}, At: 200},
+		Answer:  directory.PasskeyAssertion{Challenge: [32]byte{challenge}, At: 200},
 		Session: directory.Session{Hash: [32]byte{0xee, challenge}, CreatedAt: 200, ExpiresAt: statetest.ExpiryTime},
 	}
 }
@@ -50,7 +50,7 @@ func TestPasskeysRefuse(t *testing.T) {
 		"add: unknown user":        {newPasskey(99, "x"), fault.NotFound, "user does not exist", nil},
 		"add: user of ten-b":       {with(func(c *command.AddPasskey) { c.User = statetest.UserID("ten-b", 1) }), fault.NotFound, "user does not exist", nil},
 		"add: no credential":       {with(func(c *command.AddPasskey) { c.Passkey.Credential = nil }), fault.Malformed, "not valid", nil},
-		"add: answered before":     {with(func(c *command.AddPasskey) { c.Passkey.Answers = make([]directory.PasskeyAnswer, 1) }), fault.Malformed, "not valid", nil},
+		"add: answered before":     {with(func(c *command.AddPasskey) { c.Passkey.Answers = make([]directory.PasskeyAssertion, 1) }), fault.Malformed, "not valid", nil},
 		"add: the same credential": {with(func(c *command.AddPasskey) { c.Passkey.Credential = []byte("credential first") }), fault.Conflict, "there already", one},
 		"add: too many":            {newPasskey(3, "z"), fault.Conflict, "as many passkeys", many},
 		"add: first of two":        {with(func(c *command.AddPasskey) { c.First = true }), fault.Forbidden, "requires a passkey", one},

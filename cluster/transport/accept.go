@@ -149,9 +149,9 @@ func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memb
 	return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, err)
 }
 
-// RefusedBy returns how many nodes did not accept this one when it last dialled them: a node that was removed while it was away
+// RejectionCount returns how many nodes did not accept this one when it last dialled them: a node that was removed while it was away
 // learns of it in no other way.
-func (t *Transport) RefusedBy() int {
+func (t *Transport) RejectionCount() int {
 	n := 0
 	t.rejectedBy.Range(func(_, _ any) bool { n++; return true })
 	return n

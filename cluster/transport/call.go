@@ -17,9 +17,9 @@ const (
 	// handshake, and the token a signature, each time.
 	redialDelay = 100 * time.Millisecond
 
-	watchInterval  = 500 * time.Millisecond
-	maxSilentTicks = 4  // without a byte after a ping, and the peer is given up
-	idlePingTicks  = 30 // between pings while nothing is asked
+	watchInterval      = 500 * time.Millisecond
+	maxUnansweredTicks = 4  // without a byte after a ping, and the peer is given up
+	idlePingTicks      = 30 // between pings while nothing is asked
 )
 
 // Call sends a request to a node and returns its answer. ctx bounds it, and the peer learns how long that is. The request must
@@ -332,7 +332,7 @@ func (c *clientConn) keepAliveLoop() {
 		}
 		quiet++
 		if asked {
-			if quiet >= maxSilentTicks {
+			if quiet >= maxUnansweredTicks {
 				c.closeWithError(errors.New("the node is silent"))
 				return
 			}

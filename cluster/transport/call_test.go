@@ -368,7 +368,7 @@ func TestSlowHandlerIsNotSilent(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
 	b.Handle(func(context.Context, string, string, []byte) ([]byte, error) {
-		time.Sleep((maxSilentTicks + 2) * watchInterval)
+		time.Sleep((maxUnansweredTicks + 2) * watchInterval)
 		return nil, nil
 	})
 	if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); err != nil {

@@ -384,13 +384,13 @@ func TestRemoval(t *testing.T) {
 			if _, err := c.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 				t.Errorf("another member: %v", err)
 			}
-			if b.RefusedBy() != 1 || a.RefusedBy() != 0 || c.RefusedBy() != 0 {
-				t.Errorf("refused by %d, %d and %d nodes", b.RefusedBy(), a.RefusedBy(), c.RefusedBy())
+			if b.RejectionCount() != 1 || a.RejectionCount() != 0 || c.RejectionCount() != 0 {
+				t.Errorf("refused by %d, %d and %d nodes", b.RejectionCount(), a.RejectionCount(), c.RejectionCount())
 			}
 			w.add("node_b", b.cert.Leaf)
 			eventually(t, "it is a member again", func() bool {
 				_, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil)
-				return err == nil && b.RefusedBy() == 0
+				return err == nil && b.RejectionCount() == 0
 			})
 		})
 	}

@@ -21,7 +21,7 @@ type Record struct {
 	Kind      string        // application, user, appliance or empty
 	Source    string        // network address of the caller
 	UserAgent string        // what the caller's program calls itself; cut at 128 bytes
-	Action    string        // as in package rights
+	Action    string        // as in package rbac
 	Resource  string        // what the action was about, if it has no field of its own
 	Context   string        //
 	KeyID     string        //

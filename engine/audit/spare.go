@@ -23,7 +23,7 @@ func (l *Log) maintainSpare(ctx context.Context) {
 		case <-l.wantSpare:
 		}
 		for delay := l.cfg.retry; ; delay = min(2*delay, maxRetry) {
-			seg, err := l.makeSpare(ctx)
+			seg, err := l.createSpare(ctx)
 			if ctx.Err() == nil {
 				l.setSpare(seg, err)
 			} else if seg != nil {
@@ -61,8 +61,8 @@ func (l *Log) setSpare(seg *segment, err error) {
 	l.changed.Broadcast()
 }
 
-// makeSpare returns the spare of an earlier run if it is whole, else a new one.
-func (l *Log) makeSpare(ctx context.Context) (*segment, error) {
+// createSpare returns the spare of an earlier run if it is whole, else a new one.
+func (l *Log) createSpare(ctx context.Context) (*segment, error) {
 	path := filepath.Join(l.cfg.Dir, spareName)
 	seg, err := l.reuseSpare(path)
 	switch {

@@ -20,7 +20,7 @@ type Retention struct {
 type Stored struct {
 	Name     string
 	Manifest *Manifest
-	Good     bool
+	Valid    bool
 }
 
 // Prune returns the names of the backups that may be deleted, oldest first. It counts, and names, only good ones of this
@@ -35,7 +35,7 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 	}
 	good := slices.DeleteFunc(slices.Clone(list), func(s Stored) bool {
 		m := s.Manifest
-		return !s.Good || m == nil || !m.Authentic || m.Cluster != cluster || IDOf(s.Name) != m.ID
+		return !s.Valid || m == nil || !m.Authentic || m.Cluster != cluster || IDOf(s.Name) != m.ID
 	})
 	slices.SortFunc(good, func(a, b Stored) int { return Compare(b.Manifest, a.Manifest) })
 	var past, future []Stored

@@ -14,7 +14,7 @@ func stored(at time.Time, n uint64) Stored {
 	binary.BigEndian.PutUint64(random[:], n)
 	m := testManifest()
 	m.ID, m.CreatedAt, m.Index, m.Authentic = NewID(at, random), at, n, true
-	return Stored{Name: FileName(m.ID), Manifest: &m, Good: true}
+	return Stored{Name: FileName(m.ID), Manifest: &m, Valid: true}
 }
 
 const cluster = "cluster_0123456789abcdef"
@@ -79,7 +79,7 @@ func TestPrune(t *testing.T) {
 func TestPruneLeavesWhatItDoesNotKnow(t *testing.T) {
 	base := at("2026-01-01 00:00")
 	bad, unread, foreign, claimed, renamed := stored(base, 1), stored(base, 2), stored(base, 3), stored(base, 4), stored(base, 5)
-	bad.Good = false
+	bad.Valid = false
 	unread.Manifest = nil
 	foreign.Manifest.Cluster = "cluster_of_others"
 	claimed.Manifest.Authentic = false
@@ -111,7 +111,7 @@ func TestPruneProperties(t *testing.T) {
 		for i := range list {
 			hours := rapid.IntRange(0, 4000).Draw(t, "hours")
 			list[i] = stored(at("2026-01-01 00:00").Add(time.Duration(hours)*time.Hour), uint64(i))
-			list[i].Good = rapid.Bool().Draw(t, "good")
+			list[i].Valid = rapid.Bool().Draw(t, "good")
 		}
 		keep := Retention{
 			Newest: rapid.IntRange(-1, 5).Draw(t, "newest"), Daily: rapid.IntRange(0, 5).Draw(t, "daily"),
@@ -122,14 +122,14 @@ func TestPruneProperties(t *testing.T) {
 		var rest []Stored
 		good := 0
 		for i, s := range list {
-			if s.Good && (newest == nil || s.Manifest.CreatedAt.After(newest.Manifest.CreatedAt)) {
+			if s.Valid && (newest == nil || s.Manifest.CreatedAt.After(newest.Manifest.CreatedAt)) {
 				newest = &list[i]
 			}
-			if s.Good {
+			if s.Valid {
 				good++
 			}
 			if slices.Contains(expired, s.Name) {
-				if !s.Good {
+				if !s.Valid {
 					t.Fatal("one that is no good is deleted")
 				}
 				continue
@@ -140,7 +140,7 @@ func TestPruneProperties(t *testing.T) {
 			t.Fatal("a name that is not in the list")
 		}
 		if newest != nil && !slices.ContainsFunc(rest, func(s Stored) bool {
-			return s.Good && s.Manifest.CreatedAt.Equal(newest.Manifest.CreatedAt)
+			return s.Valid && s.Manifest.CreatedAt.Equal(newest.Manifest.CreatedAt)
 		}) {
 			t.Fatal("the newest good one is deleted")
 		}

@@ -136,13 +136,13 @@ func (p *Peers) facts(context.Context) []fleet.NodeInfo {
 	return facts
 }
 
-// KeyCheckValues implements fleet.KeyGiver.
+// KeyCheckValues implements fleet.KeyExporter.
 func (p *Peers) KeyCheckValues() directory.KeyCheckValues {
 	return directory.KeyCheckValues{Master: p.masterKCV, WrapPrivate: []byte("private!"),
 		WrapSecret: []byte("secret!!")}
 }
 
-// TransferKeys implements fleet.KeyGiver. The result has the right form, but no HSM can unwrap it.
+// TransferKeys implements fleet.KeyExporter. The result has the right form, but no HSM can unwrap it.
 func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (directory.KeyTransfer, error) {
 	wrapped := func(b byte) []byte { return bytes.Repeat([]byte{b}, 512) }
 	return directory.KeyTransfer{
@@ -165,8 +165,8 @@ func (masterKeys) MasterKeyCreator(context.Context, uint32) (keys.Creator, error
 	return keys.NoObjects, nil
 }
 
-func (masterKeys) InheritedKeys() bool                            { return false }
-func (masterKeys) CanMakeMasterKey(context.Context, uint32) error { return nil }
+func (masterKeys) InheritedKeys() bool                                { return false }
+func (masterKeys) CanGenerateMasterKey(context.Context, uint32) error { return nil }
 
 // NodeKey returns the private key of a node, which depends only on its ID.
 func (n *Node) NodeKey(id string) (key *ecdsa.PrivateKey, spki []byte) {

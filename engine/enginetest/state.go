@@ -81,7 +81,7 @@ func (s *State) SetStale(stale bool) { s.stale.Store(stale) }
 // SetFenceWait sets how long each write reports that it waited for the other nodes.
 func (s *State) SetFenceWait(d time.Duration) { s.fenceWait.Store(int64(d)) }
 
-// Propose implements usecase.Ledger.
+// Propose implements usecase.Store.
 func (s *State) Propose(ctx context.Context, c command.Command) (outcome command.Outcome, err error) {
 	if hook := s.onPropose.Load(); hook != nil && *hook != nil {
 		err = (*hook)(ctx)
@@ -117,23 +117,23 @@ func (s *State) apply(c command.Command) (command.Outcome, error) {
 	return outcome, rejection
 }
 
-// View implements usecase.Ledger.
+// View implements usecase.Store.
 func (s *State) View() usecase.View { return view{s.view.Load()} }
 
 type view struct{ *state.View }
 
 func (v view) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
-// Epoch implements usecase.Ledger.
+// Epoch implements usecase.Store.
 func (s *State) Epoch() uint64 { return s.epoch.Load() }
 
-// Leads implements usecase.Ledger.
+// Leads implements usecase.Store.
 func (*State) Leads() bool { return true }
 
-// Compact implements usecase.Ledger. Nothing is on disk.
+// Compact implements usecase.Store. Nothing is on disk.
 func (*State) Compact(context.Context) error { return nil }
 
-// Lease implements usecase.Ledger.
+// Lease implements usecase.Store.
 func (s *State) Lease() int64 {
 	if s.stale.Load() {
 		return 0
@@ -141,10 +141,10 @@ func (s *State) Lease() int64 {
 	return math.MaxInt64
 }
 
-// Expired implements usecase.Ledger.
+// Expired implements usecase.Store.
 func (*State) Expired(lease int64) bool { return lease == 0 }
 
-// Barrier implements usecase.Ledger.
+// Barrier implements usecase.Store.
 func (*State) Barrier(ctx context.Context) error { return ctx.Err() }
 
 // archive backs up and restores a State.

@@ -23,7 +23,7 @@ func (f *Fleet) missingMasterKeys(state LoadedState) (missing []string) {
 			continue
 		}
 		tenant, names := state.Dependents(m)
-		if len(names) == 0 && f.retiredHere(m) {
+		if len(names) == 0 && f.retiredSinceBackup(m) {
 			continue
 		}
 		owner := "the cluster"
@@ -56,8 +56,8 @@ func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
 	return ""
 }
 
-// retiredHere reports whether this cluster has retired the generation since the backup.
-func (f *Fleet) retiredHere(m *directory.MasterKey) bool {
+// retiredSinceBackup reports whether this cluster has retired the generation since the backup.
+func (f *Fleet) retiredSinceBackup(m *directory.MasterKey) bool {
 	return slices.ContainsFunc(f.replica.View().MasterKeys(), func(now *directory.MasterKey) bool {
 		return now.Generation == m.Generation && now.RetiredAt != 0
 	})

@@ -38,7 +38,7 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 	}
 	r.Administrative = true
 	var found *Rehearsal
-	err = f.base.RecordAround(c, &r, func() error {
+	err = f.base.AuditBeforeAndAfter(c, &r, func() error {
 		return f.exclusively(func() (err error) {
 			found, err = f.rehearse(ctx, dest, id, f.newRun(dest))
 			found.HSMRedundancy, _ = f.HSMRedundancy(ctx)
@@ -158,7 +158,7 @@ func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, i
 		r.Cause = "forced"
 	}
 	var done *Restored
-	err = f.base.RecordAround(c, &r, func() error {
+	err = f.base.AuditBeforeAndAfter(c, &r, func() error {
 		return f.exclusively(func() (err error) {
 			done, err = f.restore(ctx, c, dest, id, in)
 			return storageFault(err)

@@ -89,7 +89,7 @@ func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string
 	}
 	r.Administrative = true
 	var run *directory.BackupRun
-	err = f.base.RecordAround(c, &r, func() error {
+	err = f.base.AuditBeforeAndAfter(c, &r, func() error {
 		return f.exclusively(func() (err error) {
 			run, err = f.backUp(ctx, dest, f.newRun(dest))
 			r.Resource = run.Backup

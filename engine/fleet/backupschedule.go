@@ -137,7 +137,7 @@ func (f *Fleet) runScheduled(
 	r := c.Begin(action)
 	r.Resource = run.Backup
 	c.SkipLease() // the appliance itself uses no right
-	if err := f.base.RecordAround(c, &r, func() error { return work(&r) }); err != nil {
+	if err := f.base.AuditBeforeAndAfter(c, &r, func() error { return work(&r) }); err != nil {
 		f.log.Error("a scheduled backup or rehearsal failed", "action", string(action), "error", err)
 	}
 }
@@ -194,7 +194,7 @@ func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.Back
 		rehearsed := rehearsalOf(runs, b.ID)
 		list = append(list, backup.Stored{
 			Name: backup.FileName(b.ID), Manifest: b.Manifest,
-			Good: b.Problem == "" && (rehearsed == nil || rehearsed.Succeeded()),
+			Valid: b.Problem == "" && (rehearsed == nil || rehearsed.Succeeded()),
 		})
 	}
 	keep := backup.Retention{Newest: int(s.Keep), Daily: int(s.Days), Weekly: int(s.Weeks), Monthly: int(s.Months)}

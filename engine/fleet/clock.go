@@ -55,7 +55,7 @@ func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	disagree := f.SyncClock(ctx)
 	now := f.base.Clock()
 	r.Administrative, r.Cause = true, "gap "+now.Gap().Round(time.Second).String()
-	return f.base.RecordAround(c, &r, func() error {
+	return f.base.AuditBeforeAndAfter(c, &r, func() error {
 		switch {
 		case len(disagree) > 0:
 			return fault.New(fault.Conflict, opClock, fmt.Sprintf(

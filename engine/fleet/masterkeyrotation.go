@@ -75,7 +75,7 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 	if err != nil {
 		return 0, err
 	}
-	err = f.config.MasterKeys.CanMakeMasterKey(ctx, generation)
+	err = f.config.MasterKeys.CanGenerateMasterKey(ctx, generation)
 	if fault.Of(err) == fault.Unavailable && ctx.Err() == nil { // a retry does not help until an operator creates the key
 		err = fault.Wrap(fault.Conflict, opMaster, errorDetail(err), err)
 	}
@@ -96,7 +96,7 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 	conflict := func(format string, args ...any) (uint32, error) {
 		return 0, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
-	remoteTargets := f.generationsElsewhere(ctx)
+	remoteTargets := f.peerGenerations(ctx)
 	var untagged uint32 // the first generation that needs the operator's decision
 	for generation := max(next, selected); generation <= next+maxSkipped; generation++ {
 		creator, err := f.config.MasterKeys.MasterKeyCreator(ctx, generation)
@@ -126,9 +126,9 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 	return conflict("the HSM has no free generation number between %d and %d", next, next+maxSkipped)
 }
 
-// generationsElsewhere returns the generations in the HSMs of the other reachable nodes. After a site restore, only the
+// peerGenerations returns the generations in the HSMs of the other reachable nodes. After a site restore, only the
 // first node's HSM has the keys that the lost cluster created after the backup.
-func (f *Fleet) generationsElsewhere(ctx context.Context) map[uint32]bool {
+func (f *Fleet) peerGenerations(ctx context.Context) map[uint32]bool {
 	found := map[uint32]bool{}
 	if f.config.NodeInfo == nil {
 		return found

@@ -24,10 +24,10 @@ type MasterKeyStore interface {
 	// MasterKeys returns the check values of every generation that the token has. FindMasterKeys looks for what others put there since.
 	MasterKeys() map[uint32]directory.KeyCheckValues
 	FindMasterKeys(ctx context.Context) error
-	// MakeMasterKey makes a generation, or takes what is there of it.
-	MakeMasterKey(ctx context.Context, generation uint32) error
-	// AskMasterKey makes the key that another token wraps a generation for, signed by the node key.
-	AskMasterKey(ctx context.Context, generation uint32) (directory.MasterRequest, error)
+	// GenerateMasterKey makes a generation, or takes what is there of it.
+	GenerateMasterKey(ctx context.Context, generation uint32) error
+	// RequestMasterKey makes the key that another token wraps a generation for, signed by the node key.
+	RequestMasterKey(ctx context.Context, generation uint32) (directory.MasterRequest, error)
 	// WrapMasterKey wraps a generation for the key of such a request, and ReceiveMasterKey brings it into the token that asked.
 	WrapMasterKey(ctx context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error)
 	ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error
@@ -39,9 +39,9 @@ type MasterKeyStore interface {
 	MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error)
 	// InheritedKeys reports whether the cluster started with another cluster's master key.
 	InheritedKeys() bool
-	// CanMakeMasterKey and CanWrapMasterKey return the errors of MakeMasterKey and WrapMasterKey that are known in
+	// CanGenerateMasterKey and CanWrapMasterKey return the errors of MakeMasterKey and WrapMasterKey that are known in
 	// advance. They change nothing.
-	CanMakeMasterKey(ctx context.Context, generation uint32) error
+	CanGenerateMasterKey(ctx context.Context, generation uint32) error
 	CanWrapMasterKey() error
 }
 
@@ -129,7 +129,7 @@ func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 
 // awaitsTransfer reports whether this node has an open request for a generation that another member can answer.
 func (f *Fleet) awaitsTransfer(m *directory.MasterKey) bool {
-	return m.RetiredAt == 0 && !f.hasMasterKey(m) && f.heldElsewhere(f.replica.View(), m)
+	return m.RetiredAt == 0 && !f.hasMasterKey(m) && f.heldByPeer(f.replica.View(), m)
 }
 
 func (f *Fleet) stepMasterKey(
@@ -195,8 +195,8 @@ func holdersOf(view usecase.View, m *directory.MasterKey) (ids []string) {
 	return ids
 }
 
-// heldElsewhere reports whether another active member has a generation.
-func (f *Fleet) heldElsewhere(view usecase.View, m *directory.MasterKey) bool {
+// heldByPeer reports whether another active member has a generation.
+func (f *Fleet) heldByPeer(view usecase.View, m *directory.MasterKey) bool {
 	return slices.ContainsFunc(holdersOf(view, m), func(id string) bool { return id != f.config.NodeID })
 }
 
@@ -218,7 +218,7 @@ func (f *Fleet) ensureMasterKey(
 		if m.Maker != self && (isActive(view, m.Maker) || !f.replica.Leads()) {
 			return nil // another node makes it
 		}
-		if err := store.MakeMasterKey(ctx, m.Generation); err != nil {
+		if err := store.GenerateMasterKey(ctx, m.Generation); err != nil {
 			return err
 		}
 	case !f.hasMasterKey(m):
@@ -255,7 +255,7 @@ func (f *Fleet) fetchMasterKey(
 	}
 	_, other := store.MasterKeys()[m.Generation]
 	switch h := m.Holder(self); {
-	case other && (m.Pending() || f.heldElsewhere(view, m)):
+	case other && (m.Pending() || f.heldByPeer(view, m)):
 		return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the HSM has a different master key of generation %d, "+
 			"which was left untouched; delete it with the vendor utility if no cluster or backup needs it", m.Generation))
 	case other:
@@ -268,14 +268,14 @@ func (f *Fleet) fetchMasterKey(
 	case h != nil && h.Request != nil:
 		return nil // another node wraps it
 	}
-	if !mayRequest || !f.heldElsewhere(view, m) {
+	if !mayRequest || !f.heldByPeer(view, m) {
 		return nil
 	}
 	return f.requestMasterKey(ctx, m)
 }
 
 func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) error {
-	request, err := f.config.MasterKeys.AskMasterKey(ctx, m.Generation)
+	request, err := f.config.MasterKeys.RequestMasterKey(ctx, m.Generation)
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
 func (f *Fleet) AwaitsMasterKey() bool {
 	view := f.replica.View()
 	return slices.ContainsFunc(view.MasterKeys(), func(m *directory.MasterKey) bool {
-		return m.Live() && f.lacksMasterKey(m) && f.heldElsewhere(view, m)
+		return m.Live() && f.lacksMasterKey(m) && f.heldByPeer(view, m)
 	})
 }
 
@@ -67,7 +67,7 @@ func (f *Fleet) MissingMasterKey() *Problem {
 			continue
 		}
 		missing = append(missing, fmt.Sprint(m.Generation))
-		if !urgent && !f.heldElsewhere(view, m) {
+		if !urgent && !f.heldByPeer(view, m) {
 			urgent = view.Protects(m)
 			tenant := ""
 			if m.Tenant != "" {

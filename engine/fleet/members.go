@@ -225,7 +225,7 @@ func (f *Fleet) TransferLeadership(ctx context.Context, c *usecase.Call, to stri
 		return f.base.Finish(c, &r, err)
 	}
 	r.Administrative = true
-	return f.base.RecordAround(c, &r, func() error { return f.config.Nodes.TransferLeadership(ctx, to) })
+	return f.base.AuditBeforeAndAfter(c, &r, func() error { return f.config.Nodes.TransferLeadership(ctx, to) })
 }
 
 func (f *Fleet) checkLeadershipTransfer(ctx context.Context, to string) error {

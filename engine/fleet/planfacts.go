@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// What the plans of acts are counted from, beside the records (package danger). None of it checks rights: the engine
+// What the plans of acts are counted from, beside the records (package impact). None of it checks rights: the engine
 // has.
 
 // NodeID is the id of this node.

@@ -32,7 +32,7 @@ func (f *Fleet) Seal(ctx context.Context, c *usecase.Call, id string, all bool) 
 		return nil, f.base.Finish(c, &r, err)
 	}
 	r.Administrative = true
-	err = f.base.RecordAround(c, &r, func() error {
+	err = f.base.AuditBeforeAndAfter(c, &r, func() error {
 		ids := make([]string, len(nodes))
 		for i := range nodes {
 			ids[i] = nodes[i].ID

@@ -65,7 +65,7 @@ func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup,
 	}
 	r := c.Begin(rbac.RestoreBackup)
 	r.Resource, r.Administrative = s.Manifest.ID, true
-	return f.base.RecordAround(c, &r, func() error {
+	return f.base.AuditBeforeAndAfter(c, &r, func() error {
 		run := f.newRun(&BackupTarget{Name: s.Target})
 		run.Restore, run.Backup, run.Bytes, run.Index, run.Digest = true, s.Manifest.ID, s.Manifest.Bytes, s.Manifest.Index, s.Report.Digest
 		if err := s.state.Restore(ctx, f.now().UnixMilli()); err != nil {

@@ -36,7 +36,7 @@ func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, int
 	}
 	r.Administrative = true
 	done := &NodeUpgrade{ID: r.Resource}
-	err = f.base.RecordAround(c, &r, func() (err error) {
+	err = f.base.AuditBeforeAndAfter(c, &r, func() (err error) {
 		done.From, done.To, err = f.config.Upgrade(ctx, done.ID, user.ID, interrupt)
 		return err
 	})

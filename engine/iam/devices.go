@@ -179,7 +179,7 @@ func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessi
 		return SessionInfo{}, p.base.Finish(c, &r, ErrDeviceExpired)
 	}
 	var info SessionInfo
-	err := p.base.RecordAround(c, &r, func() error {
+	err := p.base.AuditBeforeAndAfter(c, &r, func() error {
 		if err := p.evictSessions(ctx, c, before); err != nil {
 			return err
 		}

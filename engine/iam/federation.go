@@ -83,7 +83,7 @@ func (p *Manager) SignIn(
 	}
 	r.Administrative = user != nil
 	var info SessionInfo
-	err = p.base.RecordAround(c, &r, func() (err error) {
+	err = p.base.AuditBeforeAndAfter(c, &r, func() (err error) {
 		if user == nil {
 			r.Cause = "new-user"
 			if err = p.base.Commit(ctx, c, create); err == nil {

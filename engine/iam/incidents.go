@@ -27,16 +27,16 @@ func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id st
 	})
 }
 
-// PersonIncident describes an incident with a person. Heir is the id of the user who takes over their applications; empty
+// UserIncident describes an incident with a person. Heir is the id of the user who takes over their applications; empty
 // leaves them.
-type PersonIncident struct {
+type UserIncident struct {
 	Offboard, Revoke bool
 	NewOwner         string
 }
 
 // ContainPerson ends everything that a person can sign in with and has left open, as ContainApplication does for an
 // application.
-func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in PersonIncident, seen string) (*incident.Plan, error) {
+func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
 		func(actor *directory.User) (*incident.Plan, command.Command, error) {
 			u, err := p.userByID(c, id)

@@ -146,7 +146,7 @@ func (p *Manager) AcceptInvitation(ctx context.Context, c *usecase.Call, in *Acc
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
 	var info SessionInfo
-	err = p.base.RecordAround(c, &r, func() (err error) {
+	err = p.base.AuditBeforeAndAfter(c, &r, func() (err error) {
 		accept := command.AcceptInvitation{Hash: in.Invitation, User: u, At: p.now().UnixMilli()}
 		if err = p.base.Commit(ctx, c, accept); err == nil {
 			info, err = p.startSession(ctx, c, &r, &u, providerInvitation, in.Session)

@@ -101,7 +101,7 @@ func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 	// An authenticated user may use the audit log's reserve, to repair a full disk.
 	r.Tenant, r.Subject, r.Kind, r.Administrative = user.Tenant, user.ID, rbac.KindUser.String(), true
 	var info SessionInfo
-	err = p.base.RecordAround(c, &r, func() (err error) {
+	err = p.base.AuditBeforeAndAfter(c, &r, func() (err error) {
 		info, err = p.startSession(ctx, c, &r, user, providerPassword, in.Session)
 		return err
 	})

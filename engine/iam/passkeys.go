@@ -246,14 +246,14 @@ func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 	}
 	r.Subject, r.Kind, r.Resource, r.Administrative = u.ID, rbac.KindUser.String(), k.ID, true
 	var info SessionInfo
-	err = p.base.RecordAround(c, &r, func() error {
+	err = p.base.AuditBeforeAndAfter(c, &r, func() error {
 		if err := p.evictSessions(ctx, c, u); err != nil {
 			return err
 		}
 		now := p.now().UnixMilli()
 		err := p.base.Commit(ctx, c, command.UsePasskey{
 			Tenant: u.Tenant, User: u.ID, Passkey: k.ID, Counter: counter,
-			Answer:  directory.PasskeyAnswer{Challenge: in.Challenge, At: now},
+			Answer:  directory.PasskeyAssertion{Challenge: in.Challenge, At: now},
 			Session: directory.Session{Hash: session, CreatedAt: now, ExpiresAt: ends, Provider: providerPasskey, Source: c.Source},
 		})
 		switch kind := fault.Of(err); {
@@ -313,7 +313,7 @@ func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.
 	switch { // the log looks again: another node may have been faster
 	case err != nil:
 		return nil, 0, signInDenied(fault.CauseOf(err))
-	case k.Answered(in.Challenge):
+	case k.HasSigned(in.Challenge):
 		return nil, 0, signInDenied(causeReplay)
 	case k.Cloned(counter):
 		return nil, 0, signInDenied(causeCounter)

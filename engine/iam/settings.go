@@ -24,7 +24,7 @@ func (p *Manager) Settings(_ context.Context, c *usecase.Call) (*directory.Setti
 func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directory.Settings, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.ChangeSettings)
 	r.Resource = c.Tenant()
-	about := usecase.Approvable{Act: directory.ActionChangeSettings, Tenant: c.Tenant(), Resource: c.Tenant(), Reason: reason}
+	about := usecase.Approvable{Action: directory.ActionChangeSettings, Tenant: c.Tenant(), Resource: c.Tenant(), Reason: reason}
 	return p.base.ChangeWithApproval(ctx, c, &r, rbac.ChangeSettings, about, func(*directory.User) (command.Command, error) {
 		if err := s.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, "engine.settings", err.Error())

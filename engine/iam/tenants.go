@@ -181,7 +181,7 @@ func (p *Manager) DeleteTenant(
 	r := c.Begin(rbac.DeleteTenant)
 	r.Resource = ref
 	var next directory.Tenant
-	about := usecase.Approvable{Act: directory.ActionDeleteTenant, Reason: in.Reason}
+	about := usecase.Approvable{Action: directory.ActionDeleteTenant, Reason: in.Reason}
 	if tenant := p.findTenant(ref); tenant != nil {
 		about.Tenant, about.Resource = tenant.ID, tenant.ID
 	}

@@ -16,7 +16,7 @@ const approvalLifetime = 7 * 24 * time.Hour
 
 // Approvable describes an act that may need approval.
 type Approvable struct {
-	Act      directory.ApprovalAction
+	Action   directory.ApprovalAction
 	Tenant   string
 	Resource string
 	Reason   string
@@ -37,7 +37,7 @@ func (b *Base) ChangeWithApproval(
 		if err != nil {
 			return nil, err
 		}
-		needed := b.Store.View().Tenant(about.Tenant).Record().EffectiveSettings().Approvers(about.Act)
+		needed := b.Store.View().Tenant(about.Tenant).Record().EffectiveSettings().Approvers(about.Action)
 		if needed == 0 {
 			return cmd, nil
 		}
@@ -50,7 +50,7 @@ func (b *Base) ChangeWithApproval(
 		}
 		now := b.Clock().Latest()
 		waiting = &directory.Approval{
-			ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Act, Resource: about.Resource, Command: encoded,
+			ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Action, Resource: about.Resource, Command: encoded,
 			Required: uint8(needed), Requester: user.ID, Revision: user.Revision, Reason: about.Reason, //nolint:gosec // MaxApprovers
 			State: directory.ApprovalPending, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(approvalLifetime).UnixMilli(),
 		}

@@ -88,8 +88,8 @@ func (b *Base) RecordStart(c *Call, r *audit.Record) error {
 	return b.Record(c, r)
 }
 
-// RecordAround runs work that consists of several commands, with an audit record before and after it.
-func (b *Base) RecordAround(c *Call, r *audit.Record, work func() error) error {
+// AuditBeforeAndAfter runs work that consists of several commands, with an audit record before and after it.
+func (b *Base) AuditBeforeAndAfter(c *Call, r *audit.Record, work func() error) error {
 	r.Result = audit.Started
 	if err := b.Record(c, r); err != nil {
 		return err

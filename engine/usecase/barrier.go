@@ -25,7 +25,7 @@ func (b *Base) EpochFor(c *Call) uint64 {
 //
 //   - Lists and changes wait first: CatchUp.
 //   - Operations with data or keys wait only before a refusal, and run again if records changed: RetryIfChanged. Success costs nothing.
-//   - An unknown credential is looked up again: Reconsider. Callers without a credential wait in RequireUpToDate.
+//   - An unknown credential is looked up again: RetryCredential. Callers without a credential wait in RequireUpToDate.
 //
 // Concurrent calls share one barrier, and a single node never waits.
 

@@ -88,7 +88,7 @@ type TenantView interface {
 	Objects() []*keys.Object
 	ObjectVersions(name string) []*keys.Version
 	Import(id string) *keys.Import
-	// LegacyKeySteadily is LegacyKey for callers to whom its time must not tell whether there is such a key.
+	// LegacyKeyUniformTime is LegacyKey for callers to whom its time must not tell whether there is such a key.
 	LegacyKey(keyID string) *keys.LegacyKey
 	LegacyKeyUniformTime(keyID string) *keys.LegacyKey
 	// LegacyKeys iterates over the keys of imported deployments, which can be millions; LegacyCounts tells how many there are of each kind.

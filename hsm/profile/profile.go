@@ -228,8 +228,8 @@ var Omissible = map[string]uint{
 	"CKA_WRAP": pkcs11.CKA_WRAP, "CKA_UNWRAP": pkcs11.CKA_UNWRAP, "CKA_DERIVE": pkcs11.CKA_DERIVE,
 }
 
-// ForMaker finds the profile of a module by who made it: the library first, because a proxy is not the token behind it.
-func ForMaker(makers ...string) *Profile {
+// ForManufacturer finds the profile of a module by who made it: the library first, because a proxy is not the token behind it.
+func ForManufacturer(makers ...string) *Profile {
 	for _, maker := range makers {
 		for _, p := range profiles() {
 			for _, begin := range p.Makers {

@@ -17,8 +17,8 @@ func TestBuiltin(t *testing.T) {
 		}
 		names[p.Name] = true
 		for _, m := range p.Makers {
-			if makers[m] || ForMaker("", m).Name != p.Name {
-				t.Errorf("%s: modules of %s get %s", p.Name, m, ForMaker("", m).Name)
+			if makers[m] || ForManufacturer("", m).Name != p.Name {
+				t.Errorf("%s: modules of %s get %s", p.Name, m, ForManufacturer("", m).Name)
 			}
 			makers[m] = true
 		}
@@ -27,10 +27,10 @@ func TestBuiltin(t *testing.T) {
 			t.Errorf("%s: written and read it is another one: %v\n%s", p.Name, err, &p)
 		}
 	}
-	if p := ForMaker("PKCS#11 Kit", "SoftHSM project"); p.Name != "p11-kit" {
+	if p := ForManufacturer("PKCS#11 Kit", "SoftHSM project"); p.Name != "p11-kit" {
 		t.Errorf("SoftHSM behind p11-kit gets %s", p.Name)
 	}
-	if p := ForMaker("Somebody", "else"); p.Name != standard {
+	if p := ForManufacturer("Somebody", "else"); p.Name != standard {
 		t.Errorf("an unknown module gets %s", p.Name)
 	}
 }

@@ -20,16 +20,16 @@ type scenario struct {
 }
 
 const (
-	mostConnections = 5000
-	openAtOnce      = 16
+	maxConnections = 5000
+	openAtOnce     = 16
 )
 
 var scenarios = []scenario{
 	{"idle connections", func(ctx context.Context, n *node) {
-		holdConnections(ctx, mostConnections, func() io.Closer { return dialAndWrite(n, "", "GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n") })
+		holdConnections(ctx, maxConnections, func() io.Closer { return dialAndWrite(n, "", "GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n") })
 	}},
 	{"TLS handshakes that stop", func(ctx context.Context, n *node) {
-		holdConnections(ctx, mostConnections, func() io.Closer {
+		holdConnections(ctx, maxConnections, func() io.Closer {
 			c, err := net.DialTimeout("tcp", n.address, time.Second)
 			if err != nil {
 				return nil
@@ -39,12 +39,12 @@ var scenarios = []scenario{
 		})
 	}},
 	{"headers that do not end", func(ctx context.Context, n *node) {
-		holdConnections(ctx, mostConnections, func() io.Closer {
+		holdConnections(ctx, maxConnections, func() io.Closer {
 			return dialAndWrite(n, "", "GET / HTTP/1.1\r\nHost: x\r\nX-Long: "+strings.Repeat("x", 12<<10))
 		})
 	}},
 	{"bodies that do not end, HTTP/1.1", func(ctx context.Context, n *node) {
-		holdConnections(ctx, mostConnections, func() io.Closer {
+		holdConnections(ctx, maxConnections, func() io.Closer {
 			return dialAndWrite(n, "", "POST /api/v1/auth/login HTTP/1.1\r\nHost: x\r\nContent-Length: 65536\r\n\r\n"+strings.Repeat(" ", 60_000))
 		})
 	}},

@@ -92,7 +92,7 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	}
 	walk((&app{}).root())
 	for _, a := range impact.All {
-		if a.HasPlan() && !a.Harmless && !announced[a.Name] {
+		if a.HasPlan() && !a.NonDestructive && !announced[a.Name] {
 			t.Errorf("no command says what %s will do", a.Name)
 		}
 	}

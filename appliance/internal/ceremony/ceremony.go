@@ -17,9 +17,9 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// Paper is what a custodian keeps. Every line but those of the digits begins with a letter. Before a token has wrapped
+// ShareSheet is what a custodian keeps. Every line but those of the digits begins with a letter. Before a token has wrapped
 // its keys, the master key is not known.
-func Paper(c *directory.Custodians, s *custodian.Share) string {
+func ShareSheet(c *directory.Custodians, s *custodian.Share) string {
 	master := "Master key, as 'custodians set' said it: ________________"
 	if c.Wrapped(1) != nil {
 		master = "Master key " + MasterCheckValue(c)
@@ -30,11 +30,11 @@ func Paper(c *directory.Custodians, s *custodian.Share) string {
 		RecoveryFingerprint(c), s.Digits(), master)
 }
 
-// Papers returns what each custodian of a ceremony keeps, with the check value of the master key.
-func Papers(c *directory.Custodians, shares []custodian.Share) []string {
+// ShareSheets returns what each custodian of a ceremony keeps, with the check value of the master key.
+func ShareSheets(c *directory.Custodians, shares []custodian.Share) []string {
 	var list []string
 	for i := range shares {
-		list = append(list, Paper(c, &shares[i]))
+		list = append(list, ShareSheet(c, &shares[i]))
 	}
 	return list
 }

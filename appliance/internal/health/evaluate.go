@@ -20,9 +20,9 @@ var Unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.R
 	NextStep: "Run 'cryptoserve init' on its machine, or let it join a cluster with 'cryptoserve join CODE'.",
 }}}
 
-// auditRecordRoom is more than the audit record of one operation needs, in bytes. With less left and no next segment
+// minAuditFreeBytes is more than the audit record of one operation needs, in bytes. With less left and no next segment
 // the node refuses operations, so it must not be sent any. Batches have longer records and are refused earlier.
-const auditRecordRoom = 8192
+const minAuditFreeBytes = 8192
 
 // diskWarningDays is how many days before the disk of the audit log is full its operator is told.
 const diskWarningDays = 21
@@ -209,4 +209,4 @@ func nonVoterNextStep(status cluster.Status, socket string) string {
 // AuditWritable reports whether the audit log can take another record.
 func AuditWritable(s audit.Status) bool { return !s.Latched && !auditFull(s) }
 
-func auditFull(s audit.Status) bool { return s.SpareMissing && s.BytesLeft < auditRecordRoom }
+func auditFull(s audit.Status) bool { return s.SpareMissing && s.BytesLeft < minAuditFreeBytes }

@@ -35,14 +35,14 @@ func (k MasterKeys) FindMasterKeys(ctx context.Context) error {
 	return hsm.Explain(k.m.token.Load(ctx))
 }
 
-// MakeMasterKey makes a generation in the token.
-func (k MasterKeys) MakeMasterKey(ctx context.Context, generation uint32) error {
+// GenerateMasterKey makes a generation in the token.
+func (k MasterKeys) GenerateMasterKey(ctx context.Context, generation uint32) error {
 	_, err := k.m.token.MakeGeneration(ctx, generation)
 	return hsm.Explain(err)
 }
 
-// CanMakeMasterKey checks the profile and the existing objects.
-func (k MasterKeys) CanMakeMasterKey(ctx context.Context, generation uint32) error {
+// CanGenerateMasterKey checks the profile and the existing objects.
+func (k MasterKeys) CanGenerateMasterKey(ctx context.Context, generation uint32) error {
 	return hsm.Explain(k.m.token.CanMakeGeneration(ctx, generation))
 }
 
@@ -62,8 +62,8 @@ func (k MasterKeys) MasterKeyCreator(ctx context.Context, generation uint32) (ke
 // InheritedKeys reports whether the cluster started with another cluster's master key.
 func (k MasterKeys) InheritedKeys() bool { return k.m.hsmCluster().Inherited }
 
-// AskMasterKey has the token make a pair for the keys, and the node key sign the request.
-func (k MasterKeys) AskMasterKey(ctx context.Context, generation uint32) (in directory.MasterRequest, err error) {
+// RequestMasterKey has the token make a pair for the keys, and the node key sign the request.
+func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in directory.MasterRequest, err error) {
 	keys, err := k.m.token.PrepareGeneration(ctx)
 	if errors.Is(err, hsm.ErrNoTransfer) {
 		return in, fault.Wrap(fault.Unavailable, "appliance.master-key",

@@ -121,7 +121,7 @@ func (s *Service) RejectedBy() int {
 	if s.Standalone() {
 		return 0
 	}
-	return s.port.RefusedBy()
+	return s.port.RejectionCount()
 }
 
 // ClockAhead reports whether the clock of any member is more than limit ahead of the local one.

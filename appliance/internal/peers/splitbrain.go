@@ -105,7 +105,7 @@ func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertif
 	active, err := cluster.HasLease(ctx, cluster.Over(port), m)
 	if err != nil {
 		// To reject this node, the other side must have removed it after the split, with a quorum or with force-new.
-		return port.RefusedBy() > 0
+		return port.RejectionCount() > 0
 	}
 	if active { // best effort: a previous version does not know the RPC
 		_, _ = methodSplitBrain.callOver(ctx, port, memberFromRecord(m), None{})

@@ -118,9 +118,9 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	}
 }
 
-// shortestPlausible is the shortest retention or waiting period that a production node is likely to mean. Anything
+// minPlausiblePeriod is the shortest retention or waiting period that a production node is likely to mean. Anything
 // shorter is usually months written as "m", which is minutes.
-const shortestPlausible = 24 * time.Hour
+const minPlausiblePeriod = 24 * time.Hour
 
 // retention reports implausibly short periods. It rejects only an audit.keep among the answers: that one deletes data,
 // and a configuration file that a node starts with must stay valid.
@@ -134,7 +134,7 @@ func (k *checks) retention(c *config.Config, input map[string]any) {
 		{"config.audit.searchable", c.Audit.Searchable, false},
 		{"config.keys.destroy_minimum", c.Keys.MinimumDestroyWait(), false},
 	} {
-		if p.period <= 0 || p.period >= shortestPlausible {
+		if p.period <= 0 || p.period >= minPlausiblePeriod {
 			continue
 		}
 		detail := fmt.Sprintf("is only %s (m means minutes, not months): write long periods in days, such as 400d",

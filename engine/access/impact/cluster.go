@@ -37,7 +37,7 @@ var clusterOperations = []Operation{
 			effect("It hands over the lead and answers what it has begun. Then it is gone for some seconds, and so is a page that comes from it."), f.quorumWithout(m.ID, false),
 		}
 	})},
-	{Action: rbac.TransferLeadership, Harmless: true, plan: func(f *Facts, id string) (*Plan, error) {
+	{Action: rbac.TransferLeadership, NonDestructive: true, plan: func(f *Facts, id string) (*Plan, error) {
 		name := "another node"
 		if id != "" {
 			m := f.Cluster.Member(id)
@@ -62,7 +62,7 @@ var clusterOperations = []Operation{
 	{Action: rbac.ContainNode},
 	{Action: rbac.ContainRecovered},
 
-	{Action: rbac.RotateMasterKey, Harmless: true, plan: func(*Facts, string) (*Plan, error) {
+	{Action: rbac.RotateMasterKey, NonDestructive: true, plan: func(*Facts, string) (*Plan, error) {
 		return newPlan("the master key", effect("Every node keeps serving. New key versions use the new master key as soon as all nodes have it; the former one "+
 			"stays for what needs it.")), nil
 	}},

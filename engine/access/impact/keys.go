@@ -13,7 +13,7 @@ import (
 
 // keyOperations are about contexts, keys and policies.
 var keyOperations = []Operation{
-	{Action: rbac.RotateContext, Harmless: true, plan: onContext(func(_ *Facts, c *directory.Context, use string) []Effect {
+	{Action: rbac.RotateContext, NonDestructive: true, plan: onContext(func(_ *Facts, c *directory.Context, use string) []Effect {
 		return []Effect{effect("A new key version protects from now on, and older ones still open what they protected. Who may use it: %s.", use)}
 	})},
 	{Action: rbac.DisableContext, plan: onContext(func(f *Facts, c *directory.Context, use string) []Effect {
@@ -24,7 +24,7 @@ var keyOperations = []Operation{
 	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onContext(func(f *Facts, c *directory.Context, _ string) []Effect {
 		return f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name))
 	})},
-	{Action: rbac.RotateKey, Harmless: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
 		return []Effect{effect("A new version protects from now on. Programs that keep the public key need the new one. What older versions protected " +
 			"can still be verified and opened.")}
 	})},

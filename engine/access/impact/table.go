@@ -1,6 +1,6 @@
 // Package impact computes the plans of destructive operations: what an operation will do, derived from the records.
 // The API serves the plans, and the command line and the console show them. Nothing here changes records or checks
-// permissions. Confirmation levels come from the action table of package rights.
+// permissions. Confirmation levels come from the action table of package rbac.
 //
 // Each area has a file with its operations and their plan functions.
 package impact
@@ -18,8 +18,8 @@ type Operation struct {
 	Name   string            // defaults to the name of the action; set only where that is not specific enough
 	Action rbac.Action       // the action that the caller must be allowed to perform
 	Level  rbac.Confirmation // copied from the action table
-	// Harmless acts take nothing away: people see what will happen, and nothing warns of it.
-	Harmless bool
+	// NonDestructive acts take nothing away: people see what will happen, and nothing warns of it.
+	NonDestructive bool
 	// approvalRule is the act that the settings of a tenant can ask others to approve; empty when they cannot.
 	approvalRule directory.ApprovalAction
 	// plan says what the act does to its target. It is nil where the act's own route returns a plan, which depends on further choices.

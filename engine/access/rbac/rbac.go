@@ -64,7 +64,7 @@ type Subject struct {
 // ApplicationMay reports whether an application may do an action on a context of its tenant: its record must grant the
 // use and its token must not exclude the context. The context is empty for an action that has none.
 func ApplicationMay(s *Subject, app *directory.Application, a Action, context string) bool {
-	need := rows[a].who & applications
+	need := rows[a].allowed & applications
 	if need == anyApp {
 		return true
 	}

@@ -30,7 +30,9 @@ func principalsOf(roles ...directory.Role) (p principals) {
 }
 
 // UserMay reports whether one of the roles allows the action.
-func UserMay(roles []directory.Role, a Action) bool { return rows[a].who&principalsOf(roles...) != 0 }
+func UserMay(roles []directory.Role, a Action) bool {
+	return rows[a].allowed&principalsOf(roles...) != 0
+}
 
 // Privileged reports whether one of the roles may repair the tenant or the appliance.
 func Privileged(roles []directory.Role) bool {
@@ -41,7 +43,7 @@ func Privileged(roles []directory.Role) bool {
 
 // OnlyOwnApplications reports whether the roles allow the action only for records that the user created.
 func OnlyOwnApplications(roles []directory.Role, a Action) bool {
-	return rows[a].who&principalsOf(roles...) == creator
+	return rows[a].allowed&principalsOf(roles...) == creator
 }
 
 // MayGrant reports whether a user with these roles may grant a context to an application: administrators any, developers
@@ -83,8 +85,8 @@ var listedLast = map[directory.Role][]Action{
 func Actions(r directory.Role) []Action {
 	last := listedLast[r]
 	list := slices.DeleteFunc(All(), func(a Action) bool { return slices.Contains(last, a) })
-	return slices.DeleteFunc(append(list, last...), func(a Action) bool { return rows[a].who&principalsOf(r) == 0 })
+	return slices.DeleteFunc(append(list, last...), func(a Action) bool { return rows[a].allowed&principalsOf(r) == 0 })
 }
 
 // ApplianceMay reports whether the appliance itself may do the action.
-func ApplianceMay(a Action) bool { return rows[a].who&appliance != 0 }
+func ApplianceMay(a Action) bool { return rows[a].allowed&appliance != 0 }

@@ -11,7 +11,7 @@ type Action string
 
 // row holds the attributes of one action. The zero row, which an unknown action has, allows nothing.
 type row struct {
-	who          principals
+	allowed      principals
 	traits       traits
 	confirmation Confirmation
 	event        Event
@@ -69,7 +69,7 @@ const (
 )
 
 // Confirmation is the confirmation level of an action. The API sends its numeric value, and plan digests include it.
-// An action above NoConfirm has its plans in package danger, which may cover only its destructive form.
+// An action above NoConfirm has its plans in package impact, which may cover only its destructive form.
 type Confirmation uint8
 
 // The confirmation levels.

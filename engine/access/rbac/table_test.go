@@ -17,11 +17,11 @@ func TestRowsAreConsistent(t *testing.T) {
 			t.Errorf("%s is defined twice", a)
 		case r.event == EventUnknown:
 			t.Errorf("%s has no event", a)
-		case bits.OnesCount16(uint16(r.who&applications)) > 1:
+		case bits.OnesCount16(uint16(r.allowed&applications)) > 1:
 			t.Errorf("%s names more than one application grant", a)
 		case r.traits&protects != 0 && r.traits&processes != 0:
 			t.Errorf("%s has two key classes", a)
-		case r.traits&(protects|processes) != 0 && r.who&^(applications&^anyApp) != 0:
+		case r.traits&(protects|processes) != 0 && r.allowed&^(applications&^anyApp) != 0:
 			t.Errorf("%s uses a key, but is allowed without a grant", a)
 		case r.confirmation != NoConfirm && r.traits&mutating == 0:
 			t.Errorf("%s needs confirmation, but is not mutating", a)

@@ -99,19 +99,19 @@ func Open(signed []byte, keys ...note.Verifier) (Checkpoint, error) {
 	return c, c.signedBy(keys, by)
 }
 
-// signatory is a key as a signature line names it.
-type signatory struct {
+// signerID is a key as a signature line names it.
+type signerID struct {
 	name string
 	id   uint32
 }
 
 // open returns a checkpoint and whose signatures on it are good, of those keys.
-func open(signed []byte, keys []note.Verifier) (Checkpoint, map[signatory]bool, error) {
+func open(signed []byte, keys []note.Verifier) (Checkpoint, map[signerID]bool, error) {
 	c, err := Parse(signed)
 	if err != nil {
 		return Checkpoint{}, nil, err
 	}
-	by := map[signatory]bool{}
+	by := map[signerID]bool{}
 	n, err := note.Open(signed, note.VerifierList(keys...))
 	if _, unsigned := errors.AsType[*note.UnverifiedNoteError](err); unsigned {
 		return c, by, nil
@@ -120,15 +120,15 @@ func open(signed []byte, keys []note.Verifier) (Checkpoint, map[signatory]bool, 
 		return Checkpoint{}, nil, fmt.Errorf("checkpoint of %q: %w", c.Origin, err)
 	}
 	for _, s := range n.Sigs {
-		by[signatory{s.Name, s.Hash}] = true
+		by[signerID{s.Name, s.Hash}] = true
 	}
 	return c, by, nil
 }
 
 // signedBy returns nil if one of the keys signed that has the name of the log: no log speaks for another.
-func (c Checkpoint) signedBy(keys []note.Verifier, by map[signatory]bool) error {
+func (c Checkpoint) signedBy(keys []note.Verifier, by map[signerID]bool) error {
 	for _, k := range keys {
-		if k.Name() == c.Origin && by[signatory{k.Name(), k.KeyHash()}] {
+		if k.Name() == c.Origin && by[signerID{k.Name(), k.KeyHash()}] {
 			return nil
 		}
 	}

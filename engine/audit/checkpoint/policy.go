@@ -196,10 +196,10 @@ func (p *Policy) Check(signed []byte) (Checkpoint, error) {
 }
 
 // missing says what a witness or a group lacks; empty when it cosigned. A name is a member of one group at most, so this ends.
-func (p *Policy) missing(name string, by map[signatory]bool) string {
+func (p *Policy) missing(name string, by map[signerID]bool) string {
 	party := p.parties[name]
 	if party.key != nil {
-		if by[signatory{party.key.Name(), party.key.KeyHash()}] {
+		if by[signerID{party.key.Name(), party.key.KeyHash()}] {
 			return ""
 		}
 		return fmt.Sprintf("%q did not", name)

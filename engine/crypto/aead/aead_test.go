@@ -190,7 +190,7 @@ func TestLimits(t *testing.T) {
 	if _, err := Seal(nil, algs.AES256CCM, key, make([]byte, CCMMaxPlaintext+1), nil); fault.Of(err) != fault.TooLarge {
 		t.Errorf("CCM of one byte too many: %v", err)
 	}
-	if _, err := SealOriginal(OriginalCCM, key, make([]byte, CCMMaxPlaintext+1), nil); fault.Of(err) != fault.TooLarge {
+	if _, err := SealUpstream(UpstreamCCM, key, make([]byte, CCMMaxPlaintext+1), nil); fault.Of(err) != fault.TooLarge {
 		t.Errorf("original CCM of one byte too many: %v", err)
 	}
 	long, err := sealCCM(nil, key, make([]byte, 12), make([]byte, CCMMaxPlaintext+1), nil)

@@ -25,7 +25,7 @@
 //
 // # Formats 1 to 3
 //
-// The public original of the system had bodies of its own, which SealOriginal and OpenOriginal know: CBC and CTR without
+// The public original of the system had bodies of its own, which SealUpstream and OpenUpstream know: CBC and CTR without
 // associated data in the MAC, and XTS (SP 800-38E, with a MAC), which is only read. Their key is one that the caller has
 // already split. See Construction.
 package aead

@@ -96,7 +96,7 @@ func TestVectorsWycheproofOriginalCCM(t *testing.T) {
 				account.LeaveOut("run as AES-256-CCM, or other sizes of nonce or tag than 96 and 128 bits")
 				continue
 			}
-			got, err := OpenOriginal(nil, OriginalCCM, v.Key, v.IV, append(bytes.Clone(v.CT), v.Tag...), v.AAD)
+			got, err := OpenUpstream(nil, UpstreamCCM, v.Key, v.IV, append(bytes.Clone(v.CT), v.Tag...), v.AAD)
 			if err == nil && !bytes.Equal(got, v.Msg) {
 				err = errDiffers
 			}

@@ -136,7 +136,7 @@ func (f *Frame) nonceField(s *scanner) {
 func (f *Frame) resolve() bool {
 	switch {
 	case f.OriginalHybrid:
-		k, ok := originalKEM[f.Algorithm]
+		k, ok := upstreamKEM[f.Algorithm]
 		return ok && f.encapsulated == k.bytes && f.nonceBytes == NonceBytes
 	case f.Format == 4:
 		f.layout = layouts4[f.Algorithm]

@@ -64,7 +64,7 @@ func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, erro
 		if err := p.check(dek, s.dek); err != nil {
 			return nil, err
 		}
-		return seal3(dst, &p, s, dek, plaintext, associated, aead.SealOriginal)
+		return seal3(dst, &p, s, dek, plaintext, associated, aead.SealUpstream)
 	default:
 		return nil, p.unsupportedError()
 	}

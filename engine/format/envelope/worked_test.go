@@ -113,7 +113,7 @@ func examples() []example {
 	add(example{Format: 3, Algorithm: algs.AES128GCM, Mode: "gcm-siv", Kind: "imported"}, 16, 12)
 	add(example{Format: 3, Algorithm: algs.AES256XTS, Mode: "xts", Kind: "imported", Plaintext: hex.EncodeToString(pattern(64))}, 64, 12)
 	for _, row := range algs.Rows() {
-		if k, ok := originalKEM[row.Name]; ok {
+		if k, ok := upstreamKEM[row.Name]; ok {
 			add(example{
 				Format: 1, Algorithm: row.Name, Mode: string(row.Name), Kind: "imported hybrid", AAD: aad,
 				Encapsulated: hex.EncodeToString(counting(0, k.bytes)),

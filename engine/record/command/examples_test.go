@@ -450,7 +450,7 @@ var (
 	fullPasskey  = directory.Passkey{
 		ID: "passkey_0123456789abcdef", Name: "phone", RelyingParty: "keys.example.org", Credential: fill(32, 73), PublicKey: fill(77, 74),
 		Algorithm: algs.ECDSAP256, Synced: true, Counter: 7, CreatedAt: 1760000000057, UsedAt: 1760000000058,
-		Answers: []directory.PasskeyAnswer{{Challenge: [32]byte(fill(32, 75)), At: 1760000000058}},
+		Answers: []directory.PasskeyAssertion{{Challenge: [32]byte(fill(32, 75)), At: 1760000000058}},
 	}
 	passkeySession = directory.Session{
 		Hash: [32]byte(fill(32, 76)), User: userID, Tenant: tenantID, CreatedAt: 1760000000059, ExpiresAt: 1760604800059, SeenAt: 1760000000060,

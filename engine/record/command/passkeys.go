@@ -15,12 +15,12 @@ type AddPasskey struct {
 // UsePasskey creates the session of a user who has shown a passkey. A challenge that was answered before and a counter that did not rise
 // are refused as fault.Unauthenticated.
 type UsePasskey struct {
-	Tenant  string                  `cbor:"1,keyasint"`
-	User    string                  `cbor:"2,keyasint"`
-	Passkey string                  `cbor:"3,keyasint"`
-	Answer  directory.PasskeyAnswer `cbor:"4,keyasint"`
-	Counter uint32                  `cbor:"5,keyasint,omitempty"`
-	Session directory.Session       `cbor:"6,keyasint"`
+	Tenant  string                     `cbor:"1,keyasint"`
+	User    string                     `cbor:"2,keyasint"`
+	Passkey string                     `cbor:"3,keyasint"`
+	Answer  directory.PasskeyAssertion `cbor:"4,keyasint"`
+	Counter uint32                     `cbor:"5,keyasint,omitempty"`
+	Session directory.Session          `cbor:"6,keyasint"`
 }
 
 // RemovePasskey removes a passkey of a user, or all of them, and ends the sessions and device sign-ins that came of it. The session Keep

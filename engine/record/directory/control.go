@@ -10,8 +10,8 @@ type Control struct {
 	Made bool `cbor:"2,keyasint,omitempty"`
 }
 
-// anyone stands for every user. It replaces a list that would be longer than maxControls.
-const anyone = "*"
+// anyUser stands for every user. It replaces a list that would be longer than maxControls.
+const anyUser = "*"
 
 // maxControls bounds what a record lists.
 const maxControls = 64
@@ -38,13 +38,13 @@ func AddControls(list, more []Control) []Control {
 		}
 	}
 	if len(list) > maxControls {
-		return append(Recoveries(list), Control{User: anyone})
+		return append(Recoveries(list), Control{User: anyUser})
 	}
 	return list
 }
 
 func (u *User) controlOf(id string) (Control, bool) {
-	i := slices.IndexFunc(u.Controls, func(c Control) bool { return c.User == id || c.User == anyone })
+	i := slices.IndexFunc(u.Controls, func(c Control) bool { return c.User == id || c.User == anyUser })
 	if i < 0 {
 		return Control{}, false
 	}

@@ -38,7 +38,7 @@ func TestCommonController(t *testing.T) {
 		"let in by who came back and wants it":  {person("eve", Recovery(1)), person("cyd", letIn("eve")...), "eve"},
 		"both let in by a first who came back":  {person("bob", letIn(first)...), person("cyd", letIn(first)...), ""},
 		"let in by a first who came back":       {person(first, Recovery(1)), person("cyd", letIn(first)...), ""},
-		"more than a record lists":              {person("bob"), person("cyd", Control{User: anyone}), "bob"},
+		"more than a record lists":              {person("bob"), person("cyd", Control{User: anyUser}), "bob"},
 	} {
 		if got := CommonController(c.requester, c.approver, first); got != c.both {
 			t.Errorf("%s: %q", name, got)
@@ -62,7 +62,7 @@ func TestControlIsInherited(t *testing.T) {
 	if len(many) != maxControls || len(AddControls(many, many)) != maxControls {
 		t.Fatal(len(many))
 	}
-	if more := AddControls(many, []Control{{User: "x"}}); len(more) != 1 || more[0].User != anyone {
+	if more := AddControls(many, []Control{{User: "x"}}); len(more) != 1 || more[0].User != anyUser {
 		t.Error(more)
 	}
 	// Nobody hides that they came back behind a long list.

@@ -2,8 +2,8 @@ package directory
 
 import "slices"
 
-// dualControlHoldover is how long, in milliseconds, acts still need two operators after somebody has removed the last other one.
-const dualControlHoldover = 24 * 60 * 60 * 1000
+// dualControlGraceMillis is how long, in milliseconds, acts still need two operators after somebody has removed the last other one.
+const dualControlGraceMillis = 24 * 60 * 60 * 1000
 
 // DualControl decides about acts that open the data of all tenants: a node that joins gets the keys, a restore may bring back any state. On an
 // appliance that asks for it they need two operators, as long as there are two who are different people.
@@ -38,5 +38,5 @@ func (p DualControl) Satisfied(initiator, approver *User) bool {
 		return true
 	}
 	ended := p.Cluster.OperatorEnded
-	return len(p.SecondApprovers(approver)) == 0 && (ended == 0 || ended+dualControlHoldover <= p.At)
+	return len(p.SecondApprovers(approver)) == 0 && (ended == 0 || ended+dualControlGraceMillis <= p.At)
 }

@@ -4,7 +4,7 @@ import "testing"
 
 // TestDualControl: one operator alone never waits, two do what opens all tenants together, and none of them gets rid of the other first.
 func TestDualControl(t *testing.T) {
-	const now = 10 * dualControlHoldover
+	const now = 10 * dualControlGraceMillis
 	ann, bob, puppet := &User{ID: "ann"}, &User{ID: "bob"}, &User{ID: "puppet", Controls: []Control{{User: "ann", Made: true}}}
 	team := &User{ID: "team", Controls: []Control{{User: "first", Made: true}}}
 	owner := &User{ID: "first"}
@@ -25,8 +25,8 @@ func TestDualControl(t *testing.T) {
 		"their account beside another one":   {operators: []*User{ann, bob, puppet}, begun: ann, approver: puppet},
 		"made by the first user":             {operators: []*User{owner, team}, begun: team, approver: team},
 		"the first user, who made the rest":  {operators: []*User{owner, team}, begun: owner, approver: owner, enough: true},
-		"just after the other one was ended": {operators: []*User{ann}, begun: ann, approver: ann, ended: now - dualControlHoldover + 1},
-		"a day after that":                   {operators: []*User{ann}, begun: ann, approver: ann, ended: now - dualControlHoldover, enough: true},
+		"just after the other one was ended": {operators: []*User{ann}, begun: ann, approver: ann, ended: now - dualControlGraceMillis + 1},
+		"a day after that":                   {operators: []*User{ann}, begun: ann, approver: ann, ended: now - dualControlGraceMillis, enough: true},
 		"came by a recovery, beside another": {operators: []*User{ann, back}, begun: ann, approver: back},
 		"one who came by a recovery began":   {operators: []*User{ann, bob, back}, begun: back, approver: ann},
 		"another, who was alone before":      {operators: []*User{ann, back}, begun: ann, approver: ann, enough: true},

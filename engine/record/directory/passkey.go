@@ -10,15 +10,15 @@ import (
 // Limits of passkeys. An authenticator's name for a credential has 1023 bytes at most (WebAuthn Level 3, section 4, Credential ID); a public
 // key of RSA-4096 has 530.
 const (
-	PasskeysMax       = 20 // of a user
-	PasskeyNameMax    = 64 // bytes
-	CredentialMax     = 1023
-	passkeyKeyMax     = 1024
-	passkeyAnswersMax = 20
+	PasskeysMax          = 20 // of a user
+	PasskeyNameMax       = 64 // bytes
+	CredentialMax        = 1023
+	passkeyKeyMax        = 1024
+	maxPasskeyAssertions = 20
 )
 
-// PasskeyAnswerLifetime is for how long a challenge that was answered is remembered, in milliseconds. None is good for longer.
-const PasskeyAnswerLifetime = 10 * 60 * 1000
+// PasskeyAssertionLifetime is for how long a challenge that was answered is remembered, in milliseconds. None is good for longer.
+const PasskeyAssertionLifetime = 10 * 60 * 1000
 
 // Passkey is a WebAuthn credential that a user signs in with. The private key never leaves their authenticator.
 type Passkey struct {
@@ -37,11 +37,11 @@ type Passkey struct {
 	CreatedAt int64  `cbor:"9,keyasint"`
 	UsedAt    int64  `cbor:"10,keyasint,omitempty"`
 	// Answers are the challenges that it answered lately: each is good once in the whole cluster.
-	Answers []PasskeyAnswer `cbor:"11,keyasint,omitempty"`
+	Answers []PasskeyAssertion `cbor:"11,keyasint,omitempty"`
 }
 
-// PasskeyAnswer is a challenge that was answered, and when.
-type PasskeyAnswer struct {
+// PasskeyAssertion is a challenge that was answered, and when.
+type PasskeyAssertion struct {
 	Challenge [32]byte `cbor:"1,keyasint"` // SHA-256
 	At        int64    `cbor:"2,keyasint"`
 }
@@ -52,16 +52,16 @@ func (k *Passkey) Valid() bool {
 		len(k.Credential) > 0 && len(k.Credential) <= CredentialMax && len(k.PublicKey) > 0 && len(k.PublicKey) <= passkeyKeyMax
 }
 
-// Answered reports whether the passkey has answered a challenge before.
-func (k *Passkey) Answered(challenge [32]byte) bool {
-	return slices.ContainsFunc(k.Answers, func(a PasskeyAnswer) bool { return a.Challenge == challenge })
+// HasSigned reports whether the passkey has answered a challenge before.
+func (k *Passkey) HasSigned(challenge [32]byte) bool {
+	return slices.ContainsFunc(k.Answers, func(a PasskeyAssertion) bool { return a.Challenge == challenge })
 }
 
-// Answer returns the passkey after another answer. It is nil when there were too many lately to remember.
-func (k *Passkey) Answer(a PasskeyAnswer, counter uint32) *Passkey {
+// WithAssertion returns the passkey after another answer. It is nil when there were too many lately to remember.
+func (k *Passkey) WithAssertion(a PasskeyAssertion, counter uint32) *Passkey {
 	next := *k
-	next.Answers = slices.DeleteFunc(slices.Clone(k.Answers), func(old PasskeyAnswer) bool { return old.At+PasskeyAnswerLifetime <= a.At })
-	if len(next.Answers) >= passkeyAnswersMax {
+	next.Answers = slices.DeleteFunc(slices.Clone(k.Answers), func(old PasskeyAssertion) bool { return old.At+PasskeyAssertionLifetime <= a.At })
+	if len(next.Answers) >= maxPasskeyAssertions {
 		return nil
 	}
 	next.Answers, next.Counter, next.UsedAt = append(next.Answers, a), counter, max(k.UsedAt, a.At)

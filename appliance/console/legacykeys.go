@@ -8,8 +8,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// oldKeysPage shows what still opens data although something newer protects: what would be missed.
-func oldKeysPage(v *request) (*page, error) {
+// legacyKeysPage shows what still opens data although something newer protects: what would be missed.
+func legacyKeysPage(v *request) (*page, error) {
 	used := &table{Columns: []string{"Key version", "Context", "State", "Opened", "Last opened"}, Empty: "No program opens data under a key version that another one replaced."}
 	err := fillTable(v, used, v.api.AllKeyUsage, func(ver *wire.Version) []cell {
 		return []cell{
@@ -72,11 +72,11 @@ func addImports(v *request, p *page) error {
 	return nil
 }
 
-func oldKeysURL(string) string { return pageURL("old-keys") }
+func legacyKeysURL(string) string { return pageURL("old-keys") }
 
-var oldKeyOperations = []*operation{
+var legacyKeyOperations = []*operation{
 	{
-		name: "destroy-legacy", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy the imported master key {}", planName: "legacy.destroy", returnURL: oldKeysURL,
+		name: "destroy-legacy", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy the imported master key {}", planName: "legacy.destroy", returnURL: legacyKeysURL,
 		command: "cryptoserve legacy destroy {} --reason TEXT", notice: "The master key is scheduled for destruction.",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, number string, f formValues) (outcome, error) {
@@ -89,7 +89,7 @@ var oldKeyOperations = []*operation{
 		},
 	},
 	{
-		name: "keep-legacy", permission: rbac.CancelDestruction, label: "Cancel destruction", returnURL: oldKeysURL,
+		name: "keep-legacy", permission: rbac.CancelDestruction, label: "Cancel destruction", returnURL: legacyKeysURL,
 		title: "Keep the imported master key {}", command: "cryptoserve legacy cancel-destroy {}",
 		notice: "The destruction is canceled. The imported keys decrypt again.",
 		run: func(v *request, number string, _ formValues) (outcome, error) {
@@ -101,7 +101,7 @@ var oldKeyOperations = []*operation{
 		},
 	},
 	{
-		name: "drop-import", permission: rbac.DropImport, label: "Take back", title: "Take the import back", returnURL: oldKeysURL, command: "cryptoserve key import-drop {}",
+		name: "drop-import", permission: rbac.DropImport, label: "Take back", title: "Take the import back", returnURL: legacyKeysURL, command: "cryptoserve key import-drop {}",
 		notice: "No key can be brought with it any more.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropImport(v.ctx, id)

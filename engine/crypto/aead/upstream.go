@@ -21,20 +21,20 @@ type Construction uint8
 // The constructions. Nonces have 12 bytes, but 16 for CBC. Keys in bytes: "AES" is 16, 24 or 32.
 const (
 	ConstructionUnknown Construction = iota
-	OriginalGCM                      // key AES; the same bytes as AES-GCM here
-	OriginalCCM                      // key AES; the same bytes as AES-256-CCM here
-	OriginalChaCha                   // key 32; the same bytes as ChaCha20-Poly1305 here
-	OriginalCBC                      // key AES || mac 32; tag = HMAC-SHA256(mac, IV || ciphertext), no associated data
-	OriginalCTR                      // key 32 || mac 32; tag = HMAC-SHA256(mac, nonce || ciphertext), no associated data
-	OriginalXTS                      // key 64 || mac 32; tag = HMAC-SHA256(mac, tweak || ciphertext), tweak = nonce || 0^4; read only
+	UpstreamGCM                      // key AES; the same bytes as AES-GCM here
+	UpstreamCCM                      // key AES; the same bytes as AES-256-CCM here
+	UpstreamChaCha                   // key 32; the same bytes as ChaCha20-Poly1305 here
+	UpstreamCBC                      // key AES || mac 32; tag = HMAC-SHA256(mac, IV || ciphertext), no associated data
+	UpstreamCTR                      // key 32 || mac 32; tag = HMAC-SHA256(mac, nonce || ciphertext), no associated data
+	UpstreamXTS                      // key 64 || mac 32; tag = HMAC-SHA256(mac, tweak || ciphertext), tweak = nonce || 0^4; read only
 )
 
 // NonceBytes returns the length of the nonce, 0 for an unknown construction.
 func (c Construction) NonceBytes() int {
 	switch c {
-	case OriginalGCM, OriginalCCM, OriginalChaCha, OriginalCTR, OriginalXTS:
+	case UpstreamGCM, UpstreamCCM, UpstreamChaCha, UpstreamCTR, UpstreamXTS:
 		return nonceBytes
-	case OriginalCBC:
+	case UpstreamCBC:
 		return blockBytes
 	default:
 		return 0
@@ -43,13 +43,13 @@ func (c Construction) NonceBytes() int {
 
 // Authenticates reports whether the construction authenticates associated data.
 func (c Construction) Authenticates() bool {
-	return c == OriginalGCM || c == OriginalCCM || c == OriginalChaCha
+	return c == UpstreamGCM || c == UpstreamCCM || c == UpstreamChaCha
 }
 
-// SealOriginal returns nonce || ciphertext || tag with a random nonce. A plaintext over the limit is fault.TooLarge. XTS is
+// SealUpstream returns nonce || ciphertext || tag with a random nonce. A plaintext over the limit is fault.TooLarge. XTS is
 // not written. Associated data for a construction that does not authenticate it is refused: the caller has told its own
 // caller before.
-func SealOriginal(c Construction, key, plaintext, associated []byte) ([]byte, error) {
+func SealUpstream(c Construction, key, plaintext, associated []byte) ([]byte, error) {
 	if len(associated) > 0 && !c.Authenticates() {
 		return nil, fmt.Errorf("aead: construction %d does not authenticate associated data", c)
 	}
@@ -59,63 +59,63 @@ func SealOriginal(c Construction, key, plaintext, associated []byte) ([]byte, er
 	if s := c.limit(); s != nil && uint64(len(plaintext)) > s.max {
 		return nil, tooLarge(s.tooLarge)
 	}
-	if c == OriginalGCM {
+	if c == UpstreamGCM {
 		return sealGCM(make([]byte, 0, nonceBytes+len(plaintext)+tagBytes), key, plaintext, associated)
 	}
 	dst := make([]byte, 0, c.NonceBytes()+len(plaintext)+blockBytes+macBytes)
 	var nonce [blockBytes]byte
 	n := c.NonceBytes()
 	_, _ = rand.Read(nonce[:n]) // never returns an error: crypto/rand documents that it ends the program instead
-	return sealOriginal(dst, c, key, nonce[:n], plaintext, associated)
+	return sealUpstream(dst, c, key, nonce[:n], plaintext, associated)
 }
 
 // limit returns the suite whose limit of plaintext the construction shares; CBC has none.
 func (c Construction) limit() *suite {
 	switch c {
-	case OriginalGCM:
+	case UpstreamGCM:
 		return aes256GCM
-	case OriginalCCM:
+	case UpstreamCCM:
 		return suites[algs.AES256CCM]
-	case OriginalChaCha:
+	case UpstreamChaCha:
 		return suites[algs.ChaCha20Poly1305]
-	case OriginalCTR:
+	case UpstreamCTR:
 		return suites[algs.AES256CTR]
 	default:
 		return nil
 	}
 }
 
-func sealOriginal(dst []byte, c Construction, key, nonce, plaintext, associated []byte) ([]byte, error) {
+func sealUpstream(dst []byte, c Construction, key, nonce, plaintext, associated []byte) ([]byte, error) {
 	switch c {
-	case OriginalCCM:
+	case UpstreamCCM:
 		return sealCCM(dst, key, nonce, plaintext, associated)
-	case OriginalChaCha:
+	case UpstreamChaCha:
 		return sealChaCha(dst, key, nonce, plaintext, associated)
-	case OriginalCBC:
+	case UpstreamCBC:
 		return sealMAC(dst, key, nonce, plaintext, hmac.New(sha256.New, macKey(key)), encryptCBC)
-	case OriginalCTR:
+	case UpstreamCTR:
 		return sealMAC(dst, key, nonce, plaintext, hmac.New(sha256.New, macKey(key)), cryptCTR)
 	default:
 		return nil, fmt.Errorf("aead: construction %d is not written", c)
 	}
 }
 
-// OpenOriginal appends the plaintext of body = ciphertext || tag to dst and returns it. Constructions that do not
+// OpenUpstream appends the plaintext of body = ciphertext || tag to dst and returns it. Constructions that do not
 // authenticate associated data ignore it: what that means is for the caller to decide. Whatever does not open is ErrOpen.
-func OpenOriginal(dst []byte, c Construction, key, nonce, body, associated []byte) ([]byte, error) {
+func OpenUpstream(dst []byte, c Construction, key, nonce, body, associated []byte) ([]byte, error) {
 	if !c.validKey(key) || len(nonce) != c.NonceBytes() {
 		return nil, fmt.Errorf("aead: construction %d has no key of %d and nonce of %d bytes", c, len(key), len(nonce))
 	}
 	switch c {
-	case OriginalGCM:
+	case UpstreamGCM:
 		return openGCM(dst, key, slices.Concat(nonce, body), associated)
-	case OriginalCCM:
+	case UpstreamCCM:
 		return openCCM(dst, key, slices.Concat(nonce, body), associated)
-	case OriginalChaCha:
+	case UpstreamChaCha:
 		return openChaCha(dst, key, slices.Concat(nonce, body), associated)
-	case OriginalCBC:
+	case UpstreamCBC:
 		return openMAC(dst, key, slices.Concat(nonce, body), blockBytes, hmac.New(sha256.New, macKey(key)), decryptCBC)
-	case OriginalCTR:
+	case UpstreamCTR:
 		return openMAC(dst, key, slices.Concat(nonce, body), nonceBytes, hmac.New(sha256.New, macKey(key)), cryptCTR)
 	default:
 		tweak := append(slices.Clone(nonce), 0, 0, 0, 0)
@@ -126,16 +126,16 @@ func OpenOriginal(dst []byte, c Construction, key, nonce, body, associated []byt
 // validKey reports whether key has a length that the construction takes.
 func (c Construction) validKey(key []byte) bool {
 	switch c {
-	case OriginalGCM, OriginalCCM:
+	case UpstreamGCM, UpstreamCCM:
 		return len(key) == 16 || len(key) == 24 || len(key) == 32
-	case OriginalChaCha:
+	case UpstreamChaCha:
 		return len(key) == chacha20poly1305.KeySize
-	case OriginalCBC:
+	case UpstreamCBC:
 		n := len(key) - macBytes
 		return n == 16 || n == 24 || n == 32
-	case OriginalCTR:
+	case UpstreamCTR:
 		return len(key) == 32+macBytes
-	case OriginalXTS:
+	case UpstreamXTS:
 		return len(key) == 64+macBytes
 	default:
 		return false

@@ -16,8 +16,8 @@ import (
 
 // originalKeys lists the constructions with the lengths of key that each takes.
 var originalKeys = map[Construction][]int{
-	OriginalGCM: {16, 24, 32}, OriginalCCM: {16, 24, 32}, OriginalChaCha: {32},
-	OriginalCBC: {16 + 32, 24 + 32, 32 + 32}, OriginalCTR: {32 + 32}, OriginalXTS: {64 + 32},
+	UpstreamGCM: {16, 24, 32}, UpstreamCCM: {16, 24, 32}, UpstreamChaCha: {32},
+	UpstreamCBC: {16 + 32, 24 + 32, 32 + 32}, UpstreamCTR: {32 + 32}, UpstreamXTS: {64 + 32},
 }
 
 // sealXTS is the writing half that the package does without, for units of whole blocks.
@@ -38,11 +38,11 @@ func sealXTS(t testing.TB, key, nonce, plaintext []byte) []byte {
 
 func sealOriginalAny(t testing.TB, c Construction, key, plaintext, associated []byte) (nonce, body []byte) {
 	t.Helper()
-	if c == OriginalXTS {
+	if c == UpstreamXTS {
 		nonce = randomBytes(nonceBytes)
 		return nonce, sealXTS(t, key, nonce, plaintext)
 	}
-	sealed, err := SealOriginal(c, key, plaintext, associated)
+	sealed, err := SealUpstream(c, key, plaintext, associated)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,10 +51,10 @@ func sealOriginalAny(t testing.TB, c Construction, key, plaintext, associated []
 
 func TestOriginalRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		c := Construction(rapid.IntRange(int(OriginalGCM), int(OriginalXTS)).Draw(rt, "construction"))
+		c := Construction(rapid.IntRange(int(UpstreamGCM), int(UpstreamXTS)).Draw(rt, "construction"))
 		key := randomBytes(rapid.SampledFrom(originalKeys[c]).Draw(rt, "key"))
 		size := rapid.IntRange(0, 2000).Draw(rt, "size")
-		if c == OriginalXTS {
+		if c == UpstreamXTS {
 			size = (size/16 + 1) * 16
 		}
 		var associated []byte
@@ -63,12 +63,12 @@ func TestOriginalRoundTrip(t *testing.T) {
 		}
 		plaintext := randomBytes(size)
 		nonce, body := sealOriginalAny(t, c, key, plaintext, associated)
-		got, err := OpenOriginal([]byte("x"), c, key, nonce, body, associated)
+		got, err := OpenUpstream([]byte("x"), c, key, nonce, body, associated)
 		if err != nil || !bytes.Equal(got, append([]byte("x"), plaintext...)) {
 			rt.Fatalf("construction %d: %v", c, err)
 		}
 		if c.Authenticates() {
-			if _, err := OpenOriginal(nil, c, key, nonce, body, append(associated, 1)); !errors.Is(err, ErrOpen) {
+			if _, err := OpenUpstream(nil, c, key, nonce, body, append(associated, 1)); !errors.Is(err, ErrOpen) {
 				rt.Fatalf("construction %d, other associated data: %v", c, err)
 			}
 		}
@@ -82,14 +82,14 @@ func TestOriginalEveryBitCounts(t *testing.T) {
 		for _, part := range [][]byte{nonce, body} {
 			for bit := range len(part) * 8 {
 				part[bit/8] ^= 1 << (bit % 8)
-				if _, err := OpenOriginal(nil, c, key, nonce, body, nil); !errors.Is(err, ErrOpen) {
+				if _, err := OpenUpstream(nil, c, key, nonce, body, nil); !errors.Is(err, ErrOpen) {
 					t.Fatalf("construction %d, bit %d flipped: %v", c, bit, err)
 				}
 				part[bit/8] ^= 1 << (bit % 8)
 			}
 		}
 		for n := range body {
-			if _, err := OpenOriginal(nil, c, key, nonce, body[:n], nil); !errors.Is(err, ErrOpen) {
+			if _, err := OpenUpstream(nil, c, key, nonce, body[:n], nil); !errors.Is(err, ErrOpen) {
 				t.Fatalf("construction %d cut to %d bytes: %v", c, n, err)
 			}
 		}
@@ -106,7 +106,7 @@ func TestOriginalShortAndLongXTS(t *testing.T) {
 		h.Write(nonce)
 		h.Write(make([]byte, 4))
 		h.Write(body)
-		if _, err := OpenOriginal(nil, OriginalXTS, key, nonce, h.Sum(body), nil); !errors.Is(err, ErrOpen) {
+		if _, err := OpenUpstream(nil, UpstreamXTS, key, nonce, h.Sum(body), nil); !errors.Is(err, ErrOpen) {
 			t.Errorf("%d bytes: %v", n, err)
 		}
 	}
@@ -134,21 +134,21 @@ func TestOriginalMistakesOfTheProgram(t *testing.T) {
 			for _, size := range originalKeys[c] {
 				fits = fits || n == size
 			}
-			_, err := OpenOriginal(nil, c, make([]byte, n), make([]byte, c.NonceBytes()), make([]byte, 100), nil)
+			_, err := OpenUpstream(nil, c, make([]byte, n), make([]byte, c.NonceBytes()), make([]byte, 100), nil)
 			if fits != errors.Is(err, ErrOpen) {
 				t.Errorf("construction %d with a key of %d bytes: %v", c, n, err)
 			}
-			if _, err := SealOriginal(c, make([]byte, n), []byte("p"), nil); (err == nil) != (fits && c != OriginalXTS) {
+			if _, err := SealUpstream(c, make([]byte, n), []byte("p"), nil); (err == nil) != (fits && c != UpstreamXTS) {
 				t.Errorf("construction %d sealed with a key of %d bytes: %v", c, n, err)
 			}
 		}
 	}
-	for _, c := range []Construction{OriginalCBC, OriginalCTR} {
-		if _, err := SealOriginal(c, make([]byte, 64), nil, []byte("a")); err == nil {
+	for _, c := range []Construction{UpstreamCBC, UpstreamCTR} {
+		if _, err := SealUpstream(c, make([]byte, 64), nil, []byte("a")); err == nil {
 			t.Errorf("construction %d took associated data", c)
 		}
 	}
-	if _, err := OpenOriginal(nil, OriginalGCM, make([]byte, 32), make([]byte, 16), make([]byte, 100), nil); err == nil || errors.Is(err, ErrOpen) {
+	if _, err := OpenUpstream(nil, UpstreamGCM, make([]byte, 32), make([]byte, 16), make([]byte, 100), nil); err == nil || errors.Is(err, ErrOpen) {
 		t.Errorf("nonce of another length: %v", err)
 	}
 }

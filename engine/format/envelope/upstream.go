@@ -22,31 +22,31 @@ type scheme struct {
 
 // schemes begins with what Pretend takes for an algorithm that nobody knows.
 var schemes = []scheme{
-	{algs.AES256GCM, "gcm", aead.OriginalGCM, 32, 12, true},
-	{algs.AES128GCM, "gcm", aead.OriginalGCM, 16, 12, true},
-	{algs.AES192GCM, "gcm", aead.OriginalGCM, 24, 12, true},
-	{algs.ChaCha20Poly1305, "gcm", aead.OriginalChaCha, 32, 12, true},
-	{algs.AES256CCM, "ccm", aead.OriginalCCM, 32, 12, true},
-	{algs.AES256CBC, "cbc", aead.OriginalCBC, 32, 16, true},
-	{algs.AES256CTR, "ctr", aead.OriginalCTR, 32, 12, true},
+	{algs.AES256GCM, "gcm", aead.UpstreamGCM, 32, 12, true},
+	{algs.AES128GCM, "gcm", aead.UpstreamGCM, 16, 12, true},
+	{algs.AES192GCM, "gcm", aead.UpstreamGCM, 24, 12, true},
+	{algs.ChaCha20Poly1305, "gcm", aead.UpstreamChaCha, 32, 12, true},
+	{algs.AES256CCM, "ccm", aead.UpstreamCCM, 32, 12, true},
+	{algs.AES256CBC, "cbc", aead.UpstreamCBC, 32, 16, true},
+	{algs.AES256CTR, "ctr", aead.UpstreamCTR, 32, 12, true},
 
-	{algs.AES256GCMSIV, "gcm-siv", aead.OriginalGCM, 32, 12, false},
-	{algs.ChaCha20Poly1305, "ctr", aead.OriginalChaCha, 32, 16, false},
-	{algs.AES128GCM, "cbc", aead.OriginalCBC, 16, 16, false},
-	{algs.AES128GCM, "ccm", aead.OriginalCCM, 16, 12, false},
-	{algs.AES128GCM, "gcm-siv", aead.OriginalGCM, 16, 12, false},
-	{algs.AES256XTS, "xts", aead.OriginalXTS, 64, 12, false},
+	{algs.AES256GCMSIV, "gcm-siv", aead.UpstreamGCM, 32, 12, false},
+	{algs.ChaCha20Poly1305, "ctr", aead.UpstreamChaCha, 32, 16, false},
+	{algs.AES128GCM, "cbc", aead.UpstreamCBC, 16, 16, false},
+	{algs.AES128GCM, "ccm", aead.UpstreamCCM, 16, 12, false},
+	{algs.AES128GCM, "gcm-siv", aead.UpstreamGCM, 16, 12, false},
+	{algs.AES256XTS, "xts", aead.UpstreamXTS, 64, 12, false},
 }
 
-// originalKEM lists the hybrid algorithms of the original, with the lengths of their KEM ciphertexts (FIPS 203 table 3) and
+// upstreamKEM lists the hybrid algorithms of the original, with the lengths of their KEM ciphertexts (FIPS 203 table 3) and
 // how their body is protected.
-var originalKEM = map[algs.Name]struct {
+var upstreamKEM = map[algs.Name]struct {
 	bytes        int
 	construction aead.Construction
 }{
-	algs.AES256GCMMLKEM768:        {1088, aead.OriginalGCM},
-	algs.AES256GCMMLKEM1024:       {1568, aead.OriginalGCM},
-	algs.ChaCha20Poly1305MLKEM768: {1088, aead.OriginalChaCha},
+	algs.AES256GCMMLKEM768:        {1088, aead.UpstreamGCM},
+	algs.AES256GCMMLKEM1024:       {1568, aead.UpstreamGCM},
+	algs.ChaCha20Poly1305MLKEM768: {1088, aead.UpstreamChaCha},
 }
 
 // schemeOf returns what a header names, nil if that is nothing that anybody writes in the format. known reports whether the
@@ -59,7 +59,7 @@ func schemeOf(format int, alg algs.Name, mode string) (found *scheme, known bool
 		}
 		known = true
 		// A header of format 1 names no mode: it is GCM or ChaCha20-Poly1305 by its algorithm, and so the first of each.
-		if s.mode == mode || format == 1 && (s.construction == aead.OriginalGCM || s.construction == aead.OriginalChaCha) {
+		if s.mode == mode || format == 1 && (s.construction == aead.UpstreamGCM || s.construction == aead.UpstreamChaCha) {
 			return s, true
 		}
 	}
@@ -83,7 +83,7 @@ func (s *scheme) bodyKey(dek []byte) ([]byte, error) {
 		return dek, nil
 	}
 	key := make([]byte, 0, 96)
-	if s.construction == aead.OriginalXTS {
+	if s.construction == aead.UpstreamXTS {
 		// The whole data key is the XTS key, and its first half also gives the MAC key.
 		key, dek = append(key, dek...), dek[:32]
 	} else {
@@ -113,10 +113,10 @@ func (s *scheme) zeroize(key []byte) {
 	}
 }
 
-// originalSealer is aead.SealOriginal, but for tests that give a nonce.
-type originalSealer func(c aead.Construction, key, plaintext, associated []byte) ([]byte, error)
+// upstreamSealer is aead.SealUpstream, but for tests that give a nonce.
+type upstreamSealer func(c aead.Construction, key, plaintext, associated []byte) ([]byte, error)
 
-func seal3(dst []byte, p *Params, s *scheme, dek, plaintext, associated []byte, seal originalSealer) ([]byte, error) {
+func seal3(dst []byte, p *Params, s *scheme, dek, plaintext, associated []byte, seal upstreamSealer) ([]byte, error) {
 	if len(associated) > 0 && !s.construction.Authenticates() {
 		return nil, &fault.Error{
 			Kind: fault.Malformed, Op: "envelope.seal", Detail: "the algorithm does not authenticate associated data in format 3",
@@ -178,11 +178,11 @@ func (f *Frame) OpenImported(dst, key, associated []byte) ([]byte, error) {
 	}
 	given := len(associated) > 0
 	switch s.construction {
-	case aead.OriginalCBC, aead.OriginalCTR:
+	case aead.UpstreamCBC, aead.UpstreamCTR:
 		if f.HasAAD || given {
 			return nil, ErrTag
 		}
-	case aead.OriginalXTS:
+	case aead.UpstreamXTS:
 		if f.Format == 3 && f.HasAAD != given {
 			return nil, ErrTag
 		}
@@ -201,7 +201,7 @@ func (f *Frame) openBody(dst []byte, s *scheme, dek, associated []byte) ([]byte,
 	}
 	defer s.zeroize(key)
 	// ChaCha20-Poly1305 under mode ctr has a nonce of which it uses the beginning.
-	out, err := aead.OpenOriginal(dst, s.construction, key, f.nonceBuf[:s.construction.NonceBytes()], f.body, associated)
+	out, err := aead.OpenUpstream(dst, s.construction, key, f.nonceBuf[:s.construction.NonceBytes()], f.body, associated)
 	return out, tagError(err)
 }
 
@@ -212,7 +212,7 @@ func (f *Frame) openHybrid1(dst, secret, associated []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer clear(key)
-	out, err := aead.OpenOriginal(dst, originalKEM[f.Algorithm].construction, key, f.nonce(), f.body, associated)
+	out, err := aead.OpenUpstream(dst, upstreamKEM[f.Algorithm].construction, key, f.nonce(), f.body, associated)
 	return out, tagError(err)
 }
 
