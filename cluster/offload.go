@@ -109,8 +109,8 @@ type cancelableLoader struct {
 	fsm *fsm
 }
 
-// Take takes the records of one frame.
-func (u cancelableLoader) Take(encoded []byte) (records uint64, leave bool, err error) {
+// LoadFrame is Loader.LoadFrame, but fails once the state machine is closed.
+func (u cancelableLoader) LoadFrame(encoded []byte) (records uint64, leave bool, err error) {
 	if err := u.fsm.checkOpen(); err != nil {
 		return 0, false, err
 	}

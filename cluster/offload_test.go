@@ -307,3 +307,13 @@ func TestImportedKeysUnderANewMasterKey(t *testing.T) {
 		}
 	})
 }
+
+func TestSnapshotLoadStopsWhenClosed(t *testing.T) {
+	closed := make(chan struct{})
+	close(closed)
+	f := &fsm{closed: closed}
+	var loader storage.RecordLoader = cancelableLoader{fsm: f}
+	if _, _, err := loader.LoadFrame(nil); !errors.Is(err, ErrClosed) {
+		t.Errorf("got %v, want %v", err, ErrClosed)
+	}
+}

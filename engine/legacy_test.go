@@ -410,7 +410,7 @@ type unreadableView struct {
 	ledger *unreadableStore
 }
 
-func (v unreadableView) Unreadable() error {
+func (v unreadableView) DiskKeyError() error {
 	if v.ledger.dead {
 		return errors.New("the disk is dead")
 	}
