@@ -51,7 +51,7 @@ func codeList[S ~string](names []S) string {
 	return strings.Join(spans, ", ")
 }
 
-// TestRoleRightsAreDocumented generates the role table of docs/access.md. Each row lists what a role adds to another.
+// TestRoleRightsAreDocumented generates the role table of docs/operate/access.md. Each row lists what a role adds to another.
 func TestRoleRightsAreDocumented(t *testing.T) {
 	const everyUser = "every user"
 	extends := map[directory.Role]directory.Role{
@@ -91,10 +91,10 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 		}
 		rows = append(rows, []string{string(role), base, codeList(added), codeList(own)})
 	}
-	checkGeneratedTable(t, "docs/access.md", "roles", rows)
+	checkGeneratedTable(t, "docs/operate/access.md", "roles", rows)
 }
 
-// TestConfirmationLevelsAreDocumented generates the table of destructive operations in docs/access.md.
+// TestConfirmationLevelsAreDocumented generates the table of destructive operations in docs/operate/access.md.
 func TestConfirmationLevelsAreDocumented(t *testing.T) {
 	steps := []string{
 		rbac.ConfirmPlan: "see what will happen",
@@ -110,10 +110,10 @@ func TestConfirmationLevelsAreDocumented(t *testing.T) {
 	for level := rbac.ConfirmPlan; int(level) < len(steps); level++ {
 		rows = append(rows, []string{fmt.Sprint(level), steps[level], codeList(names[level])})
 	}
-	checkGeneratedTable(t, "docs/access.md", "confirmation levels", rows)
+	checkGeneratedTable(t, "docs/operate/access.md", "confirmation levels", rows)
 }
 
-// auditGroup is a row of the action table in docs/audit.md: actions whose audit records have the same shape.
+// auditGroup is a row of the action table in docs/security/audit.md: actions whose audit records have the same shape.
 type auditGroup struct {
 	operation string
 	patterns  string // of path.Match, separated by spaces
@@ -197,7 +197,7 @@ func auditGroupOf(a rbac.Action) int {
 	})
 }
 
-// TestActionsAreDocumented generates the action table of docs/audit.md.
+// TestActionsAreDocumented generates the action table of docs/security/audit.md.
 func TestActionsAreDocumented(t *testing.T) {
 	members := make([][]rbac.Action, len(auditGroups))
 	for _, a := range rbac.All() {
@@ -214,5 +214,5 @@ func TestActionsAreDocumented(t *testing.T) {
 		}
 		rows = append(rows, []string{g.operation, codeList(members[i]), g.records, g.fields})
 	}
-	checkGeneratedTable(t, "docs/audit.md", "actions", rows)
+	checkGeneratedTable(t, "docs/security/audit.md", "actions", rows)
 }

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// TestInvariantsAreDocumented keeps docs/invariants.md and the tests named after invariants equal.
+// TestInvariantsAreDocumented keeps docs/security/assurance.md and the tests named after invariants equal.
 func TestInvariantsAreDocumented(t *testing.T) {
-	doc, err := os.ReadFile("docs/invariants.md")
+	doc, err := os.ReadFile("docs/security/assurance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,12 +40,12 @@ func TestInvariantsAreDocumented(t *testing.T) {
 	}
 	for _, name := range inCode {
 		if !slices.Contains(inDoc, name) {
-			t.Errorf("%s is not in docs/invariants.md", name)
+			t.Errorf("%s is not in docs/security/assurance.md", name)
 		}
 	}
 	for _, name := range inDoc {
 		if !slices.Contains(inCode, name) {
-			t.Errorf("docs/invariants.md names %s, which does not exist", name)
+			t.Errorf("docs/security/assurance.md names %s, which does not exist", name)
 		}
 	}
 	for i := 1; i <= 10; i++ {

@@ -12,12 +12,12 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestGoProgramsFindTheSDK does what docs/go-programs.md says, with a git server that is a folder, and builds its program. No other module
+// TestGoProgramsFindTheSDK does what docs/develop/go-sdk.md says, with a git server that is a folder, and builds its program. No other module
 // can be fetched meanwhile: the SDK needs none.
 func TestGoProgramsFindTheSDK(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	page, err := os.ReadFile("docs/go-programs.md")
+	page, err := os.ReadFile("docs/develop/go-sdk.md")
 	if err != nil {
 		t.Fatal(err)
 	}

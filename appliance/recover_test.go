@@ -37,7 +37,7 @@ func writeTestFile(t *testing.T, path, text string) {
 	}
 }
 
-// TestCustodianRecovery follows tokens-gone.md with a minimal configuration and a PIN file left from the old node.
+// TestCustodianRecovery follows runbooks/all-hsms-lost.md with a minimal configuration and a PIN file left from the old node.
 func TestCustodianRecovery(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

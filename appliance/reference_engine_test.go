@@ -37,7 +37,7 @@ type viewAdapter struct{ *cluster.View }
 
 func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
-// TestReferenceDerivations reads what an engine with a real token wrote, from the text of docs/formats.md and docs/keys.md: a frame of
+// TestReferenceDerivations reads what an engine with a real token wrote, from the text of docs/reference/formats.md and docs/security/keys.md: a frame of
 // format 4 from its data key's info on, and a stored key from the info of its seal on.
 func TestReferenceDerivations(t *testing.T) {
 	defer func() {

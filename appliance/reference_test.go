@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	examplesPage   = "docs/examples.md"
-	algorithmsPage = "docs/algorithms.md"
+	examplesPage   = "docs/reference/examples.md"
+	algorithmsPage = "docs/reference/algorithms.md"
 )
 
 var updateReference = flag.Bool("update-reference", false, "rewrite the generated tables in docs")
@@ -29,13 +29,13 @@ func TestDocumentedTestsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	decisions, err := filepath.Glob("docs/adr/*.md")
+	decisions, err := filepath.Glob("docs/internals/adr/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	named := 0
 	for _, name := range append(pages, decisions...) {
-		if name == "docs/invariants.md" || name == "docs/performance.md" { // they name tests without their folders
+		if name == "docs/security/assurance.md" || name == "docs/reference/performance.md" { // they name tests without their folders
 			continue
 		}
 		text := readDocument(t, name)
@@ -133,7 +133,7 @@ func algorithmsTable() string {
 // TestDependenciesAreDocumented wants each library that a program of the module imports in the first column of the list of libraries.
 func TestDependenciesAreDocumented(t *testing.T) {
 	listed := map[string]bool{}
-	for row := range strings.Lines(readDocument(t, "docs/dependencies.md")) {
+	for row := range strings.Lines(readDocument(t, "docs/internals/dependencies.md")) {
 		if cells := strings.Split(row, "|"); len(cells) > 2 {
 			for _, word := range strings.FieldsFunc(cells[1], func(r rune) bool { return strings.ContainsRune(" ,()`", r) }) {
 				listed[word] = true

@@ -79,7 +79,7 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID)
 	if err == nil && len(s.Report.MissingMasterKeys) > 0 {
 		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed "+
-			"above. Restore again with a newer HSM copy, or see site-gone.md in the manual")
+			"above. Restore again with a newer HSM copy, or see runbooks/site-loss.md in the manual")
 	}
 	return err
 }

@@ -21,7 +21,7 @@ import (
 // The documents have tables of what the code lists: labels of derivations, sign-in causes, HSM profiles. These tests compare the
 // sets, and name what is missing on either side.
 
-// TestDerivationsAreDocumented compares the labels in docs/keys.md with those in the code: what a key is derived with, and what
+// TestDerivationsAreDocumented compares the labels in docs/security/keys.md with those in the code: what a key is derived with, and what
 // separates other uses of a key or hash.
 func TestDerivationsAreDocumented(t *testing.T) {
 	label := regexp.MustCompile(`^cryptoserve/(\d+(/[a-z-]+)?|[a-z-]+/\d+|kcv)$`)
@@ -59,15 +59,15 @@ func TestDerivationsAreDocumented(t *testing.T) {
 		})
 	}
 	documented := map[string]bool{}
-	for _, row := range tableRows(t, "docs/keys.md", "Derivations") {
+	for _, row := range tableRows(t, "docs/security/keys.md", "Derivations") {
 		for _, m := range regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(strings.Join(row, " "), -1) {
 			documented[m[1]] = true
 		}
 	}
-	compareSets(t, "docs/keys.md", "label", documented, coded, 20)
+	compareSets(t, "docs/security/keys.md", "label", documented, coded, 20)
 }
 
-// TestSignInCausesAreDocumented compares the causes in docs/sign-in.md with the constants of api/signin, api/passkey and engine/iam.
+// TestSignInCausesAreDocumented compares the causes in docs/operate/sso.md with the constants of api/signin, api/passkey and engine/iam.
 func TestSignInCausesAreDocumented(t *testing.T) {
 	coded := map[string]bool{}
 	for _, f := range slices.Concat(sources(t, "../api/signin"), sources(t, "../api/passkey"), sources(t, "../engine/iam")) {
@@ -83,25 +83,25 @@ func TestSignInCausesAreDocumented(t *testing.T) {
 		})
 	}
 	documented := map[string]bool{}
-	for _, row := range tableRows(t, "docs/sign-in.md", "When a sign-in is refused") {
+	for _, row := range tableRows(t, "docs/operate/sso.md", "When a sign-in is refused") {
 		for _, cause := range inCode(row[0]) {
 			documented[cause] = true
 		}
 	}
-	compareSets(t, "docs/sign-in.md", "cause", documented, coded, 20)
+	compareSets(t, "docs/operate/sso.md", "cause", documented, coded, 20)
 }
 
-// TestProfilesAreDocumented compares the profiles in docs/tokens.md with those of package hsm.
+// TestProfilesAreDocumented compares the profiles in docs/operate/hsms.md with those of package hsm.
 func TestProfilesAreDocumented(t *testing.T) {
 	documented, coded := map[string]bool{}, map[string]bool{}
-	for _, row := range tableRows(t, "docs/tokens.md", "Profiles") {
+	for _, row := range tableRows(t, "docs/operate/hsms.md", "Profiles") {
 		level, _, _ := strings.Cut(row[2], ";")
 		documented[strings.Trim(row[0], "`")+" "+level] = true
 	}
 	for _, p := range hsm.Profiles() {
 		coded[p.Name+" "+string(cmp.Or(p.Keys, hsm.KeysFull))] = true
 	}
-	compareSets(t, "docs/tokens.md", "profile", documented, coded, 12)
+	compareSets(t, "docs/operate/hsms.md", "profile", documented, coded, 12)
 }
 
 // sources parses the files under a folder that are no tests.
@@ -187,14 +187,14 @@ func compareSets(t *testing.T, document, what string, documented, coded map[stri
 	}
 }
 
-// TestStatesAreDocumented compares the states in docs/operations.md with those of the metrics.
+// TestStatesAreDocumented compares the states in docs/operate/operations.md with those of the metrics.
 func TestStatesAreDocumented(t *testing.T) {
 	documented, coded := map[string]bool{}, map[string]bool{}
-	for _, row := range tableRows(t, "docs/operations.md", "States") {
+	for _, row := range tableRows(t, "docs/operate/operations.md", "States") {
 		documented[strings.Trim(row[0], "`")] = true
 	}
 	for _, state := range metrics.States {
 		coded[state] = true
 	}
-	compareSets(t, "docs/operations.md", "state", documented, coded, 5)
+	compareSets(t, "docs/operate/operations.md", "state", documented, coded, 5)
 }

@@ -40,9 +40,9 @@ type Config struct {
 	Keys   KeysConfig   `yaml:"keys"`
 	FIPS   FIPSConfig   `yaml:"fips"`
 	Log    LogConfig    `yaml:"log"`
-	// Metrics is where Prometheus reads how the node is; docs/metrics.md.
+	// Metrics is where Prometheus reads how the node is; docs/reference/metrics.md.
 	Metrics MetricsConfig `yaml:"metrics,omitempty"`
-	// Limits is how much callers may hold; docs/limits.md says what each is for.
+	// Limits is how much callers may hold; docs/reference/limits.md says what each is for.
 	Limits LimitsConfig `yaml:"limits,omitempty"`
 	// SignIn names the identity providers; none means that people sign in with passwords only.
 	SignIn SignInConfig `yaml:"sign_in"`
@@ -90,7 +90,7 @@ type KeysConfig struct {
 	DestroyMinimum *time.Duration `yaml:"destroy_minimum"`
 }
 
-// defaultDestroyMinimum is the waiting period of destructions when the configuration names none: docs/keys.md.
+// defaultDestroyMinimum is the waiting period of destructions when the configuration names none: docs/security/keys.md.
 const defaultDestroyMinimum = 7 * 24 * time.Hour
 
 // MinimumDestroyWait returns keys.destroy_minimum or its default.

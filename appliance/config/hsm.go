@@ -22,7 +22,7 @@ type HSMConfig struct {
 	// Module is the path of the PKCS#11 library. Empty finds SoftHSM2.
 	Module string `yaml:"module"`
 	// Profile is what is special about the module: the name of a profile that is built in, or the absolute path of a
-	// file. Empty chooses one by the maker of the module. docs/tokens.md has the list and the form of a file.
+	// file. Empty chooses one by the maker of the module. docs/operate/hsms.md has the list and the form of a file.
 	Profile string `yaml:"profile,omitempty"`
 	// Parameters is the string that the module wants in C_Initialize, as NSS does; most want none.
 	Parameters string `yaml:"parameters,omitempty"`

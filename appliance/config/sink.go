@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// SinkConfig is a collector that gets the node's audit records. Each kind has settings of its own; docs/audit-sinks.md
+// SinkConfig is a collector that gets the node's audit records. Each kind has settings of its own; docs/operate/audit-forwarding.md
 // shows them.
 type SinkConfig struct {
 	// Name is 1 to 63 of a-z, 0-9 and hyphens. What the collector has is stored under it, so another name sends all

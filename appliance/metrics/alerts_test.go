@@ -16,7 +16,7 @@ import (
 
 const (
 	rulesFile  = "../deploy/prometheus/rules.yml"
-	alertsPage = "../docs/alerts.md"
+	alertsPage = "../docs/runbooks/alerts.md"
 )
 
 func read(t *testing.T, name string) string {
@@ -37,7 +37,7 @@ func TestNamesAreExported(t *testing.T) {
 			exported[name] = true
 		}
 	}
-	for _, file := range []string{rulesFile, "../deploy/prometheus/rules_test.yml", "../deploy/grafana/cryptoserve.json", alertsPage, "../docs/metrics.md"} {
+	for _, file := range []string{rulesFile, "../deploy/prometheus/rules_test.yml", "../deploy/grafana/cryptoserve.json", alertsPage, "../docs/reference/metrics.md"} {
 		names := regexp.MustCompile(`\b`+Prefix+`[a-z_]+`).FindAllString(read(t, file), -1)
 		if len(names) < 2 {
 			t.Errorf("%s names %v: the search is broken", file, names)
@@ -75,7 +75,7 @@ func TestAlerts(t *testing.T) {
 			}
 			page, heading, _ := strings.Cut(r.Annotations["runbook_url"], "#")
 			i := slices.Index(headings, heading)
-			if page != "appliance/docs/alerts.md" || i < 0 || heading != strings.ToLower(r.Alert) {
+			if page != "appliance/docs/runbooks/alerts.md" || i < 0 || heading != strings.ToLower(r.Alert) {
 				t.Errorf("%s: runbook_url %q leads nowhere", r.Alert, r.Annotations["runbook_url"])
 				continue
 			}

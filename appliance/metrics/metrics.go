@@ -1,4 +1,4 @@
-// Package metrics shows how a node is in the format of Prometheus. Its table lists every metric; appliance/docs/metrics.md is made of it.
+// Package metrics shows how a node is in the format of Prometheus. Its table lists every metric; appliance/docs/reference/metrics.md is made of it.
 //
 // Labels come from closed lists: routes, codes, algorithms, states, nodes. None holds the name of a tenant, context, key or user.
 package metrics

@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table of docs/metrics.md anew")
+var update = flag.Bool("update", false, "write the table of docs/reference/metrics.md anew")
 
-// TestPage holds the table of docs/metrics.md to the one here.
+// TestPage holds the table of docs/reference/metrics.md to the one here.
 func TestPage(t *testing.T) {
-	const page = "../docs/metrics.md"
+	const page = "../docs/reference/metrics.md"
 	raw, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-// Package derive derives keys from the master key, in the token, and seals private keys under them. appliance/docs/keys.md lists every
+// Package derive derives keys from the master key, in the token, and seals private keys under them. appliance/docs/security/keys.md lists every
 // derivation.
 package derive
 

@@ -2,7 +2,7 @@ package iam
 
 import "cryptoserve/engine/fault"
 
-// Why a sign-in was refused, for the auditor: the person gets one answer for all. docs/sign-in.md says what to do about each.
+// Why a sign-in was refused, for the auditor: the person gets one answer for all. docs/operate/sso.md says what to do about each.
 const (
 	causeUser        fault.Cause = "user"        // no user has the name
 	causePassword    fault.Cause = "password"    // the password is wrong

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// RegisterSpec is a program's request for its application: appliance/docs/access.md.
+// RegisterSpec is a program's request for its application: appliance/docs/operate/access.md.
 type RegisterSpec struct {
 	Name        string
 	Team        string   // empty means "default"

@@ -26,7 +26,7 @@ var denialRate = limit.Rate{PerSecond: 10, Burst: 200}
 // budgetKey names what one application decrypts in one context.
 type budgetKey struct{ application, context string }
 
-// limits bounds what callers may use of this node: appliance/docs/access.md. Nodes count separately, but tell each other what counts for
+// limits bounds what callers may use of this node: appliance/docs/operate/access.md. Nodes count separately, but tell each other what counts for
 // budgets.
 type limits struct {
 	addresses       *limit.Buckets[string] // tenant and address

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// A tenant can require a passkey of people with certain roles (docs/adr/0032-passkeys.md). It is a rule about sessions: one that was made
+// A tenant can require a passkey of people with certain roles (docs/internals/adr/0032-passkeys.md). It is a rule about sessions: one that was made
 // without a passkey may do no more than lead to one that was.
 
 // PasskeyNeed is what a session lacks before its user may act.

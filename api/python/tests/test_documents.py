@@ -12,7 +12,7 @@ from cryptoserve_appliance import Client, calls
 from .conftest import ROOT
 
 
-@pytest.mark.parametrize("page", ["README.md", "appliance/docs/python-programs.md"])
+@pytest.mark.parametrize("page", ["README.md", "appliance/docs/develop/python-sdk.md"])
 def test_examples(page: str, signed_in: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each goes on where the one before it ended."""
     monkeypatch.chdir(tmp_path)

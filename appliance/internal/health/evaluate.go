@@ -200,7 +200,7 @@ func nonVoterNextStep(status cluster.Status, socket string) string {
 		return "Start the stopped nodes. If that is not possible, run '" + command + "' on this node's host, " +
 			"as root or the service account." + risk
 	case status.Waits:
-		return "Start the stopped nodes. If a quorum cannot be restored, follow bad-days/most-nodes-gone.md."
+		return "Start the stopped nodes. If a quorum cannot be restored, follow runbooks/quorum-loss.md."
 	default:
 		return "Wait for the node to catch up. If this persists, run 'cryptoserve status' on the other nodes."
 	}

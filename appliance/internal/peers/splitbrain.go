@@ -37,7 +37,7 @@ func (o *splitBrainObservation) finding(now time.Time) *fleet.Problem {
 	return &fleet.Problem{
 		Code: "split-brain", Detail: "Split brain: " + o.detail + ". Keys and revocations diverge between the two.",
 		NextStep: "Direct all clients to one cluster and stop every node of the other. Keep its data directories: " +
-			"they may hold key versions that exist nowhere else. See CryptoServeSplitBrain in alerts.md.",
+			"they may hold key versions that exist nowhere else. See CryptoServeSplitBrain in runbooks/alerts.md.",
 	}
 }
 

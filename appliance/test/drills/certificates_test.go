@@ -35,7 +35,7 @@ func certificates(s *site) *outcome {
 	})
 	o.symptom = regexp.MustCompile("certificate has expired or is not yet valid").FindString(s.output)
 	s.placeholders["CA"] = trusted
-	s.followRunbook("certificates", s.hosts[0])
+	s.followRunbook("expired-certificate", s.hosts[0])
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	return o

@@ -25,7 +25,7 @@ func allHSMsLost(s *site) *outcome {
 	s.placeholders["DIR"] = ceremony
 	node := s.hosts[1]
 	s.stop(node)
-	s.followRunbook("../ceremony", node)
+	s.followRunbook("../operate/ceremony", node)
 	s.stdin = nil
 	s.awaitHealthy()
 	s.mustRun(fmt.Sprintf("mkdir %[2]s && cp %[1]s/ca.pem %[2]s && cp %[1]s/backups/* %[2]s/b.csbackup", s.hosts[0].dir, safe))
@@ -45,16 +45,16 @@ func allHSMsLost(s *site) *outcome {
 	s.mustRun(fmt.Sprintf("mkdir %[2]s && cp %[1]s/ca.pem %[2]s", safe, s.hosts[0].dir))
 	s.placeholders["BACKUP"], s.placeholders["FILE"] = filepath.Join(safe, "b.csbackup"), fresh.config()
 	s.stdin = func() string { return paper(2) + paper(5) }
-	if err := s.tryRun(runbookCommands(s.t, "tokens-gone")[0]); err == nil || !strings.Contains(s.output, "2 different shares were given and ceremony") {
+	if err := s.tryRun(runbookCommands(s.t, "all-hsms-lost")[0]); err == nil || !strings.Contains(s.output, "2 different shares were given and ceremony") {
 		s.t.Fatalf("two of three shares: %v, %s", err, s.output)
 	}
 	s.stdin = func() string { return paper(2) + paper(5) + paper(1) }
 	s.must(os.RemoveAll(filepath.Join(fresh.dir, "token"))) // then it is made
 	for _, seconds := range []string{"0.1", "1", "4"} {
-		_ = s.tryRun("timeout -s 9 " + seconds + " " + runbookCommands(s.t, "tokens-gone")[0]) // whatever it has come to
+		_ = s.tryRun("timeout -s 9 " + seconds + " " + runbookCommands(s.t, "all-hsms-lost")[0]) // whatever it has come to
 	}
 	s.target = fresh
-	s.followRunbook("tokens-gone", fresh)
+	s.followRunbook("all-hsms-lost", fresh)
 	s.stdin = nil
 	s.signInAgain("rescuer")
 	s.awaitHealthy()

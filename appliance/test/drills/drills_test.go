@@ -30,22 +30,22 @@ type outcome struct {
 	served       bool          // the other nodes served all the time
 }
 
-// drills are the pages of docs/bad-days, each with its disaster.
+// drills are the pages of docs/runbooks, each with its disaster.
 var drills = map[string]drill{
-	"certificates":     certificates,
-	"dead-node":        deadNode,
-	"disk-full":        diskFull,
-	"locked-out":       lockedOut,
-	"lost-token":       lostHSM,
-	"most-nodes-gone":  quorumLoss,
-	"old-copy":         rolledBackNode,
-	"planned-shutdown": plannedShutdown,
-	"quorum-blocked":   quorumBlocked,
-	"removed-node":     removedNode,
-	"restore-undone":   undoRestore,
-	"site-gone":        siteLoss,
-	"tokens-gone":      allHSMsLost,
-	"upgrade-undone":   rollBackUpgrade,
+	"expired-certificate": certificates,
+	"failed-node":         deadNode,
+	"disk-full":           diskFull,
+	"locked-out":          lockedOut,
+	"failed-hsm":          lostHSM,
+	"quorum-loss":         quorumLoss,
+	"rolled-back-node":    rolledBackNode,
+	"planned-shutdown":    plannedShutdown,
+	"quorum-blocked":      quorumBlocked,
+	"removed-node":        removedNode,
+	"undo-restore":        undoRestore,
+	"site-loss":           siteLoss,
+	"all-hsms-lost":       allHSMsLost,
+	"upgrade-rollback":    rollBackUpgrade,
 }
 
 // TestDrills has each bad day once.
@@ -62,7 +62,7 @@ func TestDrills(t *testing.T) {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			program := ""
-			if page == "upgrade-undone" {
+			if page == "upgrade-rollback" {
 				program = buildPreviousRelease(t)
 			}
 			s := newSite(t, 3, program)
@@ -93,7 +93,7 @@ func deadNode(s *site) *outcome {
 	s.placeholders["NODE"] = dead.name
 	fresh := s.newHost()
 	s.prepare(fresh)
-	s.followRunbook("dead-node", fresh)
+	s.followRunbook("failed-node", fresh)
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	return o
@@ -116,7 +116,7 @@ func quorumLoss(s *site) *outcome {
 	o.symptom = s.awaitRejection()
 	s.stop(left)
 	s.placeholders["CREDENTIAL"] = credential
-	s.followRunbook("most-nodes-gone", left)
+	s.followRunbook("quorum-loss", left)
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	return o
@@ -223,14 +223,14 @@ func rolledBackNode(s *site) *outcome {
 		return s.tryRun("cryptoserve status") != nil && strings.Contains(s.output, "start "+knows.name)
 	})
 	o.symptom = "start " + knows.name
-	s.followRunbook("old-copy", knows)
+	s.followRunbook("rolled-back-node", knows)
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	s.restartAuditLog(forgot, knows)
 	return o
 }
 
-// restartAuditLog does what audit.md says under "When a log was changed": the audit log was put back with the machine.
+// restartAuditLog does what security/audit.md says under "When a log was changed": the audit log was put back with the machine.
 func (s *site) restartAuditLog(changed, knows *host) {
 	s.t.Helper()
 	says := func(m *host, text string) bool {

@@ -20,7 +20,7 @@ func lostHSM(s *site) *outcome {
 	o.symptom = s.awaitStatus("1 of 3|2 of 3")
 	s.placeholders["NODE"] = m.name
 	s.prepare(m)
-	s.followRunbook("lost-token", m)
+	s.followRunbook("failed-hsm", m)
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	return o

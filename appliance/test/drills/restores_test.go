@@ -34,7 +34,7 @@ func siteLoss(s *site) *outcome {
 	s.mustRun(fmt.Sprintf("rm -r %[2]s/token && cp -r %[1]s/token* %[2]s && mkdir %[3]s && cp %[1]s/ca.pem %[3]s", safe, fresh.dir, first.dir))
 	s.placeholders["BACKUP"] = filepath.Join(safe, "b.csbackup")
 	s.target = fresh
-	s.followRunbook("site-gone", fresh)
+	s.followRunbook("site-loss", fresh)
 	s.signInAgain("rescuer")
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
@@ -69,11 +69,11 @@ func undoRestore(s *site) *outcome {
 		s.t.Fatalf("nobody could tell which backup was made before the restore:\n%s", s.output)
 	}
 	s.placeholders["BACKUP"] = made[1]
-	if err := s.tryRun(runbookCommands(s.t, "restore-undone")[1]); err == nil || !strings.Contains(s.output, "another operator runs the same command") {
+	if err := s.tryRun(runbookCommands(s.t, "undo-restore")[1]); err == nil || !strings.Contains(s.output, "another operator runs the same command") {
 		s.t.Fatalf("the first operator is told %q, %v", s.output, err)
 	}
 	s.signInAgain("bob")
-	s.followRunbook("restore-undone", s.target)
+	s.followRunbook("undo-restore", s.target)
 	s.signInAgain("bob")
 	s.mustRun("cryptoserve user list")
 	if !strings.Contains(s.output, "newcomer") {

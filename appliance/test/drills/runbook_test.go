@@ -12,10 +12,10 @@ import (
 var unpackaged = strings.NewReplacer("runuser -u cryptoserve -- ", "", "/etc/cryptoserve/config.yaml", "FILE",
 	"systemctl enable --now cryptoserve", "cryptoserved serve --config FILE")
 
-// runbookCommands returns the lines of the block that a page of docs/bad-days begins with, without comments.
+// runbookCommands returns the lines of the block that a page of docs/runbooks begins with, without comments.
 func runbookCommands(t *testing.T, page string) []string {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join("../../docs/bad-days", page+".md"))
+	raw, err := os.ReadFile(filepath.Join("../../docs/runbooks", page+".md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ var placeholder = regexp.MustCompile(`\b[A-Z][A-Z]+\b`)
 
 // TestEveryPageHasADrill keeps pages and drills together.
 func TestEveryPageHasADrill(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/bad-days/*.md")
+	pages, err := filepath.Glob("../../docs/runbooks/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("there are no pages", err)
 	}

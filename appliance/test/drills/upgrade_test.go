@@ -38,7 +38,7 @@ func rollBackUpgrade(s *site) *outcome {
 		s.target = s.hosts[(i+1)%len(s.hosts)]
 		s.stop(m)
 		s.placeholders["PROGRAM"] = m.program
-		s.followRunbook("upgrade-undone", m)
+		s.followRunbook("upgrade-rollback", m)
 		s.awaitHealthy()
 		s.encryptSamples("on the way back")
 	}

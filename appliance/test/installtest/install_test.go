@@ -103,7 +103,7 @@ func TestPackage(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("n1", "10.78.0.1")
 	m.requireOutput(noninteractive+manual(t, "From the repository"), "nothing was started")
-	m.run("test -s /usr/share/doc/cryptoserve/manual/bad-days/dead-node.md; test -s /usr/share/man/man8/cryptoserved.8.gz")
+	m.run("test -s /usr/share/doc/cryptoserve/manual/runbooks/failed-node.md; test -s /usr/share/man/man8/cryptoserved.8.gz")
 	if state, _ := m.try("systemctl is-active cryptoserve || systemctl is-enabled cryptoserve"); strings.TrimSpace(state) != "inactive\ndisabled" {
 		t.Errorf("the installation started or enabled the service: %s", state)
 	}

@@ -45,12 +45,12 @@ func codeBlocks(t *testing.T, page, heading string) []string {
 	return blocks
 }
 
-// manual returns the first code block of a section of install.md.
+// manual returns the first code block of a section of start/install.md.
 func manual(t *testing.T, heading string) string {
 	t.Helper()
-	blocks := codeBlocks(t, "install.md", heading)
+	blocks := codeBlocks(t, "start/install.md", heading)
 	if len(blocks) == 0 {
-		t.Fatalf("install.md has no code under %q", heading)
+		t.Fatalf("start/install.md has no code under %q", heading)
 	}
 	return blocks[0]
 }

@@ -14,12 +14,12 @@ import (
 
 // Pages of the manual.
 const (
-	operations = "operations.md"
-	backups    = "backups.md"
-	tlsPage    = "tls.md"
-	shutdown   = "bad-days/planned-shutdown.md"
-	siteGone   = "bad-days/site-gone.md"
-	tokensGone = "bad-days/tokens-gone.md"
+	operations = "operate/operations.md"
+	backups    = "operate/backups.md"
+	tlsPage    = "operate/tls.md"
+	shutdown   = "runbooks/planned-shutdown.md"
+	siteGone   = "runbooks/site-loss.md"
+	tokensGone = "runbooks/all-hsms-lost.md"
 )
 
 const (
@@ -198,7 +198,7 @@ func (s *site) resume(node *host, messages []string) {
 }
 
 func (s *site) rotateMasterKey() {
-	s.alice(s.line("keys.md", "cluster rotate-master-key"))
+	s.alice(s.line("security/keys.md", "cluster rotate-master-key"))
 	s.desk.await(asUser("alice", `cryptoserve cluster master-key --output json | grep '"active": 2'`))
 	s.awaitHealthy()
 	s.alice("cryptoserve context rotate user-pii")

@@ -44,7 +44,7 @@ func (l *lab) parallel(hosts []*host, f func(*host)) {
 	}
 }
 
-// install boots a fresh host for each name, with consecutive addresses from first, and follows install.md on it.
+// install boots a fresh host for each name, with consecutive addresses from first, and follows start/install.md on it.
 func (l *lab) install(first int, names ...string) []*host {
 	l.t.Helper()
 	var hosts []*host

@@ -80,12 +80,12 @@ func encodePEM(c *x509.Certificate) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 }
 
-// TestCompanyCertificate follows the five steps of docs/tls.md, renews the certificate, and has a wrong one refused.
+// TestCompanyCertificate follows the five steps of docs/operate/tls.md, renews the certificate, and has a wrong one refused.
 func TestCompanyCertificate(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
-	blocks := codeBlocks(t, "tls.md", "A certificate of your company's CA")
+	blocks := codeBlocks(t, "operate/tls.md", "A certificate of your company's CA")
 	if len(blocks) != 6 {
 		t.Fatalf("%d blocks", len(blocks))
 	}

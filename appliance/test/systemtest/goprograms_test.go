@@ -101,11 +101,11 @@ func (c *localCluster) kill(n int) {
 	noError(c.t, syscall.Kill(pid, syscall.SIGKILL))
 }
 
-// TestGoPrograms runs the programs of docs/go-programs.md on a cluster: the first one registers itself, loses its token and then its node.
+// TestGoPrograms runs the programs of docs/develop/go-sdk.md on a cluster: the first one registers itself, loses its token and then its node.
 func TestGoPrograms(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	page, err := os.ReadFile("../../docs/go-programs.md")
+	page, err := os.ReadFile("../../docs/develop/go-sdk.md")
 	noError(t, err)
 	var blocks []string
 	for _, found := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1) {

@@ -28,7 +28,7 @@ func freePorts(t *testing.T) int {
 	return port
 }
 
-// TestClusterTour runs the script that docs/tour.md names: three nodes with three tokens, a ciphertext that another node reads, a
+// TestClusterTour runs the script that docs/start/tutorial.md names: three nodes with three tokens, a ciphertext that another node reads, a
 // leader that is killed while the others encrypt without a failure, and a right that a paused node does not honour any more.
 func TestClusterTour(t *testing.T) {
 	testenv.Slow(t)

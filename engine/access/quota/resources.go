@@ -1,6 +1,6 @@
 package quota
 
-// The limited things of a node, with the numbers that it has unless its configuration says otherwise. appliance/docs/limits.md lists
+// The limited things of a node, with the numbers that it has unless its configuration says otherwise. appliance/docs/reference/limits.md lists
 // them for operators.
 
 // fairShares gives one network a half of what the others leave, and a tenant four fifths; of these the user who made an

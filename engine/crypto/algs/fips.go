@@ -5,7 +5,7 @@ import "fmt"
 // Mode is how the appliance treats algorithms that are not approved. The zero Mode is Disabled, which restricts nothing.
 type Mode uint8
 
-// The FIPS modes: appliance/docs/algorithms.md.
+// The FIPS modes: appliance/docs/reference/algorithms.md.
 const (
 	Disabled  Mode = iota
 	Preferred      // chooses approved algorithms where it may choose, and warns of others

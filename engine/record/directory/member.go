@@ -58,7 +58,7 @@ type JoinInvitation struct {
 // JoinMethod is how a joining node comes to the master key.
 type JoinMethod string
 
-// The methods by which a node gets the keys of its cluster: appliance/docs/cluster.md.
+// The methods by which a node gets the keys of its cluster: appliance/docs/internals/cluster.md.
 const (
 	JoinWrap      JoinMethod = "wrap"      // wrapped by a token of the cluster for the joiner's
 	JoinShared    JoinMethod = "shared"    // all nodes use one partition of a network HSM

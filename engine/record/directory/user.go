@@ -5,7 +5,7 @@ import "slices"
 // Role is what a user may do in a tenant (viewer to owner) or on the appliance (operator, auditor, backup).
 type Role string
 
-// The roles: appliance/docs/access.md says what each may do.
+// The roles: appliance/docs/operate/access.md says what each may do.
 const (
 	Viewer    Role = "viewer"
 	Developer Role = "developer"

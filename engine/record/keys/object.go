@@ -62,7 +62,7 @@ func PurposeOf(row algs.Row) Purpose {
 // Protection says where a key is used. The zero Protection is unknown.
 type Protection uint8
 
-// The protections: appliance/docs/keys.md. The numbers are persisted.
+// The protections: appliance/docs/security/keys.md. The numbers are persisted.
 const (
 	ProtectionUnknown Protection = 0
 	Host              Protection = 1 // sealed at rest, opened in the node's memory for use
