@@ -1,4 +1,4 @@
-# The linters of this repository: `make lint`. None by default, then those whose findings we act on.
+# Configuration of `make lint`. Only the listed linters run.
 version: "2"
 
 run:
@@ -23,22 +23,22 @@ linters:
   settings:
     errcheck:
       exclude-functions:
-        # Into memory: these cannot fail.
+        # In-memory writes cannot fail.
         - (*bytes.Buffer).Write
         - (*bytes.Buffer).WriteString
         - (*strings.Builder).WriteString
-        # Its Flush tells.
+        # Flush reports the error.
         - fmt.Fprint(*text/tabwriter.Writer)
         - fmt.Fprintf(*text/tabwriter.Writer)
         - fmt.Fprintln(*text/tabwriter.Writer)
     errorlint:
       errorf: true
     exhaustive:
-      # A switch over an enum that has a default has decided about the values it does not name; a map has not.
+      # A default case makes a switch exhaustive. Map literals are not checked.
       check: [switch]
       default-signifies-exhaustive: true
     forbidigo:
-      # Applying a command is a pure function of state and entry: no clock and no chance.
+      # Applying a command must be deterministic: no clock and no randomness.
       analyze-types: true
       forbid:
         - pattern: ^time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick)$
@@ -71,10 +71,10 @@ linters:
         linters: [forbidigo]
       - path: _test\.go$
         linters: [forbidigo]
-      # Tests write scratch files and start programs with names of their own.
+      # Tests write scratch files and run commands with variable arguments.
       - path: _test\.go$
         linters: [gosec, unparam]
-      # What a test closes, it has already read.
+      # Close errors do not matter for files that a test has read.
       - path: _test\.go$
         linters: [errcheck]
         text: "`[^`]*Close` is not checked"

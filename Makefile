@@ -9,27 +9,27 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo deve
 LISTEN  ?= 127.0.0.1:8443
 DEVDIR  ?= .dev
 
-# How long each fuzz target runs, and each package's tests may.
+# Run time per fuzz target, and timeout per test package.
 FUZZTIME    ?= 10s
 TESTTIMEOUT ?= 20m
-# More to measure, such as BENCHFLAGS='--sizes 32,1024,65536'.
+# Extra benchmark flags, such as BENCHFLAGS='--sizes 32,1024,65536'.
 BENCHFLAGS ?=
 
 LINT := $(GO) tool -modfile=tools/lint/go.mod golangci-lint
-# The version is stamped by hand, so that a build does not depend on the state of the work tree.
+# The version is set explicitly, so that builds do not depend on the state of the work tree.
 BUILD := build -trimpath -buildvcs=false
-# The frozen Go Cryptographic Module that programs are built with: https://go.dev/doc/security/fips140
+# The frozen Go Cryptographic Module that the binaries use: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 
 .PHONY: help deps netdeps build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
 
-help: ## Show the targets
+help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-deps: ## Install SoftHSM2 when it is missing
+deps: ## Install SoftHSM2 if it is missing
 	@$(GO) run -trimpath ./softhsm/cmd/softhsm-install
 
-# Not for a node: only the tests of clusters need them.
+# Only the cluster tests need these tools.
 netdeps:
 	@tools/netdeps.sh
 
@@ -39,26 +39,26 @@ build: ## Build bin/cryptoserved and bin/cryptoserve
 
 PACKAGES ?= dist
 
-deb: ## Build the packages, deb and rpm, and an apt repository in dist (PACKAGES)
+deb: ## Build the deb and rpm packages and an apt repository in PACKAGES (dist)
 	@tools/package/deps.sh apt-ftparchive:apt-utils gpg:gnupg objdump:binutils
 	@GO='$(GO)' FIPS140='$(FIPS140)' tools/package/build.sh '$(VERSION)' '$(PACKAGES)'
 
-image: deb ## Build an OCI image with a node for tests, without a container engine; needs root
+image: deb ## Build an OCI image of a test node; needs root
 	@tools/package/deps.sh mmdebstrap
 	@GO='$(GO)' tools/package/image.sh '$(PACKAGES)'
 
 PREFIX ?= /usr/local
 
-install: build ## Install both programs into PREFIX/bin (/usr/local)
+install: build ## Install both binaries in PREFIX/bin (/usr/local)
 	install -d $(DESTDIR)$(PREFIX)/bin
 	install -m 755 bin/cryptoserved bin/cryptoserve $(DESTDIR)$(PREFIX)/bin
 
-run: deps build ## Run one node in .dev and show an encrypt and a decrypt
+run: deps build ## Run a development node in .dev
 	@exec tools/run.sh $(DEVDIR) $(LISTEN)
 
 CLUSTERDIR ?= .cluster
 
-cluster: deps build ## Run three nodes of one cluster in .cluster and say how to use them
+cluster: deps build ## Run a three-node development cluster in .cluster
 	@exec tools/cluster.sh $(CLUSTERDIR)
 
 # Tests choose their own tier: see tools/testenv. Suites that need other programs are behind build tags and have a target each.
@@ -81,29 +81,29 @@ test-integration: deps netdeps ## Run the slow tests too; those that lack a priv
 test-race: deps netdeps ## Run the tests with the race detector, except those that are marked as sequential
 	$(INMEMORY) TEST_SKIP_SEQUENTIAL=1 $(TIER) -race ./...
 
-test-tokens: deps ## Run the conformance suite on real PKCS#11 modules, such as NSS and a TPM in software, and a cluster of three; needs Debian 12
+test-tokens: deps ## Run the HSM conformance suite on other PKCS#11 modules, such as NSS and a software TPM; needs Debian 12
 	@sh hsm/hsmtest/testdata/tokens/run.sh
 
-witnesses: deps build ## Have programs that others wrote cosign the checkpoints of our audit logs, and check a whole log
+witnesses: deps build ## Test the audit log against third-party witnesses and verifiers
 	cd tools/witnesses && $(GO) build -o ../../.cache/witnesses/ tool
 	$(TEST) -count=1 -v -tags witnesses ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
 	cd tools/witnesses && $(GO) test -count=1 -v . -args -cryptoserved '$(abspath bin/cryptoserved)' -fsck '$(abspath .cache/witnesses/fsck)'
 
-race: deps netdeps ## Run all tests, each with the race detector
+race: deps netdeps ## Run all tests with the race detector, including the sequential ones
 	$(INMEMORY) $(TEST) -race -timeout 1h ./...
 
-compat: deps netdeps ## Compare with the released programs: API, SDK, command lines, stored data, an upgrade; needs root
+compat: deps netdeps ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
 	@$(GO) run -trimpath ./tools/compat/cmd/compat
 
-python: deps build ## Check the Python SDK, build its wheel in .cache/python and test it on a node
+python: deps build ## Lint and test the Python SDK, and build its wheel in .cache/python
 	@tools/python.sh .cache/python
 
-# Which faults come when, 0 for others each time, and for how long.
+# Seed of the fault schedule (0 picks a random one) and run time.
 SEED    ?= 0
 MINUTES ?= 10
 
-chaos: deps netdeps ## Break a cluster for MINUTES (10), with SEED (0: a new one), and check what it promised; needs root
+chaos: deps netdeps ## Inject faults into a cluster for MINUTES (10) and check its invariants; needs root
 	$(TEST) -count=1 -timeout 0 -v ./appliance/test/clustertest -args -chaos -seed $(SEED) -minutes $(MINUTES)
 
 # The default of MINUTES is for chaos: lifecycle explores only if the caller sets it.
@@ -113,7 +113,7 @@ lifecycle: deps ## Run random key, backup and node operations against a model: f
 	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle ./appliance/test/lifecycletest \
 		-args -scenario '$(SCENARIO)' -seed $(SEED) -minutes $(EXPLORE)
 
-drills: deps ## Go through the bad days of the manual on three real nodes
+drills: deps ## Execute the runbooks on a three-node cluster
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/drills
 
 e2e-install: image ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
@@ -122,13 +122,13 @@ e2e-install: image ## Install the packages on Debian hosts in containers and fol
 
 PICTURES ?= dist/pictures
 
-e2e: deps ## Go through the console with a browser, and leave pictures of all pages in dist/pictures (PICTURES)
+e2e: deps ## Test the console in a browser and save screenshots in PICTURES (dist/pictures)
 	@tools/package/deps.sh chromium
 	@tools/axe.sh .cache/axe
 	@mkdir -p '$(PICTURES)'
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e ./appliance/test/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
 
-sinks: ## Send audit records to a real rsyslog that restarts meanwhile; installs it
+sinks: ## Test audit forwarding against rsyslog, which it installs
 	@tools/package/deps.sh rsyslogd:rsyslog "/usr/lib/$$(gcc -print-multiarch)/rsyslog/imrelp.so:rsyslog-relp" \
 		"/usr/lib/$$(gcc -print-multiarch)/rsyslog/lmnsd_gtls.so:rsyslog-gnutls"
 	$(TEST) -count=1 -v -tags rsyslog ./engine/audit/sink
@@ -144,41 +144,41 @@ generate: deps ## Regenerate the API types, the clients and the manual's referen
 	python3 api/python/generate.py
 	$(TEST) -count=1 -short ./appliance -args -update-reference
 
-vectors: deps ## Run the test vectors of others and print what passed
+vectors: deps ## Run the published test vectors and print a summary
 	@$(GO) run -trimpath ./tools/vectors ./engine/... ./hsm/...
 
-# How much make bigfile sends and make longlog writes, in bytes.
+# Data size for bigfile and longlog.
 BYTES ?= 5368709120
 
-bigfile: deps build ## Send 5 GiB (BYTES) through encrypt and back with 200 MiB of memory
+bigfile: deps build ## Encrypt and decrypt BYTES (5 GiB) within 200 MiB of memory
 	@tools/bigfile.sh .cache/bigfile 127.0.0.1:18543 $(BYTES)
 
-longlog: deps ## Have a node write 5 GiB (BYTES) of audit log to a disk of 128 MiB, and verify what is there; needs root
+longlog: deps ## Write BYTES (5 GiB) of audit log to a 128 MiB disk and verify it; needs root
 	$(TEST) -count=1 -v -timeout 0 ./appliance/test/systemtest -args -longlog -log $(BYTES)
 
 bin/bench: deps build
 	$(TEST) -c -o bin/bench ./tools/bench
-	mkdir -p .cache # the benchmark's folder is not in /tmp, which may be memory: an audit log there would cost nothing
+	mkdir -p .cache # not /tmp, which may be in memory and would hide the cost of fsync
 
-# The table of goals comes last: it is what to read, and what can fail.
-bench: bin/bench ## Compare with a bare Go server, and fail when a number is far behind its goal; writes bench.txt
+# The comparison with the targets runs last, because it is the summary and can fail.
+bench: bin/bench ## Benchmark against a bare Go server, write bench.txt and fail on a large regression
 	GO='$(GO)' tools/benchmarks.sh node
 	bin/bench --dir .cache --out bench.txt $(BENCHFLAGS)
 
-bench-short: bin/bench ## Check, with moments of load, that make bench has a number for each goal
+bench-short: bin/bench ## Smoke-test the benchmark
 	bin/bench --dir .cache --short
 
-bench-cluster: deps netdeps ## Measure failover, revocation and cost of a cluster of three nodes; needs root
+bench-cluster: deps netdeps ## Measure failover time, revocation latency and follower overhead; needs root
 	GO='$(GO)' tools/benchmarks.sh cluster
 
-# How long make abuse goes on in each way.
+# Duration of each abuse scenario.
 SECONDS ?= 60
 
-abuse: deps build ## Have one address do its worst to a node with 1 GiB, and measure how others are served
+abuse: deps build ## Overload a node from one address and measure the service to other clients
 	$(GO) run ./tools/abuse --daemon bin/cryptoserved --dir .cache --seconds $(SECONDS)
 
 fuzz: deps ## Run every fuzz target for FUZZTIME (10s)
 	@tools/fuzz.sh $(FUZZTIME)
 
-clean: ## Remove what was built; the data in .dev and the keys in .signing stay
+clean: ## Remove build output; keeps .dev and .signing
 	rm -rf bin dist .cache bench.txt

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Puts axe.min.js, with which tests look for what people with disabilities stumble over, into a folder: tools/axe.sh DIR
+# Downloads axe.min.js, the accessibility checker of the browser tests: tools/axe.sh DIR
 #
-# It is by Deque Systems, under the MPL 2.0, and no part of the product.
+# axe-core is by Deque Systems, licensed under MPL 2.0, and is not shipped with the product.
 set -euo pipefail
 
 version=4.14.1

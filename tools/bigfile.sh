@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Sends a file of any size through encrypt and back with little memory: tools/bigfile.sh DIR ADDRESS BYTES
+# Encrypts and decrypts a large stream with bounded memory: tools/bigfile.sh DIR ADDRESS BYTES
 #
-# The node and the command line get a memory limit of 150 MiB each for Go's collector, and neither may ever have held more than
-# 200 MiB. The plaintext that comes back must be the same, and a stream that was cut must be refused.
+# The node and the CLI run with GOMEMLIMIT=150MiB, and the peak memory of each must stay below 200 MiB. The plaintext
+# must round-trip, and a truncated stream must be rejected.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -35,7 +35,7 @@ until grep -q '^ready' "$dir/out"; do
 	sleep 0.1
 done
 
-# peak COMMAND...: runs it and prints the most memory that it held, in KiB.
+# peak COMMAND...: runs the command and prints its peak memory in KiB.
 peak() {
 	"$@" &
 	local child=$! held=0 now
@@ -48,11 +48,11 @@ peak() {
 }
 
 check() {
-	echo "$1: at most $2 KiB of memory"
-	[ "$2" -le "$most" ] || { echo "that is more than $most KiB" >&2; exit 1; }
+	echo "$1: peak memory $2 KiB"
+	[ "$2" -le "$most" ] || { echo "peak memory exceeds $most KiB" >&2; exit 1; }
 }
 
-# Bytes that no compression and no lucky repetition makes the same: a block of random ones, with its number before it.
+# Numbering each random block makes reordered or repeated blocks detectable.
 head -c 1048568 /dev/urandom >"$dir/block"
 for ((i = 0; i < bytes / 1048576; i++)); do
 	printf '%08d' "$i"
@@ -63,12 +63,12 @@ check "encrypt $(stat -c %s "$dir/plain") bytes" "$(peak bin/cryptoserve encrypt
 check "decrypt them" "$(peak bin/cryptoserve decrypt --quiet --context general "$dir/sealed" -o "$dir/back")"
 check "the node" "$(awk '/^VmHWM/ {print $2}' "/proc/$pid/status")"
 cmp "$dir/plain" "$dir/back"
-echo "the plaintext that came back is the same"
+echo "the decrypted plaintext matches"
 
 truncate --size=-1000000 "$dir/sealed"
 if bin/cryptoserve decrypt --quiet --context general "$dir/sealed" -o "$dir/cut" 2>"$dir/refusal"; then
-	echo "a stream that was cut passed" >&2
+	echo "a truncated stream was accepted" >&2
 	exit 1
 fi
 [ ! -e "$dir/cut" ]
-echo "a stream that was cut is refused: $(head -n 1 "$dir/refusal")"
+echo "a truncated stream is rejected: $(head -n 1 "$dir/refusal")"

@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# Shows what a cluster keeps when nodes fail: tools/cluster-tour.sh DIR
+# Demonstrates failover and revocation on a running `make cluster`: tools/cluster-tour.sh DIR
 #
-# DIR is that of a running `make cluster`. It encrypts on one node and decrypts on another; kills the leader while a loop encrypts on
-# the other nodes, and rotates a key meanwhile; starts the dead node again; then revokes an application while one node is paused, and
-# shows that this node honours it no more from the moment of the answer. Any promise that is not kept ends it with an error.
+# It encrypts on one node and decrypts on another, kills the leader under load and rotates a key, restarts that node,
+# and revokes an application while one node is paused. It exits with an error if any guarantee is violated.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -46,21 +45,21 @@ leader() { # N: the number of the leader, as node N knows it
 millis() { date +%s%3N; }
 
 echo "== encrypt on node 1, decrypt on node 3"
-echo "what was said on node 1" | app 1 encrypt --context "$context" >"$work/sealed"
-[ "$(app 3 decrypt --context "$context" <"$work/sealed")" = "what was said on node 1" ] || fail "node 3 decrypts something else"
-echo "   node 3 reads it"
+echo "hello from node 1" | app 1 encrypt --context "$context" >"$work/sealed"
+[ "$(app 3 decrypt --context "$context" <"$work/sealed")" = "hello from node 1" ] || fail "node 3 returned a different plaintext"
+echo "   node 3 decrypted it"
 
 old=$(leader 1)
-[ -n "$old" ] || fail "no node says that it leads"
+[ -n "$old" ] || fail "the cluster has no leader"
 others=()
 for n in 1 2 3; do [ "$n" = "$old" ] || others+=("$n"); done
 
-# encrypt_on N: encrypts until it is told to stop, over one connection, and counts what failed.
+# encrypt_on N: encrypts on node N until stopped, and counts failures.
 encrypt_on() {
 	local n=$1 ok=0 bad=0 body='{"plaintext":"aGVsbG8=","context":"'$context'"}'
 	printf 'Authorization: Bearer %s\n' "$(cat "$dir/1/app.token")" >"$work/header"
 	while [ ! -e "$work/stop" ]; do
-		# 20 requests over one connection; --fail counts each that is not answered with 200
+		# 20 requests on one connection; --fail counts each response other than 200
 		local args=()
 		for _ in $(seq 20); do args+=("$(url "$n")/api/v1/crypto/encrypt" --output /dev/null); done
 		local codes
@@ -90,13 +89,13 @@ loops=()
 for n in "${others[@]}"; do
 	read -r ok bad <"$work/count-$n"
 	echo "   node $n encrypted $ok times meanwhile, $bad failed"
-	[ "$bad" = 0 ] || fail "operations failed on node $n, which was alive"
+	[ "$bad" = 0 ] || fail "operations failed on node $n, which was running"
 	[ "$ok" -gt 0 ] || fail "node $n did nothing"
 done
-[ "$(app "${others[1]}" decrypt --context "$context" <"$work/sealed")" = "what was said on node 1" ] || fail "the old ciphertext does not open"
+[ "$(app "${others[1]}" decrypt --context "$context" <"$work/sealed")" = "hello from node 1" ] || fail "the earlier ciphertext no longer decrypts"
 operator "${others[0]}" cluster status || true
 
-echo "== start node $old again"
+echo "== restart node $old"
 "$bin"/cryptoserved dev --dir "$dir/$old" --listen "127.0.0.1:$((first + old - 1))" --log-level warn >"$work/again" 2>>"$dir/$old.log" &
 again=$!
 echo "$again" >"$dir/$old.pid"
@@ -118,11 +117,11 @@ paused=$(cat "$dir/${others[1]}.pid")
 kill -STOP "$paused"
 begin=$(millis)
 operator "${others[0]}" app disable "$id" || fail "the application could not be disabled"
-echo "   answered after $(($(millis) - begin)) ms"
+echo "   revocation returned after $(($(millis) - begin)) ms"
 kill -CONT "$paused"
 paused=
 if echo x | token=$work/tour.token app "${others[1]}" encrypt --context "$context" >/dev/null 2>"$work/refusal"; then
 	fail "node ${others[1]} honoured a right that was taken away"
 fi
-echo "   node ${others[1]}, awake again, refuses: $(head -n 1 "$work/refusal")"
-echo "== every promise was kept"
+echo "   node ${others[1]} resumed and rejects the application: $(head -n 1 "$work/refusal")"
+echo "== all checks passed"

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Installs ip and iptables where the tests of whole clusters can use them and they are missing: tools/netdeps.sh
+# Installs ip and iptables for the cluster tests, if they are missing: tools/netdeps.sh
 #
-# Those tests put each node into a network namespace of its own. That needs Linux and root; elsewhere they are skipped, and
-# nothing is installed.
+# Those tests run each node in its own network namespace, which needs Linux and root. Otherwise nothing is installed.
 set -euo pipefail
 
 if [ "$(uname -s)" != Linux ] || [ "$(id -u)" != 0 ]; then
@@ -23,6 +22,6 @@ if command -v apt-get >/dev/null; then
 elif command -v dnf >/dev/null; then
 	dnf -q -y install "${missing[@]}"
 else
-	echo "netdeps: neither apt-get nor dnf is here: install iproute2 and iptables by hand" >&2
+	echo "netdeps: neither apt-get nor dnf found; install iproute2 and iptables manually" >&2
 	exit 1
 fi

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Puts promtool, with which tests check metrics and alerts, into a folder: tools/promtool.sh DIR
+# Downloads promtool, which the tests use to check metrics and alert rules: tools/promtool.sh DIR
 #
-# It is taken out of Debian's package prometheus, which installed would start a server.
+# It is extracted from Debian's prometheus package, because installing that package would start a server.
 set -euo pipefail
 
 dir=$1

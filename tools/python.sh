@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks, builds and tests the Python SDK with Debian's own packages, against a node of bin: tools/python.sh DIR
+# Lints, builds and tests the Python SDK with Debian's packages, against bin/cryptoserved: tools/python.sh DIR
 #
 # Debian has Pydantic 1 and SQLAlchemy 1.4. The tests then run again with version 2 of both, from conda-forge.
 # The wheel and the mypy cache are left in DIR. More arguments go to pytest.
@@ -20,7 +20,7 @@ black --quiet --check .
 flake8
 mypy --cache-dir "$dir/mypy"
 
-# What a build leaves beside its sources stays out of the work tree.
+# Build from a copy, to keep build artifacts out of the work tree.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/source"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Make the data of a released version that later programs are tested with: tools/release-data.sh COMMIT VERSION
+# Records the stored data of a release for the compatibility tests: tools/release-data.sh COMMIT VERSION
 #
-# VERSION is v and the release's cluster protocol version (engine/record/command/kinds.go). Both programs are built from the
-# commit and make a node that holds one of everything, which takes some minutes. The result is tools/compat/testdata/VERSION.
+# VERSION is v plus the release's cluster protocol version (engine/record/command/kinds.go). The script builds that
+# commit and creates a node with one object of every kind, in a few minutes. It writes tools/compat/testdata/VERSION.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 [ $# -eq 2 ] || { echo "usage: tools/release-data.sh COMMIT VERSION, such as v1.1.0 v3" >&2; exit 2; }

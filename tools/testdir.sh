@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Prints the folder for what tests write: one in memory, where there is room for it and programs may run from it: tools/testdir.sh
+# Prints a temporary directory for tests, in memory if there is enough space and it is not noexec: tools/testdir.sh
 set -euo pipefail
 
 memory=/dev/shm
-room=$((6 << 20)) # KiB, many times what the tests and the compiler have there at once
+room=$((6 << 20)) # KiB; several times the peak use of the tests and the compiler
 
 if [ -w "$memory" ] && [ "$(stat -f -c %T "$memory")" = tmpfs ] &&
 	[ "$(df --output=avail -k "$memory" | tail -n 1)" -ge "$room" ] &&

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Builds the packages and their apt repository into a folder: tools/package/build.sh VERSION OUT
+# Builds the packages and their apt repository: tools/package/build.sh VERSION OUT
 #
-# The same commit gives the same bytes, whatever the folder, the time and the umask. `make deb` calls it.
+# The build is reproducible: it does not depend on the directory, the time or the umask. `make deb` calls it.
 # A successful build adds its packages to OUT and replaces the repository index. Nothing else in OUT changes.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -13,7 +13,7 @@ tool() { "$GO" tool -modfile=tools/package/go.mod "$@"; }
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC GOFLAGS="${GOFLAGS:-} -trimpath -buildvcs=false"
 if [ -z "${MAINTAINER:-}" ]; then
-	echo "package: nobody answers for these packages; before you give them to others, set MAINTAINER='NAME <ADDRESS>'"
+	echo "package: no maintainer is set; before you distribute these packages, set MAINTAINER='NAME <ADDRESS>'"
 	MAINTAINER="nobody yet <nobody@example.invalid>"
 fi
 export MAINTAINER
@@ -53,7 +53,7 @@ export GOFIPS140=${FIPS140:-v1.0.0}
 CGO_ENABLED=1 "$GO" build -ldflags "-s -w -X cryptoserve/appliance.Version=$version" -o "$stage/usr/bin/cryptoserved" ./appliance/cmd/cryptoserved
 CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$stage/usr/bin/cryptoserve" ./tools/cryptoserve
 
-# What the command tables know.
+# Man pages and shell completion.
 mkdir -p "$share/man/man1" "$share/man/man8"
 "$stage/usr/bin/cryptoserve" man "$share/man/man1"
 "$stage/usr/bin/cryptoserved" man "$share/man/man8"
@@ -75,12 +75,12 @@ done
 put appliance/deploy/prometheus/rules.yml "$share/cryptoserve/prometheus/rules.yml"
 put appliance/deploy/grafana/cryptoserve.json "$share/cryptoserve/grafana/cryptoserve.json"
 
-# What is in the programs, and under which licences.
+# SBOMs and licenses.
 doc=$share/doc/cryptoserve
 mkdir -p "$doc"
 for program in cryptoserve cryptoserved; do
 	tool cyclonedx-gomod bin -licenses -std -json -noserial -notimestamp -version "$version" -output "$doc/$program.cdx.json" "$stage/usr/bin/$program"
-done 2> >(grep -v 'module download failed.*cryptoserve@\|license' >&2) # ours is on no server; copyright.sh has all licences
+done 2> >(grep -v 'module download failed.*cryptoserve@\|license' >&2) # our module is not published; copyright.sh collects the licenses
 tools/package/copyright.sh >"$doc/copyright"
 gzip -9nc CHANGELOG.md >"$doc/changelog.gz"
 (cd appliance/docs && find . -name '*.md' -o -name '*.yaml' | xargs -I{} install -D -m 644 {} "$doc/manual/{}")

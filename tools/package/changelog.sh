@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the changelog that Debian wants in each package: tools/package/changelog.sh PACKAGE VERSION
+# Prints the changelog that Debian policy requires in each package: tools/package/changelog.sh PACKAGE VERSION
 set -euo pipefail
 cat <<EOF
 $1 ($2-1) stable; urgency=medium

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the licences of the programs and of all modules that are linked into them, each text once: tools/package/copyright.sh
+# Prints the licenses of both binaries and of every linked module, each text once: tools/package/copyright.sh
 set -euo pipefail
 GO=${GO:-go}
 
@@ -14,7 +14,7 @@ add() { # NAME FILE
 add "the standard library of Go, $("$GO" env GOVERSION)" "$("$GO" env GOROOT)/LICENSE"
 while IFS=$'\t' read -r module top folder; do
 	found=
-	while :; do # parts of a module can have a licence of their own
+	while :; do # parts of a module can have their own license
 		for file in "$folder"/*; do
 			[ -f "$file" ] || continue
 			name=${file##*/}
@@ -30,7 +30,7 @@ while IFS=$'\t' read -r module top folder; do
 		folder=${folder%/*}
 	done
 	if [ -z "$found" ]; then
-		echo "copyright: $module has no licence file" >&2
+		echo "copyright: $module has no license file" >&2
 		exit 1
 	fi
 done < <("$GO" list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}{{"\t"}}{{.Dir}}{{"\t"}}{{$.Dir}}{{end}}{{end}}' \

@@ -1,4 +1,4 @@
-# What is in the package, for nfpm; build.sh puts the files that are made into $STAGE and sets the variables.
+# nfpm package definition. build.sh stages the generated files in $STAGE and sets the variables.
 name: cryptoserve
 arch: $ARCH
 version: $VERSION
@@ -8,11 +8,11 @@ section: admin
 maintainer: $MAINTAINER
 license: Apache-2.0
 description: |-
-  cryptography as a service with keys in a PKCS#11 token
-  The daemon cryptoserved encrypts, decrypts, signs and authenticates for
-  programs over a REST API, alone or in a cluster that goes on when nodes fail.
-  Its master key never leaves the PKCS#11 token, an HSM or SoftHSM2. The command
-  line cryptoserve manages nodes, keys and rights.
+  HSM-backed cryptography service
+  The cryptoserved daemon encrypts, decrypts, signs and authenticates data for
+  applications over a REST API, on one node or in a highly available cluster.
+  Its master key stays in a PKCS#11 HSM, or in SoftHSM2 for testing. The
+  cryptoserve CLI manages nodes, keys and permissions.
 umask: 0o022
 rpm: { buildhost: localhost }
 contents:

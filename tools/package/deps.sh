@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the packages of programs and files that are missing: tools/package/deps.sh PROGRAM[:PACKAGE]...
+# Installs the Debian packages of missing programs and files: tools/package/deps.sh PROGRAM[:PACKAGE]...
 set -euo pipefail
 
 PATH=$PATH:/usr/sbin:/sbin

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Makes an OCI image of the packages in a folder, without a container engine: tools/package/image.sh DIR
+# Builds an OCI image from the packages in DIR, without a container engine: tools/package/image.sh DIR
 #
-# The image is a Debian with the package cryptoserve and SoftHSM2, for the CI of customers. It needs root, for mmdebstrap.
+# The image is Debian with cryptoserve and SoftHSM2, for use in CI pipelines. mmdebstrap needs root.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 

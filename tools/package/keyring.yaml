@@ -1,4 +1,4 @@
-# The package that keeps the keys of the apt repository, for nfpm. A new key reaches the machines by it before the old one goes.
+# nfpm definition of the repository's keyring package, which distributes a new signing key before the old one is retired.
 name: cryptoserve-archive-keyring
 arch: all
 version: $VERSION
@@ -8,9 +8,9 @@ section: misc
 maintainer: $MAINTAINER
 license: Apache-2.0
 description: |-
-  keys of the CryptoServe package repository
-  apt checks the packages of the repository with them. Updates of this package
-  bring the keys that later releases are signed with.
+  signing keys of the CryptoServe package repository
+  apt uses these keys to verify the repository. Updates of this package add the
+  keys for future releases.
 umask: 0o022
 contents:
   - { src: $STAGE/usr, dst: /usr, type: tree, expand: true }

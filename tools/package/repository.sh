@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Makes the packages in a folder an apt repository of flat files, signed: tools/package/repository.sh VERSION DIR
+# Turns the packages in DIR into a signed, flat apt repository: tools/package/repository.sh VERSION DIR
 #
-# It signs with every secret key in SIGNING (a home of gpg, .signing unless set); the first time it makes one there. Keep that folder:
-# machines that trust its key refuse others. To change keys, add the new one, release for a year with both, then remove the old one.
+# It signs with every secret key in the GnuPG home SIGNING (default .signing), and generates one if there is none.
+# Back up that directory: hosts trust only its keys. To rotate, sign with both keys for a year, then remove the old one.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -15,7 +15,7 @@ trap 'gpgconf --kill all; rm -rf "$work"' EXIT
 keys() { "${gpg[@]}" --list-secret-keys --with-colons | awk -F: '$1 == "sec" { main = 1 } $1 == "fpr" && main { print $10; main = 0 }'; }
 mkdir -p -m 700 "$GNUPGHOME"
 if [ -z "$(keys)" ]; then
-	echo "repository: make a signing key in $GNUPGHOME"
+	echo "repository: generating a signing key in $GNUPGHOME"
 	"${gpg[@]}" --quick-generate-key "CryptoServe packages" ed25519 sign never
 fi
 users=()
