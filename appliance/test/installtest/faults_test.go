@@ -64,14 +64,14 @@ func TestFaults(t *testing.T) {
 sed -i 's/^Version: .*/Version: 0~1-1/' /tmp/older/DEBIAN/control
 dpkg-deb --build -Znone /tmp/older /tmp/older.deb`)
 	ends(older, "postinst", "systemd-tmpfiles")
-	m.requireOutput(older, "goes on with the former program")
+	m.requireOutput(older, "still running the previous version")
 	if after := m.run(process); after != before {
 		t.Errorf("an installation restarted the node: %s, then %s", before, after)
 	}
 	opens()
 	m.run("systemctl restart cryptoserve")
 	opens()
-	m.requireOutput("apt-get install --yes cryptoserve", "goes on with the former program")
+	m.requireOutput("apt-get install --yes cryptoserve", "still running the previous version")
 
 	for name, f := range map[string]struct{ breaks, says, mends string }{
 		"a file of another user": {

@@ -49,7 +49,7 @@ func TestClusterTour(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(out), "every promise was kept") {
+	if !strings.Contains(string(out), "all checks passed") {
 		t.Error("the tour did not come to its end")
 	}
 }
