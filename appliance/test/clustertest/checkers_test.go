@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/anishathalye/porcupine"
 	"pgregory.net/rapid"
 )
@@ -107,6 +109,7 @@ func TestCheckFenceByGrant(t *testing.T) {
 
 // TestFenceScanAgainstModel: scan and model agree about any history.
 func TestFenceScanAgainstModel(t *testing.T) {
+	testenv.Slow(t) // rapid runs only 20 cases under -short, too few to be sure of both verdicts
 	verdicts := map[bool]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		var ops []Operation
@@ -170,6 +173,7 @@ func TestCheckVersions(t *testing.T) {
 
 // TestVersionScanAgainstModel: scan and model agree about any history.
 func TestVersionScanAgainstModel(t *testing.T) {
+	testenv.Slow(t) // rapid runs only 20 cases under -short, too few to be sure of both verdicts
 	verdicts := map[bool]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		var ops []Operation
