@@ -233,6 +233,7 @@ var layers = []layer{
 	{path: "cluster/state/statetest", tests: true},
 	{path: "appliance/test/browsertest", tests: true},
 	{path: "appliance/test/clustertest", tests: true},
+	{path: "appliance/test/doctest", tests: true},
 	{path: "appliance/test/drills", tests: true},
 	{path: "appliance/test/installtest", tests: true},
 	{path: "appliance/test/lifecycletest", tests: true},

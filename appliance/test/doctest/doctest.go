@@ -1,0 +1,125 @@
+// Package doctest checks the documentation against the product: links, make targets, and the commands that pages and
+// messages quote.
+package doctest
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// Files returns the content of the repository's files that have one of the extensions, by their path from the root.
+// It leaves out tests, test data, hidden directories and build output.
+func Files(tb testing.TB, root string, extensions ...string) map[string]string {
+	tb.Helper()
+	files := map[string]string{}
+	tree := os.DirFS(root)
+	err := fs.WalkDir(tree, ".", func(path string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil || path == ".":
+			return err
+		case e.IsDir() && (e.Name()[0] == '.' || e.Name() == "testdata" || path == "dist" || path == "api/python/build"):
+			return fs.SkipDir
+		case !slices.Contains(extensions, filepath.Ext(path)) || strings.HasSuffix(path, "_test.go"):
+			return nil
+		}
+		content, err := fs.ReadFile(tree, path)
+		files[path] = string(content)
+		return err
+	})
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return files
+}
+
+var (
+	codeBlock  = regexp.MustCompile("(?ms)^ *```(?:sh|bash|console)?\n.*?^ *```$|^ {4,}\\S[^\n]*")
+	otherBlock = regexp.MustCompile("(?ms)^ *```(?:go|python|ya?ml|json|text|ini|mermaid)\n.*?^ *```$")
+	codeSpan   = regexp.MustCompile("`[^`]+`")
+	quoted     = regexp.MustCompile(`'cryptoserved? [^'\n"]*'`)
+	shellText  = regexp.MustCompile(`"[^"\n]*"|'[^'\n]*'|\s#.*`)
+	subcommand = regexp.MustCompile(`^[a-z][a-z-]*$`)
+	longFlag   = regexp.MustCompile(`^\[?--([a-z][a-z0-9-]*)`)
+)
+
+// codeLines returns the shell lines and the inline code of a Markdown page.
+func codeLines(page string) []string {
+	page = otherBlock.ReplaceAllString(strings.ReplaceAll(page, "\\\n", " "), "")
+	var lines []string
+	for _, block := range codeBlock.FindAllString(page, -1) {
+		lines = append(lines, strings.Split(block, "\n")...)
+	}
+	for _, span := range codeSpan.FindAllString(codeBlock.ReplaceAllString(page, ""), -1) {
+		lines = append(lines, strings.Trim(span, "`"))
+	}
+	return lines
+}
+
+// invocations returns the arguments of each call of program in a shell line.
+func invocations(line, program string) [][]string {
+	call := regexp.MustCompile(`(?:^|[|;&(]|\bsudo|\s--|\$)\s*(?:[A-Z_]+=\S+\s+)*(?:\S*bin/)?` + program + `\s([^|;&)<>]*)`)
+	var calls [][]string
+	for _, m := range call.FindAllStringSubmatch(shellText.ReplaceAllString(line, " TEXT"), -1) {
+		calls = append(calls, strings.Fields(m[1]))
+	}
+	return calls
+}
+
+// unknownArgument returns the first subcommand or flag of args that the command tree lacks, or "".
+func unknownArgument(root *cobra.Command, args []string) string {
+	cmd, _, _ := root.Find(args) // the loop below reports an unknown command more precisely
+	path := strings.Fields(cmd.CommandPath())[1:]
+	if n := len(path); cmd.HasSubCommands() && len(args) > n && slices.Equal(args[:n], path) {
+		if subcommand.MatchString(args[n]) && !strings.Contains(cmd.Use, " ") {
+			return args[n]
+		}
+	}
+	cmd.InitDefaultHelpFlag()
+	for _, arg := range args {
+		if m := longFlag.FindStringSubmatch(arg); m != nil && cmd.Flag(m[1]) == nil {
+			return arg
+		}
+	}
+	return ""
+}
+
+// CheckCommands fails the test if a page, a message or the API description quotes a subcommand or flag that the
+// program does not have. root is the repository's directory.
+func CheckCommands(t *testing.T, root string, program *cobra.Command) {
+	t.Helper()
+	program.InitDefaultHelpCmd()
+	program.InitDefaultCompletionCmd()
+	program.InitDefaultVersionFlag()
+	checked := 0
+	for name, text := range Files(t, root, ".md", ".go", ".yaml", ".yml", ".py") {
+		var lines []string
+		if filepath.Ext(name) == ".md" {
+			lines = codeLines(text)
+		} else {
+			for _, quote := range quoted.FindAllString(text, -1) {
+				lines = append(lines, strings.Trim(quote, "'"))
+			}
+		}
+		for _, line := range lines {
+			if !strings.Contains(line, program.Name()) {
+				continue
+			}
+			for _, args := range invocations(line, program.Name()) {
+				checked++
+				if unknown := unknownArgument(program, args); unknown != "" {
+					t.Errorf("%s: %s has no %q: %s", name, program.Name(), unknown, strings.TrimSpace(line))
+				}
+			}
+		}
+	}
+	if checked < 50 {
+		t.Errorf("found only %d commands; the search is broken", checked)
+	}
+}
