@@ -121,7 +121,8 @@ func (n *Node) applyUnlogged(l *raft.Log, c command.Command) error {
 		return out
 	case command.Outcome:
 		if out.Refused != 0 {
-			return fmt.Errorf("the records of the cluster do not allow it: %s", out.Detail)
+			message, _ := command.RejectionMessage(out.Detail)
+			return fmt.Errorf("cannot reset the membership: %s", message)
 		}
 	}
 	return nil

@@ -50,14 +50,7 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	if err != nil {
 		return command.Outcome{}, err
 	}
-	if outcome.Refused != 0 {
-		rejection := fault.New(outcome.Refused, opPropose, outcome.Detail)
-		if outcome.Cause != "" {
-			rejection.Err = outcome.Cause
-		}
-		return outcome, rejection
-	}
-	return outcome, nil
+	return outcome, outcome.Err(opPropose)
 }
 
 func unavailable(err error) error {

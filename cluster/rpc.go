@@ -144,7 +144,7 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 			return struct{}{}, n.serveResume(from, c)
 		})
 	default:
-		return nil, fmt.Errorf("the method %q is not known; the node may need a newer program", method)
+		return nil, fmt.Errorf(frozenUnknownMethod+"; the node may need an upgrade", method)
 	}
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func decodeAndHandle[Q, A any](request []byte, result func(Q) (A, error)) (any, 
 
 // isUnknownMethod reports whether a call failed because the other node runs a version without the method.
 func isUnknownMethod(err error, method string) bool {
-	return strings.Contains(err.Error(), fmt.Sprintf("the method %q is not known", method))
+	return strings.Contains(err.Error(), fmt.Sprintf(frozenUnknownMethod, method))
 }
 
 // isUnreachable reports whether a call surely did not reach the other node.

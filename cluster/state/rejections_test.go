@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -52,6 +53,33 @@ func TestRejectionTextsAreFrozen(t *testing.T) {
 	}
 }
 
+// TestEveryRejectionHasAMessage requires a user-facing message for each pinned rejection, with all its values in it.
+func TestEveryRejectionHasAMessage(t *testing.T) {
+	raw, err := os.ReadFile(rejectionsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(raw)) {
+		if strings.HasPrefix(line, "word for ") {
+			continue
+		}
+		_, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": ")
+		var values []string
+		for i := range strings.Count(text, "%") {
+			values = append(values, strconv.Itoa(7001+i))
+			verb := strings.Index(text, "%")
+			text = text[:verb] + values[i] + text[verb+2:]
+		}
+		message, ok := command.RejectionMessage(text)
+		if !ok {
+			t.Errorf("add a message to engine/record/command/rejections_frozen.go for: %s", line)
+		}
+		if strings.Contains(message, "%") || slices.ContainsFunc(values, func(v string) bool { return !strings.Contains(message, v) }) {
+			t.Errorf("the message for %q does not use its values: %s", text, message)
+		}
+	}
+}
+
 // rejectionLabels maps each function that constructs a rejection to its label in rejectionsFile.
 var rejectionLabels = map[string]string{"rejection": "refused", "unauthenticated": "unauthenticated"}
 
@@ -70,6 +98,11 @@ func rejectionsInSource(t *testing.T) (lines []string) {
 			t.Fatal(err)
 		}
 		for node := range ast.Preorder(file) {
+			if field, ok := node.(*ast.KeyValueExpr); ok && name != "apply.go" {
+				if key, ok := field.Key.(*ast.Ident); ok && key.Name == "Detail" {
+					t.Errorf("%s sets Outcome.Detail directly, which is not pinned; call rejection instead", name)
+				}
+			}
 			call, ok := node.(*ast.CallExpr)
 			if !ok {
 				continue
@@ -110,10 +143,10 @@ func interpolatedWords() []string {
 	for _, q := range quotas {
 		lines = append(lines, fmt.Sprintf("word for table %s: %s", q.table, q.noun))
 	}
-	for s := keys.PreActivation; s <= keys.Destroyed; s++ {
+	for s := keys.StateUnknown; s <= keys.Destroyed; s++ {
 		lines = append(lines, fmt.Sprintf("word for key state %d: %s", s, s))
 	}
-	for s := directory.ApprovalPending; s <= directory.ApprovalFailed; s++ {
+	for s := directory.ApprovalUnknown; s <= directory.ApprovalFailed; s++ {
 		lines = append(lines, fmt.Sprintf("word for approval state %d: %s", s, s))
 	}
 	return lines

@@ -54,13 +54,16 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	r.awaitProtocolVersions(before, before, before)
 
 	end := r.load(fmt.Sprintf("rolling upgrade from v%d", before))
-	defer end()
+	defer func() { end() }()
 	r.restartWith(c.nodes[0], c.binary)
 	r.restartWith(c.nodes[1], c.binary)
 	r.awaitProtocolVersions(newest, newest, before)
 	r.mixedWrites(c.nodes[0])
-	r.requireRejected(r.finalize(newest), fmt.Sprintf("n3 knows commands up to version %d", before))
-	r.restartWith(c.nodes[1], released) // the way back
+	end() // the load changes the digest too
+	r.rejectedWrites(c.nodes[0], c.nodes[2])
+	end = r.load(fmt.Sprintf("rollback and rest of the upgrade from v%d", before))
+	r.requireRejected(r.finalize(newest), fmt.Sprintf("n3 knows commands up to version %d", before)) // n3 is released
+	r.restartWith(c.nodes[1], released)                                                              // the way back
 	r.awaitProtocolVersions(newest, before, before)
 	r.restartWith(c.nodes[1], c.binary)
 	r.restartWith(c.nodes[2], c.binary)
@@ -198,4 +201,49 @@ func (r *rollingChange) mixedWrites(upgraded *Node) {
 	if err := awaitConvergence(ctx, r.realCluster); err != nil {
 		r.Fatal(err)
 	}
+}
+
+// rejectedWrites sends writes that only the state machine rejects through an upgraded and a released node. Each must
+// reach the log, where its stored outcome changes the digest, and all nodes must then have the same digest.
+func (r *rollingChange) rejectedWrites(upgraded, released *Node) {
+	r.Helper()
+	ctx := r.Context()
+	for _, w := range []struct {
+		method, path string
+		body         any
+		frozen       string
+	}{
+		{http.MethodPost, "contexts", map[string]any{"name": "general"}, "a context with this name exists already"},
+		{http.MethodPost, "tenants", map[string]any{"name": "mixed"}, "a tenant with this name exists already"},
+		{
+			http.MethodDelete, "contexts/mixed", nil,
+			"the context is not empty: a version of its key, or of a key in it, is not destroyed",
+		},
+	} {
+		message, _ := command.RejectionMessage(w.frozen)
+		for n, want := range map[*Node]string{upgraded: message, released: w.frozen} {
+			before := r.commonDigest()
+			r.requireRejected(r.send(ctx, n, w.method, "/api/v1/"+w.path, r.Admin, w.body), want)
+			if r.commonDigest() == before {
+				r.Fatalf("%s %s through %s stored no outcome, so it did not reach the log", w.method, w.path, n.Name)
+			}
+		}
+	}
+}
+
+// commonDigest returns the state digest and requires it to be equal on all nodes.
+func (r *rollingChange) commonDigest() string {
+	r.Helper()
+	var digests []Digest
+	r.retry("read the state digests", func() (string, bool) {
+		var err error
+		digests, err = r.Digests(r.Context())
+		return fmt.Sprint(digests, err), err == nil && len(digests) == len(r.nodes)
+	})
+	for _, d := range digests {
+		if d.Index != digests[0].Index || d.Sum != digests[0].Sum {
+			r.Fatalf("the state digests differ: %v", digests)
+		}
+	}
+	return digests[0].Sum
 }
