@@ -19,7 +19,7 @@ import (
 	"cryptoserve/hsm"
 )
 
-// What the parts ask of each other, checked where they are joined.
+// Compile-time checks of the interfaces that connect the node's components.
 var (
 	_ engine.Vault       = (*hsm.Token)(nil)
 	_ usecase.Store      = clusterAdapter{}
@@ -34,7 +34,7 @@ var (
 	_ auth.Directory     = (*engine.Engine)(nil)
 )
 
-// clusterAdapter shows a cluster node as the engine's Ledger: the same calls, with its concrete views as interfaces.
+// clusterAdapter adapts a cluster node to usecase.Store, exposing its concrete views as interfaces.
 type clusterAdapter struct{ cluster *cluster.Node }
 
 func (a clusterAdapter) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
@@ -61,10 +61,10 @@ type viewAdapter struct{ *cluster.View }
 
 func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
-// backupAdapter is the replicated state as engine.Archive has it.
+// backupAdapter exposes the replicated state to the engine for backup and restore.
 type backupAdapter struct{ cluster *cluster.Node }
 
-// Take returns the newest state of this node.
+// Take captures the latest replicated state of this node.
 func (a backupAdapter) Take() (*fleet.StateBackup, error) {
 	b, err := a.cluster.Backup()
 	if err != nil {
@@ -76,7 +76,7 @@ func (a backupAdapter) Take() (*fleet.StateBackup, error) {
 	}, nil
 }
 
-// Read reads a state.
+// Read loads the replicated state from a backup without applying it.
 func (a backupAdapter) Read(r io.Reader) (fleet.LoadedState, error) {
 	s, err := a.cluster.ReadBackup(r)
 	if err != nil {

@@ -16,18 +16,17 @@ import (
 	"cryptoserve/hsm"
 )
 
-// ErrPIN means that the token refused the PIN. Starting again with the same PIN would use up another of its tries.
+// ErrPIN means that the HSM rejected the PIN. Restarting with the same PIN would use up another login attempt.
 var ErrPIN = hsm.ErrPIN
 
 // Version is the version of this build, set by the linker.
 var Version = "development"
 
-// A member record with a longer version is rejected, which would keep the node out of its cluster.
+// Truncate Version: the cluster rejects a member record with a longer one, which would lock the node out.
 func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
 
-// Serve runs a node until ctx ends. One that does not exist yet waits until somebody makes it, with 'cryptoserve init'.
-// It writes the line "ready https://ADDR" to out once it answers; its log goes to the logger made by NewLog. SIGHUP has
-// it read its configuration again.
+// Serve runs a node until ctx is canceled. An unprovisioned node first waits for initial setup or a join. Serve writes
+// "ready https://ADDR" to out once the node accepts requests. SIGHUP reloads the configuration.
 func Serve(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = host.WithAdvice(errors.Join(err, n.Close()), cfg.DataDir) }()

@@ -41,7 +41,7 @@ func (n *node) recordOperation(action rbac.Action, record audit.Record, outcome 
 	return nil
 }
 
-// localRecord is the start of a record of what somebody does on this machine.
+// localRecord starts the audit record of an operation that was requested on this host.
 func localRecord() audit.Record {
 	return audit.Record{Kind: rbac.KindAppliance.String(), Source: "local"}
 }

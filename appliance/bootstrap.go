@@ -27,13 +27,13 @@ import (
 // setupCodeLifetime is how long a setup code is valid.
 const setupCodeLifetime = 24 * time.Hour
 
-// bootstrapState describes a node that is unprovisioned or sealed, and how that ends.
+// bootstrapState describes an unprovisioned or sealed node and the operation that takes it out of that state.
 type bootstrapState struct {
 	state     wire.State
 	setup     api.Setup
 	unseal    func(context.Context, *wire.UnsealRequest) error
 	done      <-chan struct{}
-	accepting *sync.WaitGroup // is done when whoever connects waits for the next server; nil if nobody asks
+	accepting *sync.WaitGroup // done once the bootstrap server stops accepting; may be nil
 	next      string          // the command to run
 }
 
@@ -87,7 +87,7 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 	return errors.Join(err, listener.reclaim())
 }
 
-// pages returns what makes the pages of a node that somebody may set up, nil for another one.
+// pages returns the constructor of the setup pages, or nil if the node is already provisioned.
 func (s *bootstrapState) pages(
 	certificate *x509.Certificate, log *slog.Logger,
 ) func(http.Handler) (http.Handler, error) {
@@ -100,7 +100,7 @@ func (s *bootstrapState) pages(
 	}
 }
 
-// publishSetupCodes makes setup codes until ctx ends, a new one each day.
+// publishSetupCodes issues a new setup code every setupCodeLifetime until ctx is canceled.
 func (n *node) publishSetupCodes(
 	ctx context.Context, codes *api.SetupCode, access wire.SetupAccess, certificate *x509.Certificate, out io.Writer,
 	mode bootstrapState,
@@ -114,7 +114,7 @@ func (n *node) publishSetupCodes(
 			return err
 		}
 		codeLine := ""
-		if mode.setup != nil && host.IsTerminal(out) { // many read a log
+		if mode.setup != nil && host.IsTerminal(out) { // keep the code out of logs
 			codeLine = "setup code " + access.Code + "\n"
 		}
 		_, err := fmt.Fprintf(out, "%s %s\n%scertificate fingerprint %s\n"+

@@ -46,7 +46,8 @@ func (n *node) logClockFile(err error) {
 	}
 }
 
-// syncClock compares the guard with the other nodes if it has a gap or one of their clocks is ahead.
+// syncClock consults the other nodes if the wall clock has diverged from the guard's reference time or a peer's clock
+// is ahead.
 func (n *node) syncClock(ctx context.Context) {
 	if n.peers.Standalone() {
 		return

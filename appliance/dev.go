@@ -26,28 +26,28 @@ import (
 	"cryptoserve/hsm"
 )
 
-// DevConfig says how to run the embedded default.
+// DevConfig configures a development node.
 type DevConfig struct {
-	Dir    string // holds everything; made when missing
+	Dir    string // data directory; created if missing
 	Listen string
-	Audit  string // durability: strict or relaxed; empty means as the config file says, strict in a new one
-	// Cluster is the address of the cluster port, host:port; empty is a cluster of one, or as the config file says.
-	// Name is what people call the node.
+	Audit  string // audit durability, strict or relaxed; empty keeps the configured value
+	// Cluster is the host:port of the cluster port. If empty, the configuration file applies, which defaults to a
+	// standalone node. Name is the node's display name.
 	Cluster string
 	Name    string
-	// Join is an invitation code: the first start joins that cluster instead of making one.
+	// Join is an invitation code. If set, the first start joins that cluster instead of creating one.
 	Join string
-	// AdoptToken has the first start make its cluster with the keys of the token in Dir, which is there already,
-	// instead of a token with new keys. Neither the token nor its PIN files are ever written or removed.
+	// AdoptToken makes the first start use the keys of the existing SoftHSM2 token in Dir instead of creating a token.
+	// The adopted token and its PIN files are never overwritten or removed.
 	AdoptToken bool
-	// Config is a file whose settings the first start begins with. When it names a token of somebody's own in its
-	// section hsm, the keys are made there and no SoftHSM2 token is.
+	// Config is the path of a file with the initial settings. If its hsm section names an external HSM, the keys are
+	// generated there and no SoftHSM2 token is created.
 	Config string
 }
 
-// devContexts returns the contexts of a new dev cluster: all defaults. What the first steps of a developer use encrypts
-// with AES-256-GCM, also streams, whatever its layers resolve to: user-pii would be a hybrid, which streams cannot use,
-// and general AES-128-GCM.
+// devContexts returns the default contexts for a new development cluster. The contexts used in the examples are pinned
+// to AES-256-GCM so that they also support streaming. Otherwise user-pii would resolve to a hybrid algorithm, which
+// cannot stream, and general to AES-128-GCM.
 func devContexts() []engine.ContextSpec {
 	list := engine.DefaultContexts()
 	for i := range list {
@@ -61,7 +61,7 @@ func devContexts() []engine.ContextSpec {
 	return list
 }
 
-// What a new dev cluster has in its first tenant.
+// Defaults of a new development cluster.
 const (
 	devApplication = "demo"
 	devUser        = "owner"
@@ -69,9 +69,9 @@ const (
 	devSegment     = 16 << 20
 )
 
-// Dev runs one node with a SoftHSM2 token in a directory of its own. The first start provisions it and writes
-// config.yaml; later ones read that. Every start writes ca.pem, app.token, app.refresh and owner.token, then the line
-// "ready https://ADDR".
+// Dev runs a development node with its own SoftHSM2 token. The first start provisions the node and writes config.yaml,
+// which later starts read. Every start writes the credential files (see writeDevCredentials) and then prints "ready
+// https://ADDR".
 func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err error) {
 	host.TuneGC()
 	if err := host.ForbidCoreDumps(); err != nil {
@@ -120,13 +120,13 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 	})
 }
 
-// load reads the config file of a directory that has been provisioned. The address, and the durability if one was
-// given, are of this run only: the file stays as it is. Where somebody removed it, a new one is written.
+// load reads the configuration file of a provisioned directory, or recreates the file if it is missing. Addresses and
+// durability from d apply to this run only and are not saved.
 func (d DevConfig) load(fresh Config) (Config, error) {
 	path := fresh.Dir().Path(datadir.ConfigFile)
 	c, err := Load(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		fresh.Audit.Searchable, fresh.Audit.Keep = 0, 0 // the lost file may have kept everything
+		fresh.Audit.Searchable, fresh.Audit.Keep = 0, 0 // the lost file may have disabled retention
 		return fresh, fresh.Write(path)
 	}
 	if err != nil {
@@ -149,14 +149,14 @@ func (d DevConfig) load(fresh Config) (Config, error) {
 	return c, c.Validate()
 }
 
-// initialConfig returns what a first run writes into the config file.
+// initialConfig returns the configuration that the first start saves.
 func (d DevConfig) initialConfig() (Config, error) {
 	c := Default()
 	dir, err := filepath.Abs(d.Dir)
 	if err != nil {
 		return c, err
 	}
-	var written map[string]any // tells a retention of zero from none
+	var written map[string]any // distinguishes a retention of 0 from an unset one
 	if d.Config != "" {
 		if c, err = config.Parse(d.Config); err != nil {
 			return c, err
@@ -171,7 +171,7 @@ func (d DevConfig) initialConfig() (Config, error) {
 		c.HSM.SoftHSMDir = filepath.Join(dir, "token")
 		c.HSM.PINFile = filepath.Join(dir, "token.pin")
 		c.HSM.SOPINFile = config.DefaultSOPINFile(c.HSM.PINFile)
-		c.Keys.DestroyMinimum = cmp.Or(c.Keys.DestroyMinimum, new(time.Duration)) // none
+		c.Keys.DestroyMinimum = cmp.Or(c.Keys.DestroyMinimum, new(time.Duration)) // no waiting period
 	}
 	c.Cluster.Listen, c.Cluster.Name = cmp.Or(d.Cluster, c.Cluster.Listen), cmp.Or(d.Name, c.Cluster.Name)
 	if len(c.Backup.Targets) == 0 {
@@ -187,9 +187,9 @@ func (d DevConfig) initialConfig() (Config, error) {
 	return c, c.Validate()
 }
 
-// provisionDev makes token, keys, cluster, contexts, application and owner. Until the last step the directory holds
-// node.json.unfinished in place of node.json: a first run that was cut off has protected nothing yet, so the next one
-// starts over.
+// provisionDev creates the SoftHSM2 token, keys, cluster, contexts, application and owner. It writes node.json last.
+// Until then the directory has only node.json.unfinished, and the next start begins again from scratch, which is safe
+// because no data has been encrypted yet.
 func (n *node) provisionDev(ctx context.Context) error {
 	n.dev = true
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
@@ -217,7 +217,7 @@ func (n *node) provisionDev(ctx context.Context) error {
 			dir.Path(datadir.UnfinishedFile))
 	default:
 		made := n.cfg.HSM.CreatedFiles()
-		if id.TokenAdopted { // it was there before
+		if id.TokenAdopted { // never remove an adopted token
 			made = nil
 		}
 		if err := n.clearUnfinished(made); err != nil {
@@ -240,7 +240,7 @@ func (n *node) provisionDev(ctx context.Context) error {
 	return n.cfg.Dir().RemoveUnfinished()
 }
 
-// populateDev makes what a dev cluster has in it.
+// populateDev creates the initial tenant with its contexts, the demo application and the owner.
 func (n *node) populateDev(ctx context.Context) error {
 	contexts := devContexts()
 	call, err := n.createInitialTenant(ctx, contexts)
@@ -259,8 +259,8 @@ func (n *node) populateDev(ctx context.Context) error {
 	return err
 }
 
-// writeDevCredentials writes the files that a developer works with: the CA, tokens of the application, a session of the
-// owner.
+// writeDevCredentials writes ca.pem, the demo application's app.token and app.refresh, and the owner's session,
+// owner.token. It also writes owner.password if the owner has no password yet.
 func (n *node) writeDevCredentials(ctx context.Context) error {
 	view := n.cluster.View()
 	tenants := view.Tenants()
@@ -309,7 +309,7 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 	return nil
 }
 
-// devBackups is the place of a development node: a directory in its own.
+// devBackups returns a backup target inside the development directory.
 func devBackups(dir string) BackupConfig {
 	return BackupConfig{Targets: []BackupTargetConfig{{Name: "local", Directory: filepath.Join(dir, "backups")}}}
 }

@@ -33,7 +33,7 @@ type (
 	WitnessConfig      = config.WitnessConfig
 )
 
-// ConfigVersion is the version of the configuration file that this program reads.
+// ConfigVersion is the configuration file version that this build reads.
 const ConfigVersion = config.Version
 
 // Default calls [config.Default].
@@ -45,10 +45,10 @@ func Load(path string) (Config, error) { return config.Load(path) }
 // Check calls [config.Check].
 func Check(path string) error { return config.Check(path) }
 
-// NewLog returns the node's log: JSON lines at a level named as in LogConfig.
+// NewLog returns the node's logger, which writes JSON lines. level is a log.level value.
 func NewLog(w io.Writer, level string) (*slog.Logger, error) { return host.NewLog(w, level) }
 
-// RunInstalled replaces this process with the installed program. It returns only if that fails.
+// RunInstalled replaces this process with the installed binary. It returns only on failure.
 func RunInstalled() error { return host.RunInstalled() }
 
 // WriteAuthority calls [offline.WriteAuthority].

@@ -19,9 +19,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// ForceNew makes a cluster of one out of the data of a stopped node whose cluster has lost its quorum for good. It
-// wants the credential that was written when the cluster was created, and refuses while a majority of the members
-// answers.
+// ForceNew turns a stopped node into a single-node cluster after a permanent quorum loss. It requires the credential
+// that was written when the cluster was created, and fails if a majority of the members is reachable.
 func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Writer, log *slog.Logger) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -83,8 +82,8 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 	return err
 }
 
-// auditForceNew writes the audit records of going on alone: one before anything changes, for which force calls begin,
-// and one of how it ended.
+// auditForceNew runs force and writes two audit records: one when force calls begin, before anything changes, and one
+// with the outcome.
 func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered, error)) (*cluster.Recovered, error) {
 	start := time.Now()
 	record := func(result audit.Result, code string) error {
@@ -113,7 +112,7 @@ func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered,
 	}
 }
 
-// checkForceNew refuses without the credential of the cluster, and while a majority of its members answers.
+// checkForceNew verifies the force-new credential and that no majority of the members is reachable.
 func (n *node) checkForceNew(ctx context.Context, view *cluster.View, credential secret.Bytes) error {
 	record := view.Cluster()
 	sum := sha256.Sum256(credential.Reveal())

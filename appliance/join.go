@@ -19,9 +19,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Join makes the node of an empty data directory a member of the cluster that an invitation code is of. It prints the
-// fingerprint that an operator compares, waits for the approval, and returns when the node can be started. Cut off, it
-// goes on when it is started again with the same code.
+// Join adds a node with an empty data directory to the cluster that issued the invitation code. It prints the
+// fingerprint for an operator to compare, waits for approval, and returns when the node is ready to start. An
+// interrupted join resumes if it is rerun with the same code.
 func Join(ctx context.Context, cfg Config, method, code string, out io.Writer, log *slog.Logger) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -76,17 +76,17 @@ func (n *node) joinDev(ctx context.Context, code string, out io.Writer) error {
 	return n.open(ctx)
 }
 
-// joinPollTimeout is how long a call waits for news of a join.
+// joinPollTimeout is how long a JoinCluster call waits for the state of the join to change.
 const joinPollTimeout = 5 * time.Second
 
-// joinRun is a join that was asked for over the API of a node without keys.
+// joinRun tracks a join that was started through the setup API.
 type joinRun struct {
 	code string
 
 	mu       sync.Mutex
 	progress wire.JoinProgress
 	err      error
-	reported bool          // err, to whoever asked
+	reported bool          // err has been returned to a client
 	changed  chan struct{} // closed at the next change
 }
 
@@ -105,7 +105,8 @@ func (r *joinRun) status() (wire.JoinProgress, <-chan struct{}, error) {
 	return r.progress, r.changed, r.err
 }
 
-// running reports whether the join has not failed yet, and whether nobody knows yet that it has.
+// running reports whether the join is still in progress or has succeeded, and whether it has failed without a client
+// having seen the error.
 func (r *joinRun) running() (running, unreported bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,7 +134,7 @@ func (s *setupServer) JoinCluster(ctx context.Context, in *wire.JoinCluster) (wi
 	return progress, nil
 }
 
-// findOrStartJoin returns the join with an invitation that running, or begins it.
+// findOrStartJoin returns the existing join for the invitation code, or starts a new one.
 func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster) (*joinRun, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -182,7 +183,7 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 	return run, nil
 }
 
-// openJoined opens the node that has joined, with the settings of the last answers.
+// openJoined opens a node that has just joined, using the settings from the latest request.
 func (s *setupServer) openJoined(cfg Config, settings json.RawMessage) (err error) {
 	n := &node{cfg: cfg, log: s.node.log}
 	if n.identity, err = cfg.Dir().ReadIdentity(); err == nil {

@@ -19,7 +19,7 @@ type apiListener struct {
 	address    string // host:port for local clients
 }
 
-// openListener opens the address of the API, or returns it when it is open already.
+// openListener returns the API listener, reusing the bootstrap server's sockets if the address is unchanged.
 func (n *node) openListener(ctx context.Context) (*apiListener, error) {
 	if a := n.listener; a != nil {
 		n.listener = nil
@@ -27,7 +27,7 @@ func (n *node) openListener(ctx context.Context) (*apiListener, error) {
 			a.address = n.cfg.BoundAddress(a.listeners)
 			return a, nil
 		}
-		if err := a.Close(); err != nil { // another address was chosen
+		if err := a.Close(); err != nil { // setup changed the address
 			return nil, err
 		}
 	}
@@ -43,7 +43,7 @@ func (a *apiListener) access() wire.SetupAccess {
 	return wire.SetupAccess{Server: "https://" + a.address, Address: localnode.Address(a.listeners[0].Addr().String())}
 }
 
-// Close closes what the next server did not close.
+// Close closes the sockets that are still open.
 func (a *apiListener) Close() error {
 	var errs []error
 	for _, l := range a.listeners {
@@ -54,21 +54,21 @@ func (a *apiListener) Close() error {
 	return errors.Join(errs...)
 }
 
-// borrowedListener is a listener for a server after which another one goes on: its Close ends Accept alone.
+// borrowedListener is a listener whose Close interrupts Accept but leaves the socket open for the next server.
 type borrowedListener struct{ *net.TCPListener }
 
 func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
-// lend returns the listeners for a server after which another one goes on.
+// lend returns the listeners as borrowedListeners, for use by the bootstrap server.
 func (a *apiListener) lend() []net.Listener {
 	var list []net.Listener
 	for _, l := range a.listeners {
-		list = append(list, borrowedListener{l.(*net.TCPListener)}) // host.ListenTCP makes them
+		list = append(list, borrowedListener{l.(*net.TCPListener)}) // created by host.ListenTCP
 	}
 	return list
 }
 
-// reclaim makes the listeners usable again, after the server that had them.
+// reclaim makes the listeners usable again after the borrowing server has closed them.
 func (a *apiListener) reclaim() error {
 	var errs []error
 	for _, l := range a.listeners {

@@ -20,8 +20,7 @@ import (
 )
 
 const (
-	// socketName is where a node answers root and its own user on its machine, in the runtime directory that systemd
-	// gives it.
+	// socketName is the name of the local Unix socket in the node's systemd runtime directory.
 	socketName       = "node.sock"
 	socketTimeout    = 10 * time.Second
 	maxSocketRequest = 4 << 10
@@ -66,7 +65,7 @@ func (n *node) serveLocalIn(dir string) (stop func()) {
 // serveSocket serves mux on socketName in dir.
 func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
 	path := filepath.Join(dir, socketName)
-	_ = os.Remove(path) // of a node that was killed
+	_ = os.Remove(path) // left by a killed process
 	l, err := new(net.ListenConfig).Listen(context.Background(), "unix", path)
 	if err == nil {
 		err = os.Chmod(path, 0o600)
@@ -96,7 +95,7 @@ func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
 func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // whoever asked may have gone
+	_ = json.NewEncoder(w).Encode(body) // the client may have disconnected
 }
 
 // serveLocalIfBlocked gives a node without a runtime directory a local socket as soon as its quorum is blocked. The
@@ -106,7 +105,7 @@ func (n *node) serveLocalIfBlocked() (stop func()) {
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for status := n.cluster.Status(); status.Blocked == nil; status = n.cluster.Status() {
-			if status.Voteless == "" { // the guard only runs at startup
+			if status.Voteless == "" { // a quorum can only be blocked at startup
 				return
 			}
 			select {
@@ -136,8 +135,8 @@ func (n *node) serveLocalIfBlocked() (stop func()) {
 // blockedPoll is how often a starting node without a runtime directory checks whether its quorum is blocked.
 const blockedPoll = 100 * time.Millisecond
 
-// serveBootstrapSocket is serveLocal for an unprovisioned or sealed node. Such a node serves nobody, so an upgrade does
-// not wait for the other nodes.
+// serveBootstrapSocket is serveLocal for an unprovisioned or sealed node. Such a node serves no requests, so an upgrade
+// does not wait for the other nodes.
 func (n *node) serveBootstrapSocket(state wire.State) (stop func()) {
 	dir := os.Getenv("RUNTIME_DIRECTORY")
 	if dir == "" {

@@ -18,9 +18,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// ChangePIN gives the token of a node, which must be stopped, the PIN in a file, and puts it in the place of the former
-// one, which is in another file. Cut off anywhere, the same call goes on, and so does a start of the node. No wrong PIN
-// is tried twice.
+// ChangePIN changes the HSM PIN of a stopped node to the PIN in the file next, and updates the PIN file. former, if
+// set, overrides hsm.pin_file. An interrupted change is completed by the same call or by the next start of the node. A
+// rejected PIN is never tried twice.
 func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
 	if former != "" {
 		cfg.HSM.PINFile = former
@@ -61,11 +61,11 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 	return err
 }
 
-// custodiansTimeout bounds how long the keys may take to be wrapped and to reach the other nodes.
+// custodiansTimeout limits the time to wrap the keys and replicate them to the other nodes.
 const custodiansTimeout = 5 * time.Minute
 
-// SetCustodians has the token of a node, which must be stopped, wrap the keys of the cluster for the recovery key of a
-// ceremony, in place of the one before. The change goes through the log of the cluster like any other.
+// SetCustodians wraps the cluster's keys under the recovery key of a ceremony, replacing any previous ceremony. The
+// node must be stopped. The change is committed through the Raft log, so it requires a quorum.
 func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, log *slog.Logger) (err error) {
 	c, err := ceremony.Read(file)
 	if err != nil {
@@ -90,19 +90,19 @@ func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, 
 	return err
 }
 
-// setCustodians is the step of SetCustodians and of a first run.
+// setCustodians commits a ceremony. SetCustodians and initial setup both use it.
 func (n *node) setCustodians(ctx context.Context, c *directory.Custodians) (*directory.Custodians, error) {
 	call := n.engine.ApplianceCall("custodians", "")
 	call.Source = "local"
 	return n.engine.SetCustodians(ctx, call, c)
 }
 
-// recoverTimeout bounds how long a recovery of access waits for the other nodes.
+// recoverTimeout limits how long RecoverAccess waits for the other nodes.
 const recoverTimeout = 30 * time.Second
 
-// RecoverAccess makes an invitation for a new operator or owner on the machine of a node, which must be stopped:
-// whoever has its data, its token and the PIN needs nobody else. The change goes through the log of the cluster like
-// any other. The code goes to out.
+// RecoverAccess creates an invitation for a new operator or owner and writes its code to out. It runs on the host of a
+// stopped node and needs no login: access to the data directory, the HSM and the PIN is sufficient. The change is
+// committed through the Raft log, so it requires a quorum.
 func RecoverAccess(
 	ctx context.Context, cfg Config, tenant string, roles []string, out, notes io.Writer, log *slog.Logger,
 ) (err error) {

@@ -10,13 +10,14 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// rotationStepTimeout bounds one step of a new master key: the token makes an RSA-4096 pair in one of them.
+// rotationStepTimeout limits one step of a master key rotation. The slowest step generates an RSA-4096 key pair in the
+// HSM.
 const rotationStepTimeout = 2 * time.Minute
 
 // rekeyRetry is the wait after a failure to move the data directory to the active master key.
 const rekeyRetry = 30 * time.Second
 
-// newestGeneration returns the newest generation that is active, of the cluster or of a tenant.
+// newestGeneration returns the newest master key generation that has been activated for the cluster or any tenant.
 func (n *node) newestGeneration() uint32 {
 	if c := n.openedCluster.Load(); c != nil {
 		for _, m := range slices.Backward(c.View().MasterKeys()) {
@@ -28,7 +29,7 @@ func (n *node) newestGeneration() uint32 {
 	return 1
 }
 
-// runMasterKeyRotation takes the steps of a new master key, until the context ends.
+// runMasterKeyRotation performs this node's part of master key rotations until ctx is canceled.
 func (n *node) runMasterKeyRotation(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -40,7 +41,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 		case <-tick.C:
 			step, cancel := context.WithTimeout(ctx, rotationStepTimeout)
 			n.engine.ReconcileMasterKeys(step)
-			if !time.Now().Before(retryAt) { // again after the HSM has lost and regained the key
+			if !time.Now().Before(retryAt) { // repeated, in case the HSM lost and regained the key
 				if err := n.engine.ReportDiskSealed(step, rekeyed); err != nil {
 					n.log.Warn("the master key of the data directory could not be recorded; retrying", "error", err)
 					retryAt = time.Now().Add(rekeyRetry)
@@ -60,18 +61,18 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 		if generation := n.newestGeneration(); generation != active {
 			active = generation
 			n.log.Info("new keys are made under a new master key", "generation", generation)
-			if err := n.engine.RunDuties(ctx); err != nil { // keys may be due for new versions
+			if err := n.engine.RunDuties(ctx); err != nil { // keys may be due for rotation
 				n.log.Warn("a duty failed; it is tried again", "error", err)
 			}
 		}
 	}
 }
 
-// rekeyStorage seals the disk of this node under the active master key, and tells the others when that is done.
+// rekeyStorage re-encrypts the node's stored state under a master key generation and reports completion to the cluster.
 func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	ctx, cancel := context.WithTimeout(ctx, rotationStepTimeout)
 	defer cancel()
-	// The one from the start may be of keys that were not active yet, and have given way to others.
+	// Derive the key again: the one derived at startup may come from a pending master key that has since been replaced.
 	key, err := n.storageKey(ctx, generation)
 	if err != nil {
 		return err
@@ -87,12 +88,12 @@ func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	return n.engine.ReportDiskSealed(ctx, generation)
 }
 
-// storageKey returns the key under which a generation of the master key seals what the node has on its disk.
+// storageKey derives the key that encrypts the node's stored state from a master key generation.
 func (n *node) storageKey(ctx context.Context, generation uint32) (secret.Bytes, error) {
 	return derive.Key(ctx, n.hsm, generation, derive.Storage, n.identity.ClusterID)
 }
 
-// deriveStorageKeys derives the storage keys of the later generations that the token has.
+// deriveStorageKeys derives a storage key for each master key generation in the HSM after the first.
 func (n *node) deriveStorageKeys(ctx context.Context) (err error) {
 	n.storageKeys = map[uint32]secret.Bytes{}
 	for _, generation := range n.hsm.Held() {
@@ -103,11 +104,11 @@ func (n *node) deriveStorageKeys(ctx context.Context) (err error) {
 	return err
 }
 
-// masterKeyWait is how long a node that starts waits for master keys that its token lacks.
+// masterKeyWait is how long a starting node waits for master keys that are missing from its HSM.
 const masterKeyWait = 5 * time.Minute
 
-// awaitMasterKeys waits until the token has the master keys in use, which it gets now if the node has just joined.
-// Without them the node goes on too, and opens what it can.
+// awaitMasterKeys waits until the HSM has all master keys in use; a node that has just joined is still receiving them.
+// After masterKeyWait, startup continues with the keys that are available.
 func (n *node) awaitMasterKeys(ctx context.Context) {
 	for wait := time.Now().Add(masterKeyWait); n.engine.AwaitsMasterKey() && ctx.Err() == nil &&
 		time.Now().Before(wait); {

@@ -13,10 +13,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// announceRetry is the time between two tries of a node to say where it is.
+// announceRetry is the interval between attempts to update this node's member record.
 const announceRetry = time.Second
 
-// memberRecord is this node's record.
+// memberRecord builds this node's member record from its current configuration.
 func (n *node) memberRecord() directory.Member {
 	m := directory.Member{
 		ID: n.identity.NodeID, Name: n.cfg.Cluster.NodeName(n.identity.NodeID), API: n.cfg.Listen,
@@ -41,7 +41,7 @@ func (n *node) standalone() func() directory.Member {
 	return n.memberRecord
 }
 
-// announceMember brings this node's record up to date, and tries until that succeeds.
+// announceMember updates this node's member record, retrying until it succeeds or the cluster denies it.
 func (n *node) announceMember(ctx context.Context) {
 	if n.peers.Standalone() && len(n.cluster.View().ActiveMembers()) != 1 {
 		return // a standalone node registers on demand
@@ -84,7 +84,7 @@ func (n *node) openNetwork() error {
 	return nil
 }
 
-// servePeers registers what other members may call. Calls arrive as soon as the replicated state is open.
+// servePeers registers the peer RPC handlers. RPCs can arrive as soon as the replicated state is open.
 func (n *node) servePeers() {
 	n.peers.ServeBackups(n.backupTargets)
 	n.allFacts = n.peers.ServeFacts(n.facts)

@@ -17,10 +17,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// metricsConnections is how many connections there may be; for a further one the longest idle one ends.
+// metricsConnections limits connections to the metrics port. At the limit, the longest-idle connection is evicted.
 const metricsConnections = 64
 
-// serveMetrics answers Prometheus until stop is called. It does nothing without an address.
+// serveMetrics serves Prometheus metrics until stop is called. It does nothing if metrics.listen is unset.
 func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(), err error) {
 	if n.cfg.Metrics.Listen == "" {
 		return func() {}, nil
@@ -48,12 +48,12 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 		}
 	})
 	return func() {
-		_ = s.Close() // whoever reads tries again
+		_ = s.Close() // scrapers retry
 		ended.Wait()
 	}, nil
 }
 
-// readMetrics returns how the node is now.
+// readMetrics takes a snapshot of the node's metrics.
 func (n *node) readMetrics(server *api.Server) *metrics.Snapshot {
 	now, state := host.Now(), n.state()
 	r := &metrics.Snapshot{

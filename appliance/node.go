@@ -30,7 +30,7 @@ import (
 	"cryptoserve/hsm"
 )
 
-// node is an open node. Its parts are listed in the order in which they are opened.
+// node is a running node. Its components are listed in the order in which they are opened.
 type node struct {
 	cfg      Config
 	identity *datadir.Identity
@@ -63,15 +63,15 @@ type node struct {
 	listener      *apiListener // left open by the bootstrap server; nil for none
 	closers       []io.Closer
 
-	// What ends or interrupts serve.
+	// Signals that stop or interrupt serve.
 	seal          stopSignal
 	shutdown      stopSignal
 	upgrades      upgradeState
 	reloadSignals chan os.Signal
 
-	// What the background tasks have observed.
+	// Results of the background tasks.
 	clusterStatus atomic.Pointer[fleet.ClusterStatus] // nil while unknown
-	reloadFailure atomic.Pointer[fleet.Problem]       // why the last reload changed nothing
+	reloadFailure atomic.Pointer[fleet.Problem]       // why the last reload failed
 	socket        atomic.Pointer[string]              // path of the local socket; nil for none
 	clockSynced   atomic.Bool                         // the clock guard has been compared with the other nodes
 	failing       sync.Map                            // periodic tasks that failed in their last run
@@ -85,10 +85,10 @@ func (c closerFunc) Close() error { return c() }
 
 func (n *node) onClose(c io.Closer) { n.closers = append(n.closers, c) }
 
-// Close closes the parts in the opposite order and reports everything that went wrong.
+// Close closes the components in reverse order and returns all errors.
 func (n *node) Close() error { return n.closeFrom(0) }
 
-// closeFrom closes all but the first so many parts.
+// closeFrom closes the components from index first onward, in reverse order.
 func (n *node) closeFrom(first int) error {
 	var errs []error
 	for i := len(n.closers) - 1; i >= first; i-- {
@@ -100,17 +100,17 @@ func (n *node) closeFrom(first int) error {
 
 func (n *node) systemd() host.Notifier { return host.NewNotifier(n.log) }
 
-// stopSignal ends this node once, because it is sealed or restarts. Its zero value is ready.
+// stopSignal is a one-shot request to stop serving. Its zero value is ready to use.
 type stopSignal struct {
 	created, fired sync.Once
 	channel        chan struct{}
 }
 
-// done returns the channel that is closed when the node ends.
+// done returns a channel that is closed when the signal fires.
 func (s *stopSignal) done() chan struct{} {
 	s.created.Do(func() { s.channel = make(chan struct{}) })
 	return s.channel
 }
 
-// fire closes that channel.
+// fire triggers the signal. It is idempotent.
 func (s *stopSignal) fire() { s.fired.Do(func() { close(s.done()) }) }

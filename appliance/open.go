@@ -20,8 +20,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// prepare does what comes before the parts of a node are opened. It returns datadir.ErrUnprovisioned when there is no
-// node.
+// prepare validates the configuration, hardens the process, locks the data directory, runs the self-tests and reads the
+// identity. It returns datadir.ErrUnprovisioned if the directory has no identity.
 func (n *node) prepare() error {
 	if err := n.cfg.Validate(); err != nil {
 		return err
@@ -40,14 +40,14 @@ func (n *node) prepare() error {
 	if n.identity, err = n.cfg.Dir().ReadIdentity(); err != nil {
 		return err
 	}
-	return n.cfg.Dir().RemoveUnfinished() // a power cut may have come before it
+	return n.cfg.Dir().RemoveUnfinished() // may be left over from a power loss
 }
 
-// runKnownAnswerTests is a variable for the test that makes it fail.
+// runKnownAnswerTests is a variable so that tests can make it fail.
 var runKnownAnswerTests = selftest.Run
 
-// selfTest checks the FIPS mode and runs known answers through every algorithm, before the token is touched and long
-// before the listener opens.
+// selfTest checks the FIPS mode and runs a known-answer test for every algorithm. It runs before the HSM and the
+// listener are opened.
 func (n *node) selfTest() error {
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	if err != nil {
@@ -62,7 +62,7 @@ func (n *node) selfTest() error {
 	return nil
 }
 
-// lock creates the data directory if need be and takes it for this process.
+// lock creates the data directory if necessary and locks it for this process.
 func (n *node) lock() error {
 	if err := n.cfg.Dir().Create(); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (n *node) lock() error {
 	return nil
 }
 
-// start opens a node that exists.
+// start prepares and opens a provisioned node.
 func (n *node) start(ctx context.Context) error {
 	if err := n.prepare(); errors.Is(err, datadir.ErrUnprovisioned) {
 		return fmt.Errorf("%s: %w; make one with 'cryptoserved serve' and 'cryptoserve init'", n.cfg.DataDir, err)
@@ -85,11 +85,11 @@ func (n *node) start(ctx context.Context) error {
 	return n.open(ctx)
 }
 
-// openTimeout bounds the whole opening of a node or its first run. It ends one that hangs, so it is far above what both
-// take on a machine that is busy with other things.
+// openTimeout limits the time to open or provision a node. It only guards against hangs, so it is far longer than
+// either takes on a busy host.
 const openTimeout = 3 * time.Minute
 
-// open opens the parts of a node that has been provisioned.
+// open opens the components of a provisioned node.
 func (n *node) open(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
@@ -113,7 +113,7 @@ func (n *node) openKeys(ctx context.Context, pin secret.Bytes) error {
 	return n.identity.CheckMasterKey(n.hsm.MasterKCV())
 }
 
-// openServices opens what needs the keys.
+// openServices opens the components that depend on the HSM keys.
 func (n *node) openServices(ctx context.Context) error {
 	if err := n.openAuthority(); err != nil {
 		return err
@@ -164,18 +164,18 @@ func (n *node) attachHSM(open func(*hsmops.Manager) error) error {
 	return nil
 }
 
-// openAuthority takes the cluster CA from the node's identity.
+// openAuthority loads the cluster CA from the node's identity.
 func (n *node) openAuthority() error {
 	if len(n.identity.CACertificate) == 0 {
 		if n.cfg.Cluster.Listen == "" {
-			return nil // an older node: the state has it
+			return nil // older nodes keep the CA only in the replicated state
 		}
 		return errors.New("this node was made by an older program: start it once without cluster.listen, then with it")
 	}
 	return n.pki.LoadCA()
 }
 
-// standaloneElectionTimeout is how long a node that nobody can join waits for a leader before it leads.
+// standaloneElectionTimeout is the Raft election timeout of a standalone node, which has no other leader to wait for.
 const standaloneElectionTimeout = 50 * time.Millisecond
 
 func (n *node) openCluster(ctx context.Context) error {
@@ -221,7 +221,7 @@ func (n *node) openCluster(ctx context.Context) error {
 	}
 	n.openedCluster.Store(n.cluster)
 	n.onClose(closerFunc(func() error {
-		// When Raft did not stop, what it still seals must not be sealed under zeros.
+		// If Raft fails to stop, keep the keys: it could otherwise encrypt data under a zeroized key.
 		if err := n.cluster.Close(); err != nil {
 			return err
 		}
@@ -281,7 +281,8 @@ func (n *node) openEngine() error {
 	return nil
 }
 
-// engineDestroyMinimum is a waiting period as engine.Config has it: there, 0 is the default and none is negative.
+// engineDestroyMinimum converts a waiting period for engine.Config, where 0 selects the default and a negative value
+// disables the wait.
 func engineDestroyMinimum(configured time.Duration) time.Duration {
 	if configured == 0 {
 		return -1
@@ -289,11 +290,11 @@ func engineDestroyMinimum(configured time.Duration) time.Duration {
 	return configured
 }
 
-// openCertificates issues the certificates of the API.
+// openCertificates issues the API certificates.
 func (n *node) openCertificates() error { return n.pki.OpenServer(n.cfg.ServerConfig()) }
 
-// openSignIn makes the identity providers and the relying party of passkeys. What browsers keep for them is sealed
-// under a key that all nodes of the cluster derive alike.
+// openSignIn sets up the identity providers and the passkey relying party. Their browser-side state is encrypted under
+// a derived key that is the same on every node.
 func (n *node) openSignIn(ctx context.Context) error {
 	if n.cfg.SignIn.BaseURL == "" {
 		return nil
@@ -317,11 +318,11 @@ func (n *node) openSignIn(ctx context.Context) error {
 	return nil
 }
 
-// quorumNoticeDelay is after how long a starting node says that it waits for others.
+// quorumNoticeDelay is how long a starting node waits for a quorum before it logs that it is waiting.
 const quorumNoticeDelay = 5 * time.Second
 
-// awaitQuorum waits until this node can serve: at once in a cluster of one, else when it has all that was committed
-// before, and a lease.
+// awaitQuorum waits until this node has applied all committed entries and holds a lease. In a single-node cluster it
+// returns almost immediately.
 func (n *node) awaitQuorum(ctx context.Context) {
 	notice := time.AfterFunc(quorumNoticeDelay, func() {
 		n.log.Info("waiting for the other nodes: this one serves when it has contact with a majority of the cluster",
@@ -330,7 +331,7 @@ func (n *node) awaitQuorum(ctx context.Context) {
 	defer notice.Stop()
 	for n.cluster.Ready(ctx) != nil && ctx.Err() == nil {
 		select {
-		case <-ctx.Done(): // a node that has stopped says so by itself
+		case <-ctx.Done(): // a Raft failure is reported elsewhere
 		case <-time.After(quorumNoticeDelay):
 		}
 	}

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// periodicInterval is the time between two rounds of what happens by itself, and periodicTimeout bounds one.
+	// periodicInterval is the interval between rounds of periodic tasks, and periodicTimeout limits one round.
 	periodicInterval = time.Minute
 	periodicTimeout  = 50 * time.Second
-	// flushTimeout bounds how long a stop waits until the use of keys is committed: without a leader it never is.
+	// flushTimeout limits how long shutdown waits to commit key usage counts, which is impossible without a leader.
 	flushTimeout = 5 * time.Second
 )
 
-// runPeriodicTasks tells the cluster how keys were used and does what is due, at each tick: see
-// engine.Engine.RunDuties. What fails is done again by a later round.
+// runPeriodicTasks commits key usage counts and runs the tasks that are due (see engine.Engine.RunDuties) on each tick.
+// Failed tasks are retried in a later round.
 func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {

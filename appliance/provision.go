@@ -22,8 +22,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// provision makes token, keys and cluster of the first node, whose identity is new, and has populate make what is in
-// the cluster. What it leaves when it is cut off has protected nothing yet: see clearUnfinished.
+// provision creates the HSM keys and the cluster for a first node with a new identity, and calls populate to create the
+// initial records. An interrupted run has not encrypted any user data, so clearUnfinished can discard its files.
 func (n *node) provision(ctx context.Context, populate func(context.Context) error) error {
 	for _, step := range []struct {
 		name string
@@ -46,7 +46,7 @@ func (n *node) provision(ctx context.Context, populate func(context.Context) err
 	return nil
 }
 
-// createCluster opens the engine and makes the record of the cluster.
+// createCluster opens the engine and commits the cluster record.
 func (n *node) createCluster(ctx context.Context) error {
 	n.identity.MasterKCV = hex.EncodeToString(n.hsm.MasterKCV())
 	n.awaitQuorum(ctx)
@@ -74,7 +74,7 @@ func (n *node) createCluster(ctx context.Context) error {
 	return n.engine.AnnounceMember(ctx, n.engine.ApplianceCall("first-run", ""), n.memberRecord())
 }
 
-// clearUnfinished removes what a first run that was cut off had made: its records and the files of its token.
+// clearUnfinished removes the Raft log and the given SoftHSM2 files that an interrupted setup created.
 func (n *node) clearUnfinished(made []string) error {
 	n.log.Warn("what was begun here was cut off; it starts over")
 	for _, path := range append([]string{n.cfg.Dir().RaftDir()}, made...) {
@@ -85,8 +85,8 @@ func (n *node) clearUnfinished(made []string) error {
 	return nil
 }
 
-// checkEmpty refuses a directory that holds parts of a node but not its identity: they may be somebody's only keys. A
-// token that is to be adopted must be there, with its PIN file. More are further parts.
+// checkEmpty rejects a directory that has a node's files but no identity, because those files may be the only copy of
+// its keys. more lists additional paths that must be empty. A token to be adopted must exist, along with its PIN file.
 func (n *node) checkEmpty(more ...string) error {
 	token := []string{n.cfg.HSM.SoftHSMDir, n.cfg.HSM.PINFile}
 	if n.cfg.HSM.External() {
@@ -118,15 +118,16 @@ func (n *node) checkEmpty(more ...string) error {
 	return nil
 }
 
-// initialTenant is the name of the tenant that a new cluster has.
+// initialTenant is the name of a new cluster's first tenant.
 const initialTenant = "default"
 
-// initialRoles are those of the first users, who manage the appliance.
+// initialRoles returns the roles of the first users, who administer the appliance.
 func initialRoles() []directory.Role {
 	return []directory.Role{directory.Owner, directory.Operator, directory.Auditor}
 }
 
-// createInitialTenant makes the first tenant with its contexts. It returns what begins a call for it.
+// createInitialTenant creates the first tenant and its contexts. The returned function starts an appliance call in that
+// tenant.
 func (n *node) createInitialTenant(ctx context.Context, contexts []engine.ContextSpec) (func() *usecase.Call, error) {
 	tenant, err := n.engine.CreateInitialTenant(ctx, n.engine.ApplianceCall("first-run", ""), initialTenant)
 	if err != nil {
@@ -141,8 +142,8 @@ func (n *node) createInitialTenant(ctx context.Context, contexts []engine.Contex
 	return call, nil
 }
 
-// provisionFirstNode makes the first node of a cluster. Until its identity is written in place of the unfinished one it
-// protects nothing.
+// provisionFirstNode provisions the first node of a cluster. The result is provisional until ConfirmFirstRun writes the
+// identity file.
 func (n *node) provisionFirstNode(
 	ctx context.Context, in *wire.FirstRun, settings json.RawMessage,
 ) (wire.FirstRunRecord, error) {
@@ -205,7 +206,7 @@ func (n *node) provisionFirstNode(
 	return record, err
 }
 
-// setupNotes returns what the operator must know about files of the new node.
+// setupNotes returns follow-up instructions for the operator of the new node.
 func (n *node) setupNotes() []wire.AnswerNote {
 	notes := []wire.AnswerNote{{Answer: datadir.ForceNewFile, Detail: "Move " + n.cfg.Dir().Path(datadir.ForceNewFile) +
 		" off this host and store it offline, like a password. After a permanent quorum loss it lets one surviving " +
@@ -219,7 +220,8 @@ func (n *node) setupNotes() []wire.AnswerNote {
 	return notes
 }
 
-// beginSetup makes the identity of a first run. What one that was cut off has made is removed, by its own settings.
+// beginSetup creates the provisional identity for initial setup. It first removes the files of an interrupted attempt,
+// as listed in that attempt's identity.
 func (n *node) beginSetup(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	if there, err := host.Exists(dir.Path(datadir.IdentityFile)); err != nil || there {
@@ -264,7 +266,7 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 	return dir.WriteUnfinished(id)
 }
 
-// createOwners makes the first tenant with its contexts and owners. It returns the id of the first one, too.
+// createOwners creates the first tenant with its contexts and owners. first is the ID of the first owner.
 func (n *node) createOwners(
 	ctx context.Context, in *wire.FirstRun,
 ) (owners []wire.FirstOwner, first string, err error) {

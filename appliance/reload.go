@@ -8,9 +8,8 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// reload reads the configuration file again and takes what can change while the node runs: all of it, or nothing when
-// anything is wrong or needs a restart. What came of it is in the log and, when a person is needed, in the state of the
-// node.
+// reload rereads the configuration file and applies it atomically: nothing changes if any setting is invalid or
+// requires a restart. A failure is logged and reported as a finding.
 func (n *node) reload() {
 	n.systemd().Reloading()
 	defer n.systemd().Ready("serving")
@@ -34,7 +33,7 @@ func (n *node) reload() {
 	n.log.Info("the configuration was read again")
 }
 
-// applyConfig changes what can change while the node runs.
+// applyConfig applies the reloadable settings of next. It fails if any other setting has changed.
 func (n *node) applyConfig(next *Config) error {
 	if changed := n.cfg.RestartRequired(next); len(changed) > 0 {
 		return fmt.Errorf("these settings take a restart, so nothing was changed: %s", strings.Join(changed, ", "))

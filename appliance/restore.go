@@ -23,13 +23,13 @@ import (
 	"cryptoserve/hsm"
 )
 
-// restoreTimeout bounds how long a site may take to come back from its backup.
+// restoreTimeout limits the duration of a site restore.
 const restoreTimeout = 30 * time.Minute
 
-// Restore makes the first node of a new cluster out of a backup and a copy of a token, after every node of the old one
-// was lost. From is a file, the id of a backup in the targets of the configuration, or empty for the newest one there.
-// The data directory must hold no node. Cut off, it starts over. The new cluster keeps the CA of the old one, so that
-// programs go on trusting it.
+// Restore creates the first node of a new cluster from a backup and a copy of the HSM, after all nodes have been lost.
+// from is a file path, the ID of a backup in a configured target, or empty for the newest backup. The data directory
+// must not contain a node. An interrupted restore starts over. The new cluster keeps the old CA, so clients continue to
+// trust it.
 func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log, adoptHSM: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
@@ -37,7 +37,7 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	if err != nil {
 		return err
 	}
-	n.cfg.Cluster = ClusterConfig{} // nobody joins before the node is served
+	n.cfg.Cluster = ClusterConfig{} // no cluster port during the restore
 	id, file, err := backupSource(from)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	return err
 }
 
-// writeProblems lists the master keys that the HSM lacks and the records of a backup that do not fit together.
+// writeProblems lists the master keys that are missing from the HSM and the inconsistent records in the backup.
 func writeProblems(out io.Writer, r *fleet.StateReport) error {
 	for _, missing := range r.MissingMasterKeys {
 		if _, err := fmt.Fprintln(out, "WARNING:", missing); err != nil {
@@ -99,7 +99,8 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 	return err
 }
 
-// restoreFinished reports whether a restore that was cut off had made the node, and removes the mark that it left.
+// restoreFinished reports whether an interrupted restore had already created the node, and if so removes its marker
+// file.
 func (n *node) restoreFinished() (bool, error) {
 	finished, err := n.cfg.Dir().ReadIdentity()
 	if err != nil {
@@ -112,7 +113,7 @@ func (n *node) restoreFinished() (bool, error) {
 	return true, n.cfg.Dir().RemoveUnfinished()
 }
 
-// beginRestore makes the identity of the new node, or takes that of a try that was cut off.
+// beginRestore creates the identity of the new node, or reuses the identity from an interrupted restore.
 func (n *node) beginRestore(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	_, err := dir.ReadIdentity()
@@ -148,7 +149,7 @@ func (n *node) beginRestore(settings json.RawMessage) error {
 	return dir.WriteUnfinished(id)
 }
 
-// openForRestore opens the parts of a node whose cluster is not there yet.
+// openForRestore opens the components of a node that has no cluster record yet.
 func (n *node) openForRestore(ctx context.Context) error {
 	if err := n.openAudit(); err != nil {
 		return err
@@ -187,7 +188,7 @@ func backupSource(from string) (id string, file *fleet.BackupTarget, err error) 
 	return m.ID, &fleet.BackupTarget{Name: "file", Storage: backupFile{path: from}}, nil
 }
 
-// backupFile is a backup in a file of any name.
+// backupFile is a read-only backup target that consists of a single file.
 type backupFile struct {
 	backup.Target
 	path string
@@ -196,7 +197,7 @@ type backupFile struct {
 // Get opens the file.
 func (f backupFile) Get(context.Context, string) (io.ReadCloser, error) { return os.Open(f.path) }
 
-// restoreSite makes the cluster, gives it the state, and lets the node be started.
+// restoreSite creates the cluster from the backup's state and writes the identity, after which the node can start.
 func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	if err := n.clock.Rewind(s.Manifest.CreatedAt); err != nil {
 		return err
@@ -218,7 +219,7 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	if err != nil {
 		return err
 	}
-	if err := n.openCertificates(); err != nil { // which proves that the token opens the key of the CA
+	if err := n.openCertificates(); err != nil { // verifies that the HSM can unwrap the CA key
 		return err
 	}
 	if err := n.cfg.Dir().WriteIdentity(id); err != nil {
@@ -227,7 +228,7 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	return n.cfg.Dir().RemoveUnfinished()
 }
 
-// warnSharedPartition tells the operator what a restored cluster shares with the original. No HSM interface shows
+// warnSharedPartition warns that a restored cluster shares master keys with the original. No HSM interface shows
 // whether another cluster uses a partition, so the warning is unconditional.
 func (n *node) warnSharedPartition(out io.Writer, original string) error {
 	_, err := fmt.Fprintf(out, "warning: this cluster uses the master keys of %s in the HSM partition %q\n"+

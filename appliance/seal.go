@@ -17,14 +17,14 @@ import (
 	"cryptoserve/hsm"
 )
 
-// ErrSealed ends a node that was sealed. The program is to replace itself by a new process, so that no memory has a key
-// any more; that waits to be unsealed.
+// ErrSealed is returned when a running node is sealed. The caller must re-execute the binary so that no key remains in
+// memory. The new process waits to be unsealed.
 var ErrSealed = errors.New("the node is sealed")
 
-// sealDrain is how long a node that is sealed answers the requests that run.
+// sealDrain is how long a node that is being sealed waits for in-flight requests.
 const sealDrain = 2 * time.Second
 
-// sealNodes seals the given nodes and returns an error for each that is not sealed.
+// sealNodes seals the given nodes and returns an error for each that could not be sealed.
 func (n *node) sealNodes(ctx context.Context, ids []string, by string) []error {
 	return n.peers.Seal(ctx, ids, by, func() error { return n.sealSelf(by) })
 }
@@ -38,8 +38,7 @@ func (n *node) handleSeal(_ context.Context, from string, request peers.StopRequ
 	return peers.None{}, n.sealSelf(request.By)
 }
 
-// sealSelf writes down that this node is sealed, and ends it. It ends also when that could not be written, and the
-// error says what follows.
+// sealSelf records that this node is sealed and stops it. The node stops even if the record cannot be written.
 func (n *node) sealSelf(by string) error {
 	err := n.cfg.Dir().WriteSeal(datadir.Seal{By: by, At: time.Now().UTC().Format(time.RFC3339)})
 	if err != nil {
@@ -50,7 +49,7 @@ func (n *node) sealSelf(by string) error {
 	return err
 }
 
-// sealedReason says why the node waits for somebody to unseal it, nil when it opens by itself.
+// sealedReason returns why the node must wait to be unsealed, or nil if it can open the HSM automatically.
 func (n *node) sealedReason() (*wire.Reason, error) {
 	reason := &wire.Reason{Code: wire.StateSealed, NextStep: "Run 'cryptoserve unseal' on its machine."}
 	switch record, sealed, err := n.cfg.Dir().ReadSeal(); {
@@ -68,8 +67,8 @@ func (n *node) sealedReason() (*wire.Reason, error) {
 	return reason, nil
 }
 
-// openUnsealed opens a node that exists, after somebody has unsealed it if it is sealed. It returns false when ctx has
-// ended before.
+// openUnsealed opens a provisioned node. If the node is sealed, it first waits for an operator to unseal it. It returns
+// false if ctx is canceled during that wait.
 func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 	reason, err := n.sealedReason()
 	if err != nil {
@@ -108,22 +107,22 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 	return true, n.openServices(opening)
 }
 
-// unsealing is a sealed node that somebody may unseal.
+// unsealing handles unseal requests for a sealed node.
 type unsealing struct {
 	node *node
 
 	mu       sync.Mutex
-	opened   chan struct{} // closed when the token is open
+	opened   chan struct{} // closed once the HSM is open
 	unsealed bool
 }
 
-// unseal opens the token with a PIN, or with the one that the node has. Each refused PIN uses up one of the tries of
-// the token.
+// unseal opens the HSM with the PIN in the request, or else the configured PIN. Each rejected PIN uses up one of the
+// HSM's login attempts.
 func (u *unsealing) unseal(ctx context.Context, in *wire.UnsealRequest) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.unsealed {
-		return nil // the answer was lost
+		return nil // retry after a lost response
 	}
 	n := u.node
 	var pin secret.Bytes

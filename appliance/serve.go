@@ -16,15 +16,14 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// certificateCheckInterval is how often the files of the API's certificate are read, for one that somebody has
-// replaced.
+// certificateCheckInterval is how often the API certificate files are checked for changes.
 const certificateCheckInterval = 2 * time.Second
 
-// stopTimeout bounds how long a stop waits for the background tasks once requests have been answered.
+// stopTimeout limits how long shutdown waits for background tasks after requests have drained.
 const stopTimeout = 10 * time.Second
 
-// serve answers requests on a listener until ctx ends or something fails, then drains. ready is called once the node
-// can answer. When it returns, nothing that it started uses the parts any more.
+// serve handles requests until ctx is canceled or a component fails, then drains them. It calls ready once the node can
+// serve. All goroutines that it starts have stopped when it returns, unless they exceed stopTimeout.
 func (n *node) serve(ctx context.Context, ready func(address string) error) error {
 	server, err := n.newAPIServer()
 	if err != nil {
@@ -58,7 +57,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var loops sync.WaitGroup
-	loops.Go(func() { _ = n.hsm.Run(background) }) // it returns nil
+	loops.Go(func() { _ = n.hsm.Run(background) }) // always returns nil
 	loops.Go(func() { n.pki.Server().Run(background, certificateCheckInterval) })
 	loops.Go(func() { n.watchState(background) })
 	loops.Go(func() { n.watchClock(background) })
@@ -85,7 +84,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.systemd().RunWatchdog(background, func() { n.state() }) })
 	failure := n.awaitStop(ctx, served, func() error { return ready(address) })
 	if !errors.Is(failure, ErrSealed) && !errors.Is(failure, ErrUpgrade) {
-		// then the program goes on, or another one in its place
+		// After a seal or upgrade the process re-executes, so the service keeps running.
 		n.systemd().Stopping()
 	}
 
@@ -110,7 +109,8 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	return errors.Join(failure, err, waitFor(&loops, stopTimeout))
 }
 
-// awaitStop calls ready, then waits for a reason to stop: an error, or nil when ctx has ended.
+// awaitStop calls ready once the node has a lease, and blocks until the node must stop. It returns nil if ctx is
+// canceled or the cluster is shut down.
 func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() error) error {
 	leased := make(chan struct{})
 	waiting, stop := context.WithCancel(ctx)
@@ -156,8 +156,7 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 	}
 }
 
-// waitFor waits for goroutines, but not forever: one that calls a token which never answers must not keep the node from
-// stopping.
+// waitFor waits for goroutines up to timeout, so that a hung HSM call cannot block shutdown.
 func waitFor(goroutines *sync.WaitGroup, timeout time.Duration) error {
 	ended := make(chan struct{})
 	go func() {

@@ -20,27 +20,27 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// setupTimeout bounds the making of a node: some tokens take a minute for a key.
+// setupTimeout limits the time to provision a node. Some HSMs take a minute to generate a key.
 const setupTimeout = 5 * time.Minute
 
-// setupServer is a node that waits for its first run.
+// setupServer implements api.Setup for an unprovisioned node.
 type setupServer struct {
 	cfg  Config
 	ctx  context.Context //nolint:containedctx // ends when the program does; requests come and go
-	node *node           // holds the lock
+	node *node           // holds the data directory lock
 
 	mu          sync.Mutex
-	provisioned *node // nil for none
+	provisioned *node // nil until setup has run
 	request     []byte
 	record      wire.FirstRunRecord
-	confirmed   bool           // provisioned is kept
-	done        chan struct{}  // closed then
-	accepting   sync.WaitGroup // of the node that is closed
-	join        *joinRun       // nil for none
+	confirmed   bool           // provisioned is permanent
+	done        chan struct{}  // closed by handOff
+	accepting   sync.WaitGroup // the bootstrap server's accept loops
+	join        *joinRun       // nil until a join starts
 	joins       sync.WaitGroup
 }
 
-// awaitSetup waits until somebody has made the node, and returns it open, or nil when ctx has ended.
+// awaitSetup waits for initial setup or a join and returns the open node, or nil if ctx is canceled first.
 func (n *node) awaitSetup(ctx context.Context, out io.Writer) (*node, error) {
 	if _, err := n.cfg.Dir().ReadUnfinished(); errors.Is(err, datadir.ErrUnprovisioned) {
 		if err := n.cfg.Dir().CheckNoRaftLog(); err != nil {
@@ -109,7 +109,7 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 		}
 	}
 	if s.provisioned != nil && bytes.Equal(request, s.request) {
-		return s.record, nil // the answer was lost
+		return s.record, nil // retry after a lost response
 	}
 	if s.provisioned != nil {
 		err := s.provisioned.Close()
@@ -117,7 +117,7 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 			return wire.FirstRunRecord{}, exposeError(err, s.cfg.DataDir)
 		}
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, setupTimeout) // it goes on when the caller has gone, who asks again
+	ctx, cancel := context.WithTimeout(s.ctx, setupTimeout) // outlives the request; the client retries
 	defer cancel()
 	checked, err := s.validator().CheckFirstRun(ctx, in)
 	if err != nil {
@@ -136,8 +136,8 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 	return record, nil
 }
 
-// reopenProvisioned closes a node that was just provisioned and opens it again as a restart would. So it serves with
-// everything that a restart gives it, and a setting that it cannot start with is never saved.
+// reopenProvisioned closes a newly provisioned node and reopens it as a restart would. The node then behaves exactly as
+// after a restart, and settings that prevent startup are never saved.
 func (n *node) reopenProvisioned(ctx context.Context) (*node, error) {
 	if err := n.Close(); err != nil {
 		return nil, err
@@ -150,13 +150,13 @@ func (n *node) reopenProvisioned(ctx context.Context) (*node, error) {
 	return next, nil
 }
 
-// ConfirmFirstRun implements api.Setup. From here on the node exists.
+// ConfirmFirstRun implements api.Setup. It makes the provisioned node permanent.
 func (s *setupServer) ConfirmFirstRun(ctx context.Context, in *wire.ConfirmFirstRun) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.confirmed:
-		return nil // the answer was lost
+		return nil // retry after a lost response
 	case s.provisioned == nil:
 		return fault.New(fault.Conflict, "setup.confirm", "no first run waits for this: send the answers again")
 	case in.Node != s.provisioned.identity.NodeID, in.Cluster != "" && in.Cluster != s.provisioned.identity.ClusterID:
@@ -181,8 +181,8 @@ func (s *setupServer) ConfirmFirstRun(ctx context.Context, in *wire.ConfirmFirst
 	return nil
 }
 
-// handOff has the node that was made take over. Who connects when it returns, such as a browser on its way to the
-// sign-in, meets that node.
+// handOff stops the setup server from accepting connections. After it returns, new connections reach the provisioned
+// node.
 func (s *setupServer) handOff() {
 	close(s.done)
 	s.accepting.Wait()

@@ -20,7 +20,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// canFail is how many more nodes can fail; nil while that is not known, and in a cluster that nobody can join.
+// canFail returns how many more nodes can fail without losing quorum, or nil if that is unknown or the node is
+// standalone.
 func (n *node) canFail() *int {
 	status := n.clusterStatus.Load()
 	if status == nil || n.peers.Standalone() {
@@ -29,7 +30,7 @@ func (n *node) canFail() *int {
 	return new(status.Quorum.Spare())
 }
 
-// state says how this node is. It makes no call to the token or the disk.
+// state returns the node's current state. It does not access the HSM or the disk.
 func (n *node) state() wire.State {
 	report := health.Evaluate(n.hsm.Status(), n.cfg.HSM.GracePeriod(), n.audit.Status(), n.cluster.Status(),
 		n.conditions(), time.Now())
@@ -39,7 +40,8 @@ func (n *node) state() wire.State {
 	}
 }
 
-// notReadyReason returns why this node could not replace another one, apart from its replicated state; empty if it could.
+// notReadyReason returns why this node cannot take over traffic from another node, or "" if it can. It does not
+// consider the replicated state.
 func (n *node) notReadyReason() string {
 	if n.upgrades.leaving.Load() {
 		return "it restarts into another program"
@@ -53,7 +55,7 @@ func (n *node) notReadyReason() string {
 	if n.pki.CheckPeer() != nil {
 		return "its certificate cannot be renewed"
 	}
-	if n.pki.Server() != nil { // the engine is there before it
+	if n.pki.Server() != nil { // implies that the engine is open
 		if n.engine.AwaitsMasterKey() {
 			return "its token lacks a master key: see 'cryptoserve cluster master-key'"
 		}
@@ -61,7 +63,7 @@ func (n *node) notReadyReason() string {
 	return ""
 }
 
-// clusterWatchInterval is how often a node asks how the others are.
+// clusterWatchInterval is how often a node polls the status of the other members.
 const clusterWatchInterval = 5 * time.Second
 
 func (n *node) watchCluster(ctx context.Context) {
@@ -70,7 +72,7 @@ func (n *node) watchCluster(ctx context.Context) {
 	for {
 		n.clusterStatus.Store(n.engine.LocalClusterStatus(ctx))
 		n.engine.WatchRotation(ctx)
-		installed, _ := n.upgrades.installed.Version(ctx, Version) // empty when it does not run: an upgrade says why
+		installed, _ := n.upgrades.installed.Version(ctx, Version) // empty on error, which an upgrade reports
 		n.upgrades.installedVersion.Store(&installed)
 		select {
 		case <-tick.C:
@@ -80,7 +82,7 @@ func (n *node) watchCluster(ctx context.Context) {
 	}
 }
 
-// conditions collects what the other parts report about this node.
+// conditions collects the inputs for health.Evaluate from the node's components.
 func (n *node) conditions() health.Conditions {
 	now := host.Now()
 	c := health.Conditions{
@@ -106,7 +108,7 @@ func (n *node) conditions() health.Conditions {
 	return c
 }
 
-// logNotices logs what waits for a person, when it is new. logged holds the details of the last time.
+// logNotices logs each notice that is not in logged, and returns the set to pass to the next call.
 func (n *node) logNotices(logged map[string]bool) map[string]bool {
 	now := map[string]bool{}
 	for _, notice := range n.engine.Notices() {
@@ -118,7 +120,7 @@ func (n *node) logNotices(logged map[string]bool) map[string]bool {
 	return now
 }
 
-// ready reports whether the node may be sent requests.
+// ready implements the readiness probe. It returns nil if the node should receive traffic.
 func (n *node) ready() error {
 	if !n.engine.HasLease() {
 		return fault.New(fault.StaleReplica, "appliance.ready", health.NoQuorum)
@@ -132,14 +134,14 @@ func (n *node) ready() error {
 	return nil
 }
 
-// findings returns what needs a person, the worst first: the reasons of a state of the node, and what is wrong with the
-// cluster and the disk.
+// findings returns the reasons in state together with the cluster, version, disk and backup findings, most urgent first.
 func (n *node) findings(state *wire.State) []finding.Finding {
 	var list []finding.Finding
 	for _, r := range state.Reasons {
 		list = append(list, finding.Finding{Code: r.Code, Detail: r.Detail, NextStep: r.NextStep})
 	}
-	// A blocked quorum is running. The state names its fix, which is not to start nodes or to force a new cluster.
+	// If the quorum is blocked, the nodes are running and state already names the fix. The cluster findings would
+	// wrongly advise starting nodes or forcing a new cluster.
 	if status := n.clusterStatus.Load(); status != nil && n.cluster.Status().Blocked == nil {
 		list = append(list, finding.CheckCluster(status)...)
 	}
@@ -156,7 +158,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	return list
 }
 
-// health is the state with all findings as its reasons, and one sentence about them.
+// health returns the node's state with all findings as its reasons, and a summary.
 func (n *node) health() wire.State {
 	n.engine.RefreshBackupStatus()
 	state := n.state()
@@ -196,7 +198,8 @@ func (n *node) watchState(ctx context.Context) {
 	}
 }
 
-// facts returns what this node says of itself. A token that does not answer has no name.
+// facts returns the information that this node reports to its peers. The HSM identifier is empty if the HSM is
+// unavailable.
 func (n *node) facts(ctx context.Context) peers.Facts {
 	f := peers.Facts{Check: hsmops.CheckValues(n.hsm.KeyCheckValues())}
 	if serial, err := n.hsm.Serial(ctx); err == nil {
@@ -204,8 +207,8 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 		f.Token = hex.EncodeToString(sum[:])
 	}
 	f.Certificates, f.Activity, f.State = n.pki.Validities(), n.activity.Sample(host.Now()), hsmState(n.hsm)
-	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // an upgrade says what is wrong with it
-	if n.pki.Server() != nil {                                  // the engine is there before it
+	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // an upgrade reports the error
+	if n.pki.Server() != nil {                                  // implies that the engine is open
 		f.MasterKeyProblem = n.engine.MasterKeyProblem()
 	}
 	f.Clock = new(n.clock.Read())
@@ -213,7 +216,7 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 	return f
 }
 
-// hsmState makes no call to the token.
+// hsmState returns the HSM's cached status without calling the HSM.
 func hsmState(t *hsm.Token) *fleet.HSMState {
 	work, profile := t.Work(), t.Profile()
 	s := &fleet.HSMState{

@@ -17,22 +17,22 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// ErrUpgrade ends a node that is to go on with the program that is installed, perhaps an older one.
+// ErrUpgrade is returned when the node stops in order to restart into the installed version, which may be older.
 var ErrUpgrade = errors.New("the node goes on with the program that is installed")
 
 // upgradeState coordinates the single restart of this node into the installed version. Its zero value is ready.
 type upgradeState struct {
 	installed        host.InstalledProgram
-	installedVersion atomic.Pointer[string] // its version a moment ago
+	installedVersion atomic.Pointer[string] // result of the latest check
 	mu               sync.Mutex
-	leaving          atomic.Bool // others must not restart now
+	leaving          atomic.Bool // restarting, so peers must not
 	restart          stopSignal
 }
 
-// upgradeNode has a node restart into the program that is installed on its machine.
+// upgradeNode restarts a node into the version that is installed on its host.
 func (n *node) upgradeNode(ctx context.Context, id, by string, interrupt bool) (from, to string, err error) {
 	if id == n.identity.NodeID {
-		return n.upgradeSelf(ctx, interrupt, func() error { return nil }) // the use case has recorded it
+		return n.upgradeSelf(ctx, interrupt, func() error { return nil }) // already audited by the engine
 	}
 	return n.peers.Upgrade(ctx, id, peers.UpgradeRequest{By: by, Interrupt: interrupt})
 }
@@ -48,7 +48,7 @@ func (n *node) handleUpgrade(
 	return response, nil
 }
 
-// auditedUpgrade restarts this node and writes an audit record of it; who says whose.
+// auditedUpgrade restarts this node and writes an audit record. who identifies the caller.
 func (n *node) auditedUpgrade(
 	ctx context.Context, request peers.UpgradeRequest, who audit.Record,
 ) (response peers.UpgradeResponse, err error) {
@@ -60,7 +60,7 @@ func (n *node) auditedUpgrade(
 	return response, err
 }
 
-// publicDetail returns what others may read of an error.
+// publicDetail returns the part of an upgrade error that is safe to show to remote callers.
 func publicDetail(err error) string {
 	if e, ok := errors.AsType[*fault.Error](err); ok {
 		return e.Detail
@@ -68,8 +68,8 @@ func publicDetail(err error) string {
 	return "the node's log says why it does not restart"
 }
 
-// upgradeSelf ends this node so that it goes on with the installed program, after the others have shown that they can
-// do without it. record comes first.
+// upgradeSelf stops this node so that it restarts into the installed version. Unless interrupt is set, it first
+// verifies that the cluster can tolerate the restart. It calls record just before stopping.
 func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() error) (from, to string, err error) {
 	const op = "appliance.upgrade"
 	u := &n.upgrades
@@ -81,7 +81,7 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 		return "", "", fault.Wrap(fault.Conflict, op,
 			"the installed program does not run, so the node goes on with the one that it has: install "+
 				"the package again", err)
-	case u.leaving.Load(), to == Version: // the answer was lost, or there is nothing to do
+	case u.leaving.Load(), to == Version: // a retry, or nothing to do
 		return Version, to, nil
 	}
 	if err := n.checkInstalled(ctx, to); err != nil {
@@ -94,7 +94,7 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 	}
 	if err == nil && !n.peers.Standalone() && n.cluster.Leads() {
 		if err = n.cluster.TransferLeadership(ctx, ""); interrupt {
-			err = nil // the others elect one
+			err = nil // the other nodes elect a leader
 		}
 	}
 	if err == nil {
@@ -109,7 +109,8 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 	return Version, to, nil
 }
 
-// upgradeBootstrap makes a closed node restart into the installed version, unless that one is running. It returns it.
+// upgradeBootstrap restarts an unprovisioned or sealed node into the installed version, unless that version is already
+// running. It returns the installed version.
 func (n *node) upgradeBootstrap(ctx context.Context) (to string, err error) {
 	to, err = n.upgrades.installed.Version(ctx, Version)
 	if err != nil {
@@ -129,14 +130,13 @@ func (n *node) upgradeBootstrap(ctx context.Context) (to string, err error) {
 	return to, err
 }
 
-// unreportedProtocolVersion is the newest version of commands that programs know which cannot be asked for it.
+// unreportedProtocolVersion is the cluster protocol version assumed for binaries that lack 'version --commands'.
 const unreportedProtocolVersion = 2
 
-// NewestCommand returns the newest version of commands that this program knows.
+// NewestCommand returns the newest cluster protocol version that this build supports.
 func NewestCommand() uint32 { return command.LatestVersion() }
 
-// checkInstalled reports whether the installed program, of that version, can go on with the data and the configuration
-// of this node.
+// checkInstalled verifies that the installed binary supports this node's cluster protocol version and configuration.
 func (n *node) checkInstalled(ctx context.Context, version string) error {
 	const op = "appliance.upgrade"
 	path, err := os.Executable()
@@ -151,7 +151,7 @@ func (n *node) checkInstalled(ctx context.Context, version string) error {
 	case wrong != nil:
 		return fault.Wrap(fault.Conflict, op, "the installed program does not say which commands it knows", wrong)
 	}
-	if n.cluster == nil { // the node is closed
+	if n.cluster == nil { // unprovisioned or sealed
 		if n.identity != nil && newest < uint64(command.LatestVersion()) {
 			return fault.New(fault.Conflict, op,
 				fmt.Sprintf("version %s supports an older cluster protocol, and a sealed "+
