@@ -36,7 +36,7 @@ func (n *node) recordOperation(action rbac.Action, record audit.Record, outcome 
 		record.Result, record.Code = audit.Denied, fault.Of(outcome).Code()
 	}
 	if _, err := n.audit.Append(&record); err != nil {
-		return fmt.Errorf("the audit record cannot be written, so the operation is refused: %w", err)
+		return fmt.Errorf("operation rejected because its audit record cannot be written: %w", err)
 	}
 	return nil
 }

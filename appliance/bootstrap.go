@@ -55,7 +55,7 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 	}
 	listener, err := n.openListener(ctx)
 	if err != nil {
-		return fmt.Errorf("the API cannot listen: %w", err)
+		return fmt.Errorf("cannot listen on the API address: %w", err)
 	}
 	n.onClose(listener)
 	ended := make(chan error, len(listener.listeners)+1)
@@ -117,8 +117,8 @@ func (n *node) publishSetupCodes(
 		if mode.setup != nil && host.IsTerminal(out) { // keep the code out of logs
 			codeLine = "setup code " + access.Code + "\n"
 		}
-		_, err := fmt.Fprintf(out, "%s %s\n%scertificate fingerprint %s\n"+
-			"next: %s (on this machine, as root or the user of the node: the setup code is in %s)\n",
+		_, err := fmt.Fprintf(out, "%s %s\n%scertificate fingerprint %s\nnext: %s (run on this host as root or the "+
+			"service account; the setup code is in %s)\n",
 			mode.state.State, access.Server, codeLine, access.Fingerprint, mode.next, n.cfg.Dir().Path(datadir.AccessFile))
 		if err != nil {
 			return err

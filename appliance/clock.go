@@ -42,7 +42,7 @@ func (n *node) openClock() {
 // logClockFile logs a failure to read or save the guard's state. It is not fatal: stale state only delays deletions.
 func (n *node) logClockFile(err error) {
 	if n.isNewFailure("clock file", err) {
-		n.log.Warn("the state of the clock guard could not be read or saved", "error", err)
+		n.log.Warn("failed to read or save clock guard state", "error", err)
 	}
 }
 
@@ -70,9 +70,9 @@ func (n *node) watchClock(ctx context.Context) {
 		changed := trusted != (problem == nil)
 		switch trusted = problem == nil; {
 		case changed && trusted:
-			n.log.Info("the clock is trusted again")
+			n.log.Info("clock is trusted again")
 		case changed:
-			n.log.Warn("the clock is not trusted", "detail", problem.Detail, "next_step", problem.NextStep)
+			n.log.Warn("clock is not trusted", "detail", problem.Detail, "next_step", problem.NextStep)
 		}
 		if due || changed {
 			n.logClockFile(n.clock.Save())

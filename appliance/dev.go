@@ -82,7 +82,8 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 		return err
 	}
 	if d.AdoptToken && d.Join != "" {
-		return errors.New("a node that joins gets the keys of its cluster: give an invitation or adopt a token, not both")
+		return errors.New("cannot both join a cluster and adopt a PKCS#11 token: a joining node receives its keys " +
+			"from the cluster")
 	}
 	n := &node{cfg: cfg, log: log, adoptHSM: d.AdoptToken, dev: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
@@ -137,7 +138,8 @@ func (d DevConfig) load(fresh Config) (Config, error) {
 		return c, err
 	}
 	if there, err := os.Stat(c.DataDir); err != nil || !os.SameFile(here, there) {
-		return c, fmt.Errorf("%s is for another directory, data_dir: %s: correct the paths in it, or remove it and get a new one", path, c.DataDir)
+		return c, fmt.Errorf("%s belongs to another directory (data_dir: %s); correct its paths, or delete it to "+
+			"generate a new one", path, c.DataDir)
 	}
 	c.Listen = cmp.Or(d.Listen, c.Listen)
 	if d.Audit != "" {
@@ -213,7 +215,8 @@ func (n *node) provisionDev(ctx context.Context) error {
 			return err
 		}
 	case n.adoptHSM && !id.TokenAdopted:
-		return fmt.Errorf("%s is of a first run that made a token of its own: adopt the token in an empty directory",
+		return fmt.Errorf("%s is from an interrupted setup that created its own PKCS#11 token; adopt the token in "+
+			"an empty directory",
 			dir.Path(datadir.UnfinishedFile))
 	default:
 		made := n.cfg.HSM.CreatedFiles()
@@ -266,14 +269,14 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 	tenants := view.Tenants()
 	i := slices.IndexFunc(tenants, func(t *directory.Tenant) bool { return t.Name == initialTenant })
 	if i < 0 {
-		return errors.New("there is no tenant named " + initialTenant)
+		return errors.New("development tenant not found: " + initialTenant)
 	}
 	tenant := view.Tenant(tenants[i].ID)
 	a := slices.IndexFunc(tenant.Applications(),
 		func(a *directory.Application) bool { return a.Name == devApplication })
 	u := slices.IndexFunc(tenant.Users(), func(u *directory.User) bool { return u.Name == devUser })
 	if a < 0 || u < 0 {
-		return errors.New("the application " + devApplication + " or the user " + devUser + " is gone")
+		return errors.New("development application " + devApplication + " or user " + devUser + " not found; use 'cryptoserved serve' for this data directory")
 	}
 	app, owner := tenant.Applications()[a], tenant.Users()[u]
 	call := n.engine.ApplianceCall("dev-start", tenants[i].ID)
@@ -281,7 +284,7 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 	files := map[string][]byte{"ca.pem": n.pki.Server().CAPEM()}
 	switch access, _, err := n.issuer.IssueAccess(ctx, app); {
 	case errors.Is(err, hsm.ErrNoGeneration): // the owner needs a running node to restore or abandon that generation
-		n.log.Warn("app.token was not renewed: the application's key is under a missing master key", "error", err)
+		n.log.Warn("app.token not renewed: application key depends on a missing master key", "error", err)
 	case err != nil:
 		return fmt.Errorf("access token: %w", err)
 	default:
@@ -298,7 +301,7 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 		ExpiresAt: now.Add(devSession).UnixMilli(),
 	})
 	if err != nil {
-		return fmt.Errorf("session of the owner: %w", err)
+		return fmt.Errorf("owner session: %w", err)
 	}
 	files["owner.token"] = []byte(session)
 	for name, data := range files {

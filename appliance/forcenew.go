@@ -76,8 +76,8 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "this node continues alone from entry %d of the log; removed: %s\n"+
-		"Changes that only the others had are lost. Destroy the data directories of the other nodes before they start again.\n",
+	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\nWrites that only "+
+		"the removed nodes had are lost. Destroy their data directories before they start again.\n",
 		recovered.Index, strings.Join(recovered.Removed, ", "))
 	return err
 }
@@ -92,7 +92,7 @@ func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered,
 			Source: "local", Result: result, Code: code, Latency: time.Since(start), Administrative: true,
 		})
 		if err != nil {
-			return fmt.Errorf("the audit record cannot be written, so the operation is refused: %w", err)
+			return fmt.Errorf("operation rejected because its audit record cannot be written: %w", err)
 		}
 		return nil
 	}
@@ -117,10 +117,11 @@ func (n *node) checkForceNew(ctx context.Context, view *cluster.View, credential
 	record := view.Cluster()
 	sum := sha256.Sum256(credential.Reveal())
 	if record == nil || len(record.Credential) == 0 || subtle.ConstantTimeCompare(sum[:], record.Credential) != 1 {
-		return errors.New("this is not the credential of this cluster for going on alone")
+		return errors.New("the force-new credential does not belong to this cluster")
 	}
 	if alive, members := n.peers.CountReachable(ctx, view); alive >= members/2+1 {
-		return fmt.Errorf("%d of %d nodes answer, or would when this one starts: the cluster has its quorum, so start this node as usual",
+		return fmt.Errorf("%d of %d nodes, including this one, are available: the cluster still has a quorum; "+
+			"start this node normally",
 			alive, members)
 	}
 	return nil

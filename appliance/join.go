@@ -145,11 +145,11 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 			return s.join, nil
 		case running && !s.confirmed:
 			return nil, fault.New(fault.Conflict, "setup.join",
-				"the node joins with another invitation: restart it to give that up")
+				"a join with another invitation is in progress; restart the node to abandon it")
 		}
 	}
 	if s.confirmed || s.provisioned != nil {
-		return nil, fault.New(fault.Conflict, "setup.join", "a first run has made a cluster here")
+		return nil, fault.New(fault.Conflict, "setup.join", "initial setup has already created a cluster on this node")
 	}
 	checked, err := s.validator().CheckJoin(ctx, in)
 	if err != nil {
@@ -173,7 +173,7 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 			err = s.openJoined(checked.Config, checked.Settings)
 		}
 		if err != nil {
-			s.node.log.Error("the node has not joined", "error", err)
+			s.node.log.Error("failed to join cluster", "error", err)
 			run.update(wire.JoinAsking, err)
 			return
 		}
@@ -195,8 +195,8 @@ func (s *setupServer) openJoined(cfg Config, settings json.RawMessage) (err erro
 	}
 	if err != nil {
 		return fault.Wrap(fault.Conflict, "setup.join",
-			"the node has joined the cluster, but does not open: "+host.WithAdvice(err, cfg.DataDir).Error()+
-				". Run the same command again, or restart the node", errors.Join(err, n.Close()))
+			"the node joined the cluster but failed to start: "+host.WithAdvice(err, cfg.DataDir).Error()+
+				"; rerun the command or restart the node", errors.Join(err, n.Close()))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -55,7 +55,7 @@ func (n *node) serveLocalIn(dir string) (stop func()) {
 				Code: fault.Of(err).Code(), Detail: publicDetail(err),
 			})
 		default:
-			n.log.Warn("the node does not restart into the installed program", "error", err)
+			n.log.Warn("failed to restart into installed version", "error", err)
 			writeJSON(w, http.StatusConflict, wire.Problem{Code: fault.Of(err).Code(), Detail: publicDetail(err)})
 		}
 	})
@@ -71,7 +71,7 @@ func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
 		err = os.Chmod(path, 0o600)
 	}
 	if err != nil {
-		n.log.Warn("no local socket for 'cryptoserve upgrade' and 'cryptoserve cluster resume'", "error", err)
+		n.log.Warn("failed to open local socket for 'cryptoserve upgrade' and 'cryptoserve cluster resume'", "error", err)
 		return func() {}
 	}
 	n.socket.Store(&path)
@@ -80,7 +80,7 @@ func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
 	}
 	go func() {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			n.log.Warn("'cryptoserve upgrade' does not work on this machine any more", "error", err)
+			n.log.Warn("local socket failed; 'cryptoserve upgrade' is unavailable on this host", "error", err)
 		}
 	}()
 	return func() {
@@ -152,7 +152,7 @@ func (n *node) serveBootstrapSocket(state wire.State) (stop func()) {
 	mux.HandleFunc("POST /upgrade", func(w http.ResponseWriter, r *http.Request) {
 		to, err := n.upgradeBootstrap(r.Context())
 		if err != nil {
-			n.log.Warn("the node does not restart into the installed version", "error", err)
+			n.log.Warn("failed to restart into installed version", "error", err)
 			writeJSON(w, http.StatusConflict, wire.Problem{Code: fault.Of(err).Code(), Detail: publicDetail(err)})
 			return
 		}
@@ -176,7 +176,7 @@ func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusOK, wire.ResumeResponse{Nodes: resumed})
 		return
 	}
-	n.log.Warn("the cluster was not resumed",
+	n.log.Warn("failed to resume cluster",
 		"error", errors.Join(err, n.recordOperation(rbac.ResumeCluster, localRecord(), err)))
 	status, detail := http.StatusConflict, err.Error() // the caller may read the node's log anyway
 	if f, ok := errors.AsType[*fault.Error](err); ok {

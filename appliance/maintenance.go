@@ -57,7 +57,7 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(out, "the token has the new PIN, and %s holds it: remove %s, and start the node\n", file, next)
+	_, err = fmt.Fprintf(out, "changed the HSM PIN and updated %s; delete %s and start the node\n", file, next)
 	return err
 }
 
@@ -79,13 +79,14 @@ func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, 
 	ctx, cancel := context.WithTimeout(ctx, custodiansTimeout)
 	defer cancel()
 	if n.awaitQuorum(ctx); ctx.Err() != nil {
-		return errors.New("most nodes of the cluster do not answer, so nothing can be changed: start them first")
+		return errors.New("the cluster has no quorum; start the other nodes and retry")
 	}
 	if c, err = n.setCustodians(ctx, c); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "the keys of %s are wrapped for ceremony %s: %d of its %d shares bring them back\n"+
-		"recovery key %s: it must be that on the shares\nmaster key %s: write it on every share\nbackups hold them from now on: start the node, then make one\n",
+	_, err = fmt.Fprintf(out, "wrapped the keys of %s for ceremony %s; recovery requires %d of %d shares\nrecovery "+
+		"key %s: verify that it matches the shares\nmaster key %s: write it on every share\nonly new backups "+
+		"include the wrapped keys: start the node and create a backup\n",
 		n.identity.ClusterID, c.ID, c.Needed, c.Shares, ceremony.RecoveryFingerprint(c), ceremony.MasterCheckValue(c))
 	return err
 }
@@ -109,7 +110,8 @@ func RecoverAccess(
 	given := make([]directory.Role, len(roles))
 	for i, role := range roles {
 		if given[i] = directory.Role(role); !slices.Contains(iam.RecoveryRoles, given[i]) {
-			return fmt.Errorf("--role %s: only operator and owner are given back; they invite all others", role)
+			return fmt.Errorf("--role %s: only the operator and owner roles can be recovered; use them to invite "+
+				"other users", role)
 		}
 	}
 	n := &node{cfg: cfg, log: log}
@@ -120,8 +122,8 @@ func RecoverAccess(
 	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	if n.awaitQuorum(ctx); ctx.Err() != nil {
-		return errors.New("most nodes of the cluster do not answer, so nothing can be changed: start them first, or see " +
-			"'cryptoserved cluster force-new --help'")
+		return errors.New("the cluster has no quorum; start the other nodes and retry, or see 'cryptoserved " +
+			"cluster force-new --help'")
 	}
 	code, hash := auth.NewInviteCode()
 	call := n.engine.ApplianceCall("recover-access", "")
@@ -130,13 +132,13 @@ func RecoverAccess(
 	if err != nil {
 		return err
 	}
-	log.Warn("access was recovered on this machine",
+	log.Warn("access recovery invitation created",
 		"invitation", invitation.ID, "tenant", invitation.Tenant, "roles", roles)
 	if _, err := fmt.Fprintln(out, code); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(notes,
-		"This code is good once, until %s. Start the node again, then run 'cryptoserve invitation accept NAME'.\n",
+		"This code is single-use and expires at %s. Start the node, then run 'cryptoserve invitation accept NAME'.\n",
 		time.UnixMilli(invitation.ExpiresAt).UTC().Format(time.RFC3339))
 	return err
 }

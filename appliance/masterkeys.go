@@ -43,7 +43,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 			n.engine.ReconcileMasterKeys(step)
 			if !time.Now().Before(retryAt) { // repeated, in case the HSM lost and regained the key
 				if err := n.engine.ReportDiskSealed(step, rekeyed); err != nil {
-					n.log.Warn("the master key of the data directory could not be recorded; retrying", "error", err)
+					n.log.Warn("failed to record master key generation of data directory; retrying", "error", err)
 					retryAt = time.Now().Add(rekeyRetry)
 				}
 			}
@@ -52,7 +52,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 		if generation := n.hsmOps.Generation(""); generation != rekeyed && time.Now().After(retryAt) &&
 			slices.Contains(n.hsm.Held(), generation) {
 			if err := n.rekeyStorage(ctx, generation); err != nil {
-				n.log.Warn("the disk is not sealed under the active master key yet; it is tried again", "error", err)
+				n.log.Warn("failed to re-encrypt data directory under active master key; retrying", "error", err)
 				retryAt = time.Now().Add(rekeyRetry)
 			} else {
 				rekeyed = generation
@@ -60,9 +60,9 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 		}
 		if generation := n.newestGeneration(); generation != active {
 			active = generation
-			n.log.Info("new keys are made under a new master key", "generation", generation)
+			n.log.Info("new master key is active", "generation", generation)
 			if err := n.engine.RunDuties(ctx); err != nil { // keys may be due for rotation
-				n.log.Warn("a duty failed; it is tried again", "error", err)
+				n.log.Warn("periodic task failed; retrying", "error", err)
 			}
 		}
 	}

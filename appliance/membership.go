@@ -51,11 +51,11 @@ func (n *node) announceMember(ctx context.Context) {
 		err := n.engine.AnnounceMember(ctx, n.engine.ApplianceCall("start", ""), n.memberRecord())
 		if err == nil || fault.Of(err) == fault.Forbidden {
 			if err != nil {
-				n.log.Error("the cluster does not know this node", "error", err)
+				n.log.Error("cluster does not recognize this node", "error", err)
 			}
 			return
 		}
-		n.log.Warn("this node's address could not be recorded in the cluster; retrying", "error", err)
+		n.log.Warn("failed to record node address in cluster; retrying", "error", err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(announceRetry):

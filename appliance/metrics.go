@@ -40,11 +40,11 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 		ErrorLog: api.ServerLog(c.Log), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
 		IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
 	}
-	c.Log.Info("metrics are served", "address", l.Addr().String())
+	c.Log.Info("serving metrics", "address", l.Addr().String())
 	var ended sync.WaitGroup
 	ended.Go(func() {
 		if err := s.ServeTLS(api.Bounded(l, metricsConnections), "", ""); !errors.Is(err, http.ErrServerClosed) {
-			c.Log.Error("metrics are not served any more", "error", err)
+			c.Log.Error("metrics server failed", "error", err)
 		}
 	})
 	return func() {

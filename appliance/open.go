@@ -57,7 +57,7 @@ func (n *node) selfTest() error {
 		return err
 	}
 	if err := runKnownAnswerTests(); err != nil {
-		return fmt.Errorf("self-test: %w; this program or this machine computes wrongly and must not serve", err)
+		return fmt.Errorf("self-test failed: %w; the binary or the host is faulty and must not serve requests", err)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (n *node) lock() error {
 // start prepares and opens a provisioned node.
 func (n *node) start(ctx context.Context) error {
 	if err := n.prepare(); errors.Is(err, datadir.ErrUnprovisioned) {
-		return fmt.Errorf("%s: %w; make one with 'cryptoserved serve' and 'cryptoserve init'", n.cfg.DataDir, err)
+		return fmt.Errorf("%s: %w; set one up with 'cryptoserved serve' and 'cryptoserve init'", n.cfg.DataDir, err)
 	} else if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (n *node) openKeys(ctx context.Context, pin secret.Bytes) error {
 		return err
 	}
 	if err := n.hsm.Load(ctx); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	return n.identity.CheckMasterKey(n.hsm.MasterKCV())
 }
@@ -170,7 +170,8 @@ func (n *node) openAuthority() error {
 		if n.cfg.Cluster.Listen == "" {
 			return nil // older nodes keep the CA only in the replicated state
 		}
-		return errors.New("this node was made by an older program: start it once without cluster.listen, then with it")
+		return errors.New("this node was created by an older version; start it once without cluster.listen, then " +
+			"restore the setting")
 	}
 	return n.pki.LoadCA()
 }
@@ -181,8 +182,8 @@ const standaloneElectionTimeout = 50 * time.Millisecond
 func (n *node) openCluster(ctx context.Context) error {
 	if n.identity.LogMade {
 		if there, err := host.HasContent(n.cfg.Dir().RaftDir()); err != nil || !there {
-			return errors.Join(err, fmt.Errorf("%s is missing: this node joined a cluster, which must not meet it with an empty log: remove "+
-				"this node from the cluster and join again as a new one", n.cfg.Dir().RaftDir()))
+			return errors.Join(err, fmt.Errorf("%s is missing, and a member must not rejoin with an empty Raft "+
+				"log; remove this node from the cluster and join it as a new node", n.cfg.Dir().RaftDir()))
 		}
 	}
 	key, err := n.storageKey(ctx, 1)
@@ -325,7 +326,7 @@ const quorumNoticeDelay = 5 * time.Second
 // returns almost immediately.
 func (n *node) awaitQuorum(ctx context.Context) {
 	notice := time.AfterFunc(quorumNoticeDelay, func() {
-		n.log.Info("waiting for the other nodes: this one serves when it has contact with a majority of the cluster",
+		n.log.Info("waiting for quorum",
 			"state", n.cluster.Status().Reason)
 	})
 	defer notice.Stop()

@@ -35,19 +35,19 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 	n.flushUsage(ctx)
 	peerCAs := func() [][]byte { return n.peers.FetchCAs(ctx) }
 	if err := n.pki.RenewCA(n.cluster.Leads, peerCAs); n.isNewFailure("authority", err) {
-		n.log.Error("the certificate of the cluster CA is not renewed yet; it is tried again", "error", err)
+		n.log.Error("failed to renew cluster CA certificate; retrying", "error", err)
 	}
 	if err := n.pki.SaveTrusted(); n.isNewFailure("trusted", err) {
-		n.log.Error("the file of the node's identity could not be written", "error", err)
+		n.log.Error("failed to write node identity file", "error", err)
 	}
 	if err := n.engine.RunDuties(ctx); n.isNewFailure("duties", err) {
-		n.log.Warn("a duty failed; it is tried again", "error", err)
+		n.log.Warn("periodic task failed; retrying", "error", err)
 	}
 }
 
 func (n *node) flushUsage(ctx context.Context) {
 	if err := n.engine.FlushUsage(ctx); n.isNewFailure("usage", err) {
-		n.log.Warn("the use counts of keys could not be committed; they are retried later, or lost when the node stops",
+		n.log.Warn("failed to commit key usage counts; they are lost if the node stops before a retry succeeds",
 			"error", err)
 	}
 }

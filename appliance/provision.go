@@ -38,7 +38,7 @@ func (n *node) provision(ctx context.Context, populate func(context.Context) err
 		{"contents", populate},
 		{"certificates", func(context.Context) error { return n.openCertificates() }},
 	} {
-		n.log.Info("first run", "step", step.name)
+		n.log.Info("initial setup", "step", step.name)
 		if err := step.do(ctx); err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (n *node) createCluster(ctx context.Context) error {
 
 // clearUnfinished removes the Raft log and the given SoftHSM2 files that an interrupted setup created.
 func (n *node) clearUnfinished(made []string) error {
-	n.log.Warn("what was begun here was cut off; it starts over")
+	n.log.Warn("previous setup was interrupted; starting over")
 	for _, path := range append([]string{n.cfg.Dir().RaftDir()}, made...) {
 		if err := host.RemoveCreated(path); err != nil {
 			return err
@@ -103,7 +103,8 @@ func (n *node) checkEmpty(more ...string) error {
 			return err
 		}
 		if !there {
-			return fmt.Errorf("there is no token to adopt: %s is missing. Put the folder of the token and the file with its PIN there", p)
+			return fmt.Errorf("no PKCS#11 token to adopt: %s is missing; copy the token directory and its PIN "+
+				"file into the data directory", p)
 		}
 	}
 	for _, p := range parts {
@@ -179,10 +180,10 @@ func (n *node) provisionFirstNode(
 	record.MasterKCV = n.identity.MasterKCV
 	record.FIPS, record.Custodians = cmp.Or(n.cfg.FIPS.Mode, "disabled"), wire.NoCustodians
 	if custodians != nil {
-		record.Custodians = fmt.Sprintf("ceremony %s: %d of its %d shares bring the keys back; ", custodians.ID,
+		record.Custodians = fmt.Sprintf("ceremony %s: recovery requires %d of %d shares; ", custodians.ID,
 			custodians.Needed, custodians.Shares)
 		if record.Shares = ceremony.ShareSheets(custodians, shares); shares == nil {
-			record.Custodians += "write the master key's check value on each, and compare its "
+			record.Custodians += "write the master key check value on each share, and verify that it shows "
 		}
 		record.Custodians += "recovery key " + ceremony.RecoveryFingerprint(custodians)
 	}
@@ -225,10 +226,11 @@ func (n *node) setupNotes() []wire.AnswerNote {
 func (n *node) beginSetup(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	if there, err := host.Exists(dir.Path(datadir.IdentityFile)); err != nil || there {
-		return errors.Join(err, fmt.Errorf("%s holds a node already, which has not opened: restart it", dir))
+		return errors.Join(err, fmt.Errorf("%s already contains a node that failed to start; restart it", dir))
 	}
 	if there, err := host.Exists(dir.Path(datadir.JoinFile)); err != nil || there {
-		return errors.Join(err, fmt.Errorf("a join was begun here and not finished: run the same 'cryptoserve join' again, or remove %s", dir.Path(datadir.JoinFile)))
+		return errors.Join(err, fmt.Errorf("this node has an unfinished join; rerun the same 'cryptoserve join' "+
+			"command, or remove %s", dir.Path(datadir.JoinFile)))
 	}
 	id, err := n.cfg.Dir().InterruptedSetup()
 	fresh := id == nil
@@ -238,7 +240,8 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 	case fresh:
 		id = datadir.NewIdentity()
 	case id.TokenAdopted:
-		return fmt.Errorf("%s is of a restore: finish it with 'cryptoserved restore', or choose an empty data directory", dir.Path(datadir.UnfinishedFile))
+		return fmt.Errorf("%s is from an unfinished restore; finish it with 'cryptoserved restore', or choose an "+
+			"empty data directory", dir.Path(datadir.UnfinishedFile))
 	default:
 		if err := n.clearUnfinished(id.Made); err != nil {
 			return err
@@ -254,7 +257,7 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 	for _, path := range id.Made {
 		if there, err := host.HasContent(path); err != nil || there {
 			return errors.Join(err,
-				fmt.Errorf("%s is there already: name other places for the new token and its PIN", path))
+				fmt.Errorf("%s already exists; choose other paths for the new SoftHSM2 token and its PIN", path))
 		}
 	}
 	if fresh {

@@ -21,22 +21,23 @@ func (n *node) reload() {
 		err = n.applyConfig(&next)
 	}
 	if err != nil {
-		n.log.Error("the configuration was not taken; the one before goes on", "error", err)
+		n.log.Error("failed to reload configuration; keeping previous settings", "error", err)
 		n.reloadFailure.Store(&fleet.Problem{
-			Code:     "configuration-not-taken",
-			Detail:   "The configuration file was read again and not taken; the node goes on with the one before.",
-			NextStep: "The node's log says why. Correct the file and reload again, or restart the node if the change needs it.",
+			Code:   "configuration-not-taken",
+			Detail: "The configuration reload failed. The node is still using the previous settings.",
+			NextStep: "See the node's log for the cause. Correct the file and reload, or restart the node if the " +
+				"change requires it.",
 		})
 		return
 	}
 	n.reloadFailure.Store(nil)
-	n.log.Info("the configuration was read again")
+	n.log.Info("configuration reloaded")
 }
 
 // applyConfig applies the reloadable settings of next. It fails if any other setting has changed.
 func (n *node) applyConfig(next *Config) error {
 	if changed := n.cfg.RestartRequired(next); len(changed) > 0 {
-		return fmt.Errorf("these settings take a restart, so nothing was changed: %s", strings.Join(changed, ", "))
+		return fmt.Errorf("nothing was reloaded because these settings require a restart: %s", strings.Join(changed, ", "))
 	}
 	commitRetention, err := n.retention.Prepare(&next.Audit)
 	if err != nil {

@@ -48,7 +48,7 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	if ended, err := n.restoreFinished(); err != nil || ended {
 		if ended {
 			_, err = fmt.Fprintln(out,
-				"the restore had ended when it was cut off; start the node: cryptoserved serve --config FILE")
+				"the interrupted restore had already completed; start the node: cryptoserved serve --config FILE")
 		}
 		return err
 	}
@@ -73,9 +73,10 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "restored %s, which is %s old: %d records of %s, now %s\n"+
-		"start the node: systemctl enable --now cryptoserve (without the package: cryptoserved serve --config FILE)\n"+
-		"then sign in with an account of the backup, give applications new tokens (cryptoserve app rotate), and let other nodes join\n",
+	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\nstart the node: "+
+		"systemctl enable --now cryptoserve (without the package: cryptoserved serve --config FILE)\nthen log in "+
+		"with an account from the backup, issue new application tokens (cryptoserve app rotate), and join the "+
+		"other nodes\n",
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID)
 	if err == nil && len(s.Report.MissingMasterKeys) > 0 {
 		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed "+
@@ -94,7 +95,7 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 	if r.ProblemCount == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintf(out, "%d records of the backup do not fit together:\n  %s\n", r.ProblemCount,
+	_, err := fmt.Fprintf(out, "the backup has %d inconsistent records:\n  %s\n", r.ProblemCount,
 		strings.Join(r.Problems, "\n  "))
 	return err
 }
@@ -118,7 +119,8 @@ func (n *node) beginRestore(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	_, err := dir.ReadIdentity()
 	if err == nil {
-		return fmt.Errorf("%s holds a node already: restore a backup there with 'cryptoserve backup restore', or choose an empty data directory", dir)
+		return fmt.Errorf("%s already contains a node; restore into it with 'cryptoserve backup restore', or "+
+			"choose an empty data directory", dir)
 	}
 	if !errors.Is(err, datadir.ErrUnprovisioned) {
 		return err
@@ -131,14 +133,14 @@ func (n *node) beginRestore(settings json.RawMessage) error {
 		}
 		credential := dir.Path(datadir.ForceNewFile)
 		if there, err := host.Exists(credential); err != nil || there {
-			return cmp.Or(err, fmt.Errorf("%s exists and would be overwritten: move it away", credential))
+			return cmp.Or(err, fmt.Errorf("%s exists and would be overwritten; move it elsewhere", credential))
 		}
 		id = datadir.NewIdentity()
 		id.TokenAdopted = true
 	case err != nil:
 		return err
 	case !id.TokenAdopted || id.MasterKCV != "":
-		return fmt.Errorf("%s is of another first run: choose an empty data directory",
+		return fmt.Errorf("%s is from an unfinished initial setup; choose an empty data directory",
 			dir.Path(datadir.UnfinishedFile))
 	default:
 		if err := n.clearUnfinished(nil); err != nil {
@@ -163,8 +165,8 @@ func (n *node) openForRestore(ctx context.Context) error {
 		err = n.hsm.AdoptKeys(ctx, hsm.KCVs{})
 	}
 	if err != nil {
-		return fmt.Errorf("the token does not have the keys of a cluster: connect an HSM of the lost cluster "+
-			"or a copy of one, or first run 'cryptoserved recover' with the custodians: %w", err)
+		return fmt.Errorf("the HSM has no cluster keys; connect an HSM of the lost cluster or a copy of one, or "+
+			"first run 'cryptoserved recover' with the custodians: %w", err)
 	}
 	n.peers = n.newPeers()
 	if err := n.openCluster(ctx); err != nil {
@@ -182,7 +184,7 @@ func backupSource(from string) (id string, file *fleet.BackupTarget, err error) 
 	}
 	m, err := ceremony.ReadManifest(from)
 	if err != nil {
-		return "", nil, fmt.Errorf("%w; name a backup file that this user can read, or the ID of a backup in "+
+		return "", nil, fmt.Errorf("%w; specify a backup file that this user can read, or the ID of a backup in "+
 			"backup.targets", err)
 	}
 	return m.ID, &fleet.BackupTarget{Name: "file", Storage: backupFile{path: from}}, nil

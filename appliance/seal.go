@@ -42,8 +42,9 @@ func (n *node) handleSeal(_ context.Context, from string, request peers.StopRequ
 func (n *node) sealSelf(by string) error {
 	err := n.cfg.Dir().WriteSeal(datadir.Seal{By: by, At: time.Now().UTC().Format(time.RFC3339)})
 	if err != nil {
-		n.log.Error("that the node is sealed could not be written down", "error", err)
-		err = fmt.Errorf("it has dropped its keys, but could not write down that it is sealed, and opens again if it has its PIN: stop it on its machine: %w", err)
+		n.log.Error("failed to persist sealed state", "error", err)
+		err = fmt.Errorf("the node zeroized its keys but could not persist the sealed state, so it will unseal "+
+			"itself if its PIN is configured; stop the service on its host: %w", err)
 	}
 	n.seal.fire()
 	return err
@@ -51,14 +52,14 @@ func (n *node) sealSelf(by string) error {
 
 // sealedReason returns why the node must wait to be unsealed, or nil if it can open the HSM automatically.
 func (n *node) sealedReason() (*wire.Reason, error) {
-	reason := &wire.Reason{Code: wire.StateSealed, NextStep: "Run 'cryptoserve unseal' on its machine."}
+	reason := &wire.Reason{Code: wire.StateSealed, NextStep: "Run 'cryptoserve unseal' on the node's host."}
 	switch record, sealed, err := n.cfg.Dir().ReadSeal(); {
 	case err != nil:
 		return nil, err
 	case !sealed && n.cfg.HSM.PINPath() != "":
 		return nil, nil //nolint:nilnil // it is not sealed
 	case !sealed:
-		reason.Detail = "The node waits for the PIN of its token."
+		reason.Detail = "The node is waiting for its HSM PIN."
 	case record.At == "":
 		reason.Detail = "The node was sealed."
 	default:
@@ -89,7 +90,7 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 		}
 		return true, n.openServices(opening)
 	}
-	n.log.Warn("the node is sealed", "reason", reason.Detail, "next_step", reason.NextStep)
+	n.log.Warn("node is sealed", "reason", reason.Detail, "next_step", reason.NextStep)
 	s := &unsealing{node: n, opened: make(chan struct{})}
 	err = n.serveBootstrap(ctx, out, bootstrapState{
 		state: wire.State{
@@ -138,7 +139,8 @@ func (u *unsealing) unseal(ctx context.Context, in *wire.UnsealRequest) error {
 		err = errors.Join(err, n.closeFrom(before))
 		if errors.Is(err, hsm.ErrPIN) {
 			err = fault.Wrap(fault.Forbidden, "unseal",
-				"the token refused the PIN. It allows few wrong ones in a row, and then locks", err)
+				"the HSM rejected the PIN; check it before retrying, because the HSM locks after a few failed "+
+					"attempts", err)
 		}
 		return errors.Join(exposeError(err, n.cfg.DataDir), n.recordOperation(rbac.UnsealNode, localRecord(), err))
 	}

@@ -38,7 +38,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	}
 	listener, err := n.openListener(ctx)
 	if err != nil {
-		return fmt.Errorf("the API cannot listen: %w", err)
+		return fmt.Errorf("cannot listen on the API address: %w", err)
 	}
 	listeners, address := listener.listeners, listener.address
 
@@ -51,7 +51,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	// This runs before the first connection, so that local commands can verify it.
 	n.pki.Server().OnChange(func() {
 		if err := n.publishAccess(listener.access()); err != nil {
-			n.log.Warn("how the node is reached could not be written down", "error", err)
+			n.log.Warn("failed to write local access file", "error", err)
 		}
 	})
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -125,22 +125,22 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 	for {
 		select {
 		case <-ctx.Done():
-			n.log.Info("stopping: requests that run are answered first")
+			n.log.Info("stopping; draining requests")
 			return nil
 		case <-n.seal.done():
-			n.log.Warn("the node is sealed: it logs out of the token and forgets its keys")
+			n.log.Warn("sealing node; logging out of HSM and zeroizing keys")
 			return ErrSealed
 		case <-n.shutdown.done():
-			n.log.Info("cluster shutdown: stopping after the running requests")
+			n.log.Info("cluster shutdown requested; draining requests")
 			n.cluster.PlanShutdown()
 			return nil
 		case <-n.upgrades.restart.done():
-			n.log.Info("restarting: requests that run are answered first")
+			n.log.Info("restarting; draining requests")
 			return ErrUpgrade
 		case <-n.reloadSignals:
 			n.reload()
 		case err := <-n.cluster.Failed():
-			n.log.Error("replicated state failed, so this node stops", "error", err)
+			n.log.Error("replicated state failed; stopping node", "error", err)
 			return err
 		case err := <-served:
 			return fmt.Errorf("API listener: %w", err)
@@ -169,7 +169,7 @@ func waitFor(goroutines *sync.WaitGroup, timeout time.Duration) error {
 	case <-ended:
 		return nil
 	case <-timer.C:
-		return errors.New("a background task still waits for the token or the disk")
+		return errors.New("timed out waiting for a background task that is blocked on the HSM or the disk")
 	}
 }
 

@@ -100,12 +100,12 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.confirmed {
-		return wire.FirstRunRecord{}, fault.New(fault.Conflict, "setup", "the node was made just now")
+		return wire.FirstRunRecord{}, fault.New(fault.Conflict, "setup", "this node has already been set up")
 	}
 	if s.join != nil {
 		if running, _ := s.join.running(); running {
 			return wire.FirstRunRecord{},
-				fault.New(fault.Conflict, "setup", "the node joins a cluster: restart it to give that up")
+				fault.New(fault.Conflict, "setup", "a join is in progress; restart the node to abandon it")
 		}
 	}
 	if s.provisioned != nil && bytes.Equal(request, s.request) {
@@ -158,9 +158,9 @@ func (s *setupServer) ConfirmFirstRun(ctx context.Context, in *wire.ConfirmFirst
 	case s.confirmed:
 		return nil // retry after a lost response
 	case s.provisioned == nil:
-		return fault.New(fault.Conflict, "setup.confirm", "no first run waits for this: send the answers again")
+		return fault.New(fault.Conflict, "setup.confirm", "no initial setup is awaiting confirmation; submit the setup again")
 	case in.Node != s.provisioned.identity.NodeID, in.Cluster != "" && in.Cluster != s.provisioned.identity.ClusterID:
-		return fault.New(fault.Conflict, "setup.confirm", "another first run was made since: send the answers again")
+		return fault.New(fault.Conflict, "setup.confirm", "a later setup request has replaced this one; submit the setup again")
 	}
 	n := s.provisioned
 	access := wire.SetupAccess{

@@ -44,10 +44,10 @@ func (n *node) state() wire.State {
 // consider the replicated state.
 func (n *node) notReadyReason() string {
 	if n.upgrades.leaving.Load() {
-		return "it restarts into another program"
+		return "it is restarting into another version"
 	}
 	if token := n.hsm.Status(); token.Down {
-		return "its token does not answer"
+		return "its HSM is unavailable"
 	}
 	if !health.AuditWritable(n.audit.Status()) {
 		return "its audit log cannot be written"
@@ -57,7 +57,7 @@ func (n *node) notReadyReason() string {
 	}
 	if n.pki.Server() != nil { // implies that the engine is open
 		if n.engine.AwaitsMasterKey() {
-			return "its token lacks a master key: see 'cryptoserve cluster master-key'"
+			return "its HSM is missing a master key; see 'cryptoserve cluster master-key'"
 		}
 	}
 	return ""
@@ -113,7 +113,7 @@ func (n *node) logNotices(logged map[string]bool) map[string]bool {
 	now := map[string]bool{}
 	for _, notice := range n.engine.Notices() {
 		if now[notice.Detail] = true; !logged[notice.Detail] {
-			n.log.Warn("something waits for a person",
+			n.log.Warn("operator action required",
 				"code", notice.Code, "detail", notice.Detail, "next_step", notice.NextStep)
 		}
 	}
@@ -190,7 +190,7 @@ func (n *node) watchState(ctx context.Context) {
 			n.peers.SaveMembers()
 			logged = n.logNotices(logged)
 			if s := n.state(); s.State != last {
-				n.log.Warn("the node's state changed", "from", last, "to", s.State, "reasons", s.Reasons,
+				n.log.Warn("node state changed", "from", last, "to", s.State, "reasons", s.Reasons,
 					"audit", n.audit.Status().Reason, "ledger", n.cluster.Status().Reason)
 				last = s.State
 			}

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrUpgrade is returned when the node stops in order to restart into the installed version, which may be older.
-var ErrUpgrade = errors.New("the node goes on with the program that is installed")
+var ErrUpgrade = errors.New("the node is restarting into the installed version")
 
 // upgradeState coordinates the single restart of this node into the installed version. Its zero value is ready.
 type upgradeState struct {
@@ -65,7 +65,7 @@ func publicDetail(err error) string {
 	if e, ok := errors.AsType[*fault.Error](err); ok {
 		return e.Detail
 	}
-	return "the node's log says why it does not restart"
+	return "the restart failed; see the node's log for the cause"
 }
 
 // upgradeSelf stops this node so that it restarts into the installed version. Unless interrupt is set, it first
@@ -79,8 +79,8 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 	switch {
 	case err != nil:
 		return "", "", fault.Wrap(fault.Conflict, op,
-			"the installed program does not run, so the node goes on with the one that it has: install "+
-				"the package again", err)
+			"the installed binary cannot be executed, so the node keeps running its current version; reinstall "+
+				"the package", err)
 	case u.leaving.Load(), to == Version: // a retry, or nothing to do
 		return Version, to, nil
 	}
@@ -104,7 +104,7 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 		u.leaving.Store(false)
 		return "", "", err
 	}
-	n.log.Info("the node restarts into the program that is installed", "from", Version, "to", to)
+	n.log.Info("restarting into installed version", "from", Version, "to", to)
 	u.restart.fire()
 	return Version, to, nil
 }
@@ -115,7 +115,7 @@ func (n *node) upgradeBootstrap(ctx context.Context) (to string, err error) {
 	to, err = n.upgrades.installed.Version(ctx, Version)
 	if err != nil {
 		return "",
-			fault.Wrap(fault.Conflict, "appliance.upgrade", "the installed version does not run: reinstall it", err)
+			fault.Wrap(fault.Conflict, "appliance.upgrade", "the installed binary cannot be executed; reinstall the package", err)
 	}
 	if to == Version {
 		return to, nil
@@ -149,7 +149,7 @@ func (n *node) checkInstalled(ctx context.Context, version string) error {
 	case err != nil:
 		newest = unreportedProtocolVersion
 	case wrong != nil:
-		return fault.Wrap(fault.Conflict, op, "the installed program does not say which commands it knows", wrong)
+		return fault.Wrap(fault.Conflict, op, "the installed binary did not report a valid cluster protocol version", wrong)
 	}
 	if n.cluster == nil { // unprovisioned or sealed
 		if n.identity != nil && newest < uint64(command.LatestVersion()) {
@@ -159,8 +159,8 @@ func (n *node) checkInstalled(ctx context.Context, version string) error {
 		}
 	} else if record := n.cluster.View().Cluster(); record != nil && uint64(record.ProtocolVersion()) > newest {
 		return fault.New(fault.Conflict, op,
-			fmt.Sprintf("the installed program, %s, knows commands up to version %d, and the cluster writes "+
-				"version %d since an upgrade was finalised: install the version that runs, or a newer one", version,
+			fmt.Sprintf("the installed version %s supports cluster protocol versions up to %d, but the cluster "+
+				"has been finalized at version %d; install the running version or a newer one", version,
 				newest,
 				record.ProtocolVersion()))
 	}
@@ -169,8 +169,8 @@ func (n *node) checkInstalled(ctx context.Context, version string) error {
 	}
 	if _, err := host.RunProgram(ctx, path, "config", "check", n.cfg.File()); err != nil {
 		return fault.Wrap(fault.Conflict, op,
-			fmt.Sprintf("the installed program, %s, does not take the configuration: run 'cryptoserved config "+
-				"check %s' on the machine of the node as its user", version, n.cfg.File()), err)
+			fmt.Sprintf("the installed version %s rejects the configuration; run 'cryptoserved config check %s' "+
+				"on the node's host as the service account", version, n.cfg.File()), err)
 	}
 	return nil
 }
