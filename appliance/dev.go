@@ -294,6 +294,9 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 		}
 		files["app.token"], files["app.refresh"] = []byte(access), []byte(refresh)
 	}
+	if err := n.ensureDevPassword(ctx, owner); err != nil {
+		return fmt.Errorf("owner password: %w", err)
+	}
 	session, hash := auth.NewSessionToken()
 	now := time.Now()
 	err := n.engine.StartSession(ctx, call, directory.Session{
@@ -303,7 +306,7 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("owner session: %w", err)
 	}
-	files["owner.token"] = []byte(session)
+	files[devSessionFile] = []byte(session)
 	for name, data := range files {
 		if err := atomicfile.Replace(n.cfg.Dir().Path(name), append(bytes.TrimSpace(data), '\n')); err != nil {
 			return err

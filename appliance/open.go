@@ -262,6 +262,9 @@ func (n *node) openEngine() error {
 	if err != nil {
 		return err
 	}
+	if n.dev {
+		n.engine.SetDevelopment()
+	}
 	n.onClose(closerFunc(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 		defer cancel()

@@ -74,7 +74,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := []string{devApplication, "user-pii", "payment-data", "general", "quantum-ready", "health-records"}
-	handOver := []string{"ca.pem", "app.token", "app.refresh", "owner.token"}
+	handOver := []string{"ca.pem", "app.token", "app.refresh", "owner.token", "owner.password"}
 	tokens := map[string][]byte{}
 	for _, name := range handOver[1:] {
 		token, err := os.ReadFile(filepath.Join(dir, name))

@@ -171,6 +171,9 @@ func (n *node) health() wire.State {
 		})
 	}
 	healthy := health.Describe(n.clusterStatus.Load(), n.engine.BackupStatus(), n.cluster.View().BackupRuns())
+	if n.dev {
+		healthy += " Development mode."
+	}
 	state.Summary = finding.Summary(list, healthy)
 	return state
 }

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Runs three nodes of one cluster on this machine: tools/cluster.sh DIR
+# Runs a three-node development cluster on this host: tools/cluster.sh DIR
 #
-# Each node has a SoftHSM2 token of its own in DIR/<n>. The first run makes the cluster and joins nodes 2 and 3 to it, each approved by
-# its fingerprint; later runs start the same three again. It prints how to use them, and ends them at Ctrl-C.
+# Each node has its own SoftHSM2 token in DIR/<n>. The first run creates the cluster, then joins and approves nodes 2
+# and 3. Later runs restart the same nodes. Ctrl-C stops them.
 #
 #   CLUSTER_PORT  the first of six ports on 127.0.0.1 (default 8451: API at 8451 to 8453, cluster at 8454 to 8456)
-#   CLUSTER_CONFIG  a file with settings that all nodes begin with
-#   CLUSTER_EXEC  a command to run once the cluster is up; the cluster ends with it
+#   CLUSTER_CONFIG  a file with the initial settings of all nodes
+#   CLUSTER_EXEC  a command to run once the cluster is up; the cluster stops when it exits
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -18,7 +18,7 @@ declare -A pids=()
 cleanup() {
 	status=$?
 	trap - EXIT
-	trap '' INT TERM # the nodes have the signal too: wait for them
+	trap '' INT TERM # the nodes also received the signal; wait for them to exit
 	for n in "${!pids[@]}"; do kill -TERM "${pids[$n]}" 2>/dev/null || true; done
 	for n in "${!pids[@]}"; do wait "${pids[$n]}" 2>/dev/null || true; done
 	exit "$status"
@@ -42,7 +42,7 @@ launch() {
 	echo "${pids[$n]}" >"$dir/$n.pid"
 }
 
-# await N TEXT: waits for a line of node N that begins with the text, and prints the rest of it.
+# await N TEXT: waits until node N prints a line that starts with TEXT, and prints the rest of that line.
 await() {
 	for _ in $(seq 1 600); do
 		if line=$(grep -m 1 "^$2" "$dir/$1.out"); then
@@ -50,7 +50,7 @@ await() {
 			return
 		fi
 		if ! kill -0 "${pids[$1]}" 2>/dev/null; then
-			echo "cluster: node $1 ended; its log is $dir/$1.log:" >&2
+			echo "cluster: node $1 exited; its log is $dir/$1.log:" >&2
 			tail -n 5 "$dir/$1.log" >&2
 			return 1
 		fi
@@ -80,14 +80,14 @@ else
 			launch "$n" --join "$code"
 			request=$(await "$n" "join ")
 			fingerprint=$(await "$n" "fingerprint ")
-			echo "node $n asks to join with the fingerprint $fingerprint; approving it"
+			echo "approving the join of node $n (fingerprint $fingerprint)"
 			operator cluster approve "$request" "$fingerprint" >/dev/null
 		fi
 		await "$n" "ready " >/dev/null
 	done
 fi
 
-# A node that has just joined is no voter yet.
+# A node that has just joined is a non-voter until it catches up.
 for _ in $(seq 100); do
 	operator cluster status | grep -q 'catching up' || break
 	sleep 0.2
@@ -95,13 +95,19 @@ done
 operator cluster status
 cat <<EOF
 
-Three nodes run; Ctrl-C stops them. Their logs are $dir/<n>.log, their process ids $dir/<n>.pid. In another terminal:
+Three nodes running. Press Ctrl-C to stop them. Logs are in $dir/<n>.log and process IDs in $dir/<n>.pid.
+
+  Console:  https://$(api 1)/console/
+  User:     owner
+  Password: $(cat "$dir/1/owner.password" 2>/dev/null || echo "(unknown: $dir/1/owner.password does not exist)")
+
+To use the CLI, run in another terminal:
 
   export CRYPTOSERVE_CA=$dir/1/ca.pem
   echo hello | bin/cryptoserve encrypt --server https://$(api 1) --token-file $dir/1/app.token --context user-pii > hello.enc
   bin/cryptoserve decrypt --server https://$(api 3) --token-file $dir/1/app.token --context user-pii < hello.enc
   bin/cryptoserve cluster status --server https://$(api 2) --token-file $dir/1/owner.token
-  kill -9 \$(cat $dir/1.pid)    # the others go on; run make cluster again to have it back
+  kill -9 \$(cat $dir/1.pid)    # the other nodes keep serving; rerun make cluster to restart it
 
 EOF
 if [ -n "${CLUSTER_EXEC:-}" ]; then

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Runs one node in the foreground and shows that it works: tools/run.sh DIR ADDRESS
+# Runs a development node in the foreground, with an encrypt and decrypt demo: tools/run.sh DIR ADDRESS
 #
-# The first run keeps a ciphertext in DIR/demo.enc; every later run decrypts it again, to show that the keys are still
-# there. Ctrl-C stops the node.
+# The first run saves a ciphertext in DIR/demo.enc. Later runs decrypt it to show that keys survive a restart.
+# Ctrl-C stops the node.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -17,7 +17,7 @@ work=$(mktemp -d)
 cleanup() {
 	status=$?
 	trap - EXIT
-	trap '' INT TERM # the node has the signal too: wait for it
+	trap '' INT TERM # the node also received the signal; wait for it to exit
 	if [ -n "$pid" ]; then
 		kill -TERM "$pid" 2>/dev/null || true
 		wait "$pid" || status=$?
@@ -30,10 +30,10 @@ trap 'exit 0' INT TERM
 
 say() { printf '\n%s\n' "$*"; }
 
-# field NAME: the string of that name in the JSON on standard input. Base64 needs no unescaping.
+# field NAME: prints a string field of the JSON on standard input. Base64 needs no unescaping.
 field() { sed -n 's/.*"'"$1"'" *: *"\([^"]*\)".*/\1/p' | head -n 1; }
 
-# ask PATH JSON: one call of the API. The token goes through a file, so that no process list shows it.
+# ask PATH JSON: sends an API request. The access token is passed in a file to keep it out of the process list.
 ask() {
 	curl --silent --show-error --fail-with-body --max-time 30 --cacert "$dir/ca.pem" --header @"$work/header" \
 		--header 'Content-Type: application/json' --data "$2" "$url$1"
@@ -59,10 +59,10 @@ cryptoserve() {
 	bin/cryptoserve "$1" --server "$url" --ca "$dir/ca.pem" --token-file "$dir/app.token" "${@:2}"
 }
 
-# must TEXT: ends the run when a step of the show gave nothing.
+# must TEXT: exits if a demo step returned nothing.
 must() {
 	if [ -z "$1" ]; then
-		echo "run: the node did not answer as it should; its log is above" >&2
+		echo "run: unexpected response from the node; see its log above" >&2
 		exit 1
 	fi
 }
@@ -84,16 +84,16 @@ if [ -z "$ready" ]; then
 	status=0
 	wait "$pid" || status=$?
 	pid=
-	echo "run: the node ended before it was ready" >&2
+	echo "run: the node exited before it was ready" >&2
 	exit $((status == 0 ? 1 : status))
 fi
-cat <&3 & # what the node prints from now on
+cat <&3 & # forward the node's remaining output
 
 umask 077
 printf 'Authorization: Bearer %s\n' "$(cat "$dir/app.token")" >"$work/header"
 
 if [ -s "$demo" ]; then
-	say "The ciphertext of an earlier run ($demo), decrypted again over REST:"
+	say "Decrypt the ciphertext from an earlier run ($demo):"
 	old=$(decrypt "$(cat "$demo")")
 	must "$old"
 	printf '  %s\n' "$old"
@@ -110,12 +110,19 @@ say "Decrypt it (POST $url/api/v1/crypto/decrypt):"
 opened=$(decrypt "$sealed")
 printf '  %s\n' "$opened"
 if [ "$opened" != "$text" ]; then
-	echo "run: that is not what was encrypted" >&2
+	echo "run: the decrypted text does not match the original" >&2
 	exit 1
 fi
 
-say "The node runs at $url until Ctrl-C. Try it in another terminal:"
+say "The development node is running at $url. Press Ctrl-C to stop it."
 cat <<EOF
+
+  Console:  $url/console/
+  User:     owner
+  Password: $(cat "$dir/owner.password" 2>/dev/null || echo "(unknown: $dir/owner.password does not exist)")
+
+To use the CLI, run in another terminal:
+
   export CRYPTOSERVE_SERVER=$url CRYPTOSERVE_CA=$dir/ca.pem CRYPTOSERVE_TOKEN_FILE=$dir/app.token
   bin/cryptoserve status
   echo hello | bin/cryptoserve encrypt --context $context

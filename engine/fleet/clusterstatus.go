@@ -135,7 +135,8 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	}
 	s.Quorum.Majority = s.Quorum.Voters/2 + 1
 	s.FaultTolerance = describeFaultTolerance(s.Quorum, unhealthy)
-	s.Upgrade, s.Notices, s.Backups = f.Upgrade(), collectNotices(view, f.now().UnixMilli()), f.backupSummary()
+	s.Upgrade, s.Backups = f.Upgrade(), f.backupSummary()
+	s.Notices = f.notices.relevant(collectNotices(view, f.now().UnixMilli()))
 	if len(nonVoters) > 0 {
 		s.FaultTolerance += "; not counted, because they are catching up: " + strings.Join(nonVoters, ", ")
 	}

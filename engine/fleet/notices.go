@@ -22,6 +22,7 @@ type noticeCache struct {
 	list  []Notice
 	epoch uint64
 	at    time.Time
+	dev   bool // see SetDevelopment
 }
 
 // Notices are found anew after a change of records, but not more often than noticeMinAge, and at least after noticeMaxAge.
@@ -37,7 +38,7 @@ func (f *Fleet) Notices() []Notice {
 	defer n.mu.Unlock()
 	now, epoch := f.now(), f.replica.Epoch()
 	if age := now.Sub(n.at).Abs(); age >= noticeMaxAge || epoch != n.epoch && age >= noticeMinAge {
-		n.list, n.epoch, n.at = collectNotices(f.replica.View(), now.UnixMilli()), epoch, now
+		n.list, n.epoch, n.at = n.relevant(collectNotices(f.replica.View(), now.UnixMilli())), epoch, now
 	}
 	return n.list
 }

@@ -1,0 +1,60 @@
+package appliance
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	"cryptoserve/api"
+	"cryptoserve/api/auth"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/password"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
+)
+
+// Files with the credentials of the development user.
+const (
+	devPasswordFile = "owner.password"
+	devSessionFile  = "owner.token"
+)
+
+// ensureDevPassword gives the development user a random password and writes it to devPasswordFile. It does nothing if
+// the user can already log in, as every owner from a production setup can. Only the node that created the cluster
+// sets the password, so nodes that start together cannot overwrite each other's.
+//
+// The existing user gets the password because a second operator would enable dual control for joins and restores.
+func (n *node) ensureDevPassword(ctx context.Context, owner *directory.User) error {
+	if !n.dev || n.identity.Joined || owner.HasCredential() {
+		return nil
+	}
+	mode, err := n.cfg.FIPS.EffectiveMode()
+	if err != nil {
+		return err
+	}
+	plain := api.Readable()
+	hash, err := password.Hash(ctx, mode.Choose(algs.Argon2id), []byte(plain), nil)
+	if err != nil {
+		return err
+	}
+	// Write the file first: if the commit is interrupted, the next start generates another password.
+	if err := atomicfile.Replace(n.cfg.Dir().Path(devPasswordFile), []byte(plain+"\n")); err != nil {
+		return err
+	}
+	set := command.SetPassword{Tenant: owner.Tenant, User: owner.ID, Password: hash}
+	// Setting a password revokes the user's sessions. Keep the one from the previous start, which may be in use.
+	if previous, err := os.ReadFile(n.cfg.Dir().Path(devSessionFile)); err == nil {
+		set.Keep, _ = auth.HashSession(strings.TrimSpace(string(previous)))
+	}
+	if _, err := n.cluster.Propose(ctx, set); err != nil {
+		return err
+	}
+	record := localRecord()
+	record.Action, record.Tenant, record.Resource = string(rbac.ResetPassword), owner.Tenant, owner.ID
+	record.Result, record.Administrative = audit.Success, true
+	_, err = n.audit.Append(&record)
+	return err
+}
