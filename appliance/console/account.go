@@ -38,7 +38,7 @@ func accountPage(v *request) (*page, error) {
 
 func accountURL(string) string { return pageURL("account") }
 
-// decideSignIn is the act that shows who asks, which another one leads to.
+// decideSignIn is the second step of a device login approval, which shows the client that requested the login.
 const decideSignIn = "decide-sign-in"
 
 var accountOperations = []*operation{
@@ -99,7 +99,7 @@ var accountOperations = []*operation{
 	},
 }
 
-// devicePage is the address that the command line prints for codes.
+// devicePage serves the verification URL that the CLI prints during a device login (RFC 8628).
 func devicePage(v *request) (*page, error) {
 	return operationsByName["approve-sign-in"].page(v, v.query("code"), nil, nil)
 }

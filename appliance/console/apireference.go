@@ -21,7 +21,7 @@ func (v *request) openAPIDocument() (*openapi.Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = resp.Body.Close() }() // it is in memory
+	defer func() { _ = resp.Body.Close() }() // in-memory body
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func apiOperationPage(v *request) (*page, error) {
 	return p, nil
 }
 
-// curlCommand returns a command that makes the call.
+// curlCommand returns an example curl command for an operation.
 func curlCommand(v *request, d *openapi.Document, o *openapi.Operation) string {
 	path := strings.NewReplacer("{", "", "}", "").Replace(upperParameters(o.Path))
 	line := `curl --cacert ca.pem -H "Authorization: Bearer $TOKEN"`
@@ -103,7 +103,7 @@ func curlCommand(v *request, d *openapi.Document, o *openapi.Operation) string {
 	return line + " \\\n  " + shellQuote("https://"+v.r.Host+path)
 }
 
-// upperParameters writes the parameters of a path in capitals.
+// upperParameters converts the parameter names in a path template to uppercase.
 func upperParameters(path string) string {
 	parts := strings.Split(path, "/")
 	for i, part := range parts {

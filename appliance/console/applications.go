@@ -85,7 +85,7 @@ func applicationName(v *request, id string) (string, error) {
 	return a.Name, err
 }
 
-// applicationOperation changes the state of an application.
+// applicationOperation returns an operation without form fields that acts on one application.
 func applicationOperation(name string, needs rbac.Action, takes, label, title, command, done string, do func(v *request, id string) error) *operation {
 	return &operation{
 		name: name, permission: needs, planName: takes, label: label, title: title, command: command, notice: done, targetName: applicationName, returnURL: applicationURL,
@@ -93,7 +93,7 @@ func applicationOperation(name string, needs rbac.Action, takes, label, title, c
 	}
 }
 
-// issuedTokenSections shows tokens, once.
+// issuedTokenSections displays newly issued tokens, which cannot be retrieved later.
 func issuedTokenSections(i *wire.IssuedApplication) []section {
 	if i.AccessToken == "" {
 		return []section{{Text: []string{"The application keeps its key itself, so there are no tokens to show."}}}
@@ -202,8 +202,8 @@ var applicationOperations = []*operation{
 		}),
 }
 
-// changeGrants replaces what an application may do in one context; nil takes it away. It is refused when somebody else changed the
-// grants meanwhile.
+// changeGrants replaces an application's grant for one context, or revokes it if grant is nil. The API rejects the
+// update if the grants were modified concurrently.
 func changeGrants(v *request, id, context string, grant *wire.Grant) error {
 	a, err := v.api.Application(v.ctx, id)
 	if err != nil {

@@ -80,7 +80,7 @@ func missingLogAlerts(missing []wire.AuditMissing) (alerts []alert) {
 	return alerts
 }
 
-// subjectCell links to a subject, if the user may see it.
+// subjectCell shows a subject's name, linked to its page if the user may read it.
 func subjectCell(v *request, names map[string]string, id string) cell {
 	name := cmp.Or(names[id], id)
 	switch {
@@ -104,7 +104,7 @@ func resultCell(r *wire.AuditRecord) cell {
 	return cell{Text: r.Result, State: level}
 }
 
-// recordPage shows one record by its receipt, which the answer to the call had.
+// recordPage shows the audit record identified by a receipt from an API response.
 func recordPage(v *request) (*page, error) {
 	found, err := v.api.SearchAudit(v.ctx, wire.AuditQuery{Receipt: v.query("receipt")})
 	if err != nil {
@@ -141,7 +141,7 @@ func recordPage(v *request) (*page, error) {
 	}, nil
 }
 
-// evidenceSection says how an auditor takes the log and the evidence with them, of the last whole quarter as an example.
+// evidenceSection shows how to export an evidence pack, using the last full quarter as the example period.
 func evidenceSection(now time.Time) section {
 	to := time.Date(now.Year(), now.Month()-(now.Month()-1)%3, 1, 0, 0, 0, 0, time.UTC)
 	from := to.AddDate(0, -3, 0)
@@ -164,7 +164,7 @@ func policyFile(v *request) (*page, error) {
 	return &page{File: &file{Name: "audit.policy", Type: "text/plain; charset=utf-8", Body: policy}}, nil
 }
 
-// proofFile is the proof that a record is in the log, which can be checked without the appliance.
+// proofFile downloads the inclusion proof of an audit record, which can be verified offline.
 func proofFile(v *request) (*page, error) {
 	proof, err := v.api.ProveRecord(v.ctx, v.query("receipt"))
 	if err != nil {

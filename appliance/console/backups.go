@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// maxBackupRuns is how many of the newest runs the page has.
+// maxBackupRuns is the number of recent runs in the backup history.
 const maxBackupRuns = 20
 
 func backupsPage(v *request) (*page, error) {
@@ -56,7 +56,7 @@ func backupsPage(v *request) (*page, error) {
 	return p, nil
 }
 
-// downloadButton offers the file itself, which the browser gets from the API.
+// downloadButton links directly to the API endpoint that serves the backup file.
 func downloadButton(v *request, id string) []link {
 	if !v.can(rbac.ReadBackup) {
 		return nil
@@ -66,7 +66,7 @@ func downloadButton(v *request, id string) []link {
 
 func backupsURL(string) string { return pageURL("backups") }
 
-// backupReportSections shows what was found in a backup.
+// backupReportSections shows the report of a restore or restore rehearsal.
 func backupReportSections(r *wire.BackupReport) []section {
 	verdict := alert{Level: "good", Lines: []string{"All " + plural(int(r.Records), "record") + " can be read and belong together."}} //nolint:gosec // a count
 	if r.ProblemsFound > 0 {

@@ -102,7 +102,7 @@ func nodesPage(v *request) (*page, error) {
 	return p, nil
 }
 
-// joinSections show who asks to join, with the fingerprint to compare.
+// joinSections lists join requests, with their fingerprints, and pending invitations.
 func joinSections(v *request) ([]section, error) {
 	joins, err := v.api.Joins(v.ctx)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 
 func nodesURL(string) string { return pageURL("nodes") }
 
-// nodeName returns the name of a node that is known by its id.
+// nodeName returns the name of the node with the given ID.
 func nodeName(v *request, id string) (string, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
@@ -27,7 +27,7 @@ func nodeName(v *request, id string) (string, error) {
 	return "", errNotFound
 }
 
-// planEffects returns the node's plan for an operation, followed by further lines.
+// planEffects returns the lines in more, followed by the effects that the node predicts for an operation.
 func planEffects(v *request, act, target string, more ...string) ([]string, error) {
 	plan, err := v.api.PlanAct(v.ctx, wire.ActRequest{Act: act, Target: target})
 	return append(more, plan.Effects...), err
@@ -201,7 +201,7 @@ var clusterOperations = []*operation{
 			}
 			plan, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: who})
 			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusNotFound {
-				return []string{sentence(apiErr.Detail)}, nil // the form stays
+				return []string{sentence(apiErr.Detail)}, nil // show the form again
 			}
 			return planLines(&plan), err
 		},
@@ -237,7 +237,7 @@ var clusterOperations = []*operation{
 			if err != nil {
 				return outcome{}, err
 			}
-			newest := uint32(0) // that all members know
+			newest := uint32(0) // highest version that all members support
 			for i := range c.Members {
 				if m := &c.Members[i]; m.Now != nil && (newest == 0 || m.CommandVersion < newest) {
 					newest = m.CommandVersion
@@ -343,7 +343,7 @@ func formatProgramVersion(m *wire.ClusterMember) string {
 	}
 }
 
-// neededBy says what still needs a master key.
+// neededBy describes the objects that still depend on a master key.
 func neededBy(g *wire.MasterKey) string {
 	name := "Master key " + strconv.FormatUint(uint64(g.Generation), 10)
 	if len(g.NeededBy) == 0 {
@@ -368,7 +368,7 @@ func sealOutcome(nodes []wire.SealedNode) outcome {
 	return outcome{sections: []section{{Table: t}}}
 }
 
-// compareDigestsOperation compares the states of the nodes.
+// compareDigestsOperation checks that all nodes have the same state digest.
 var compareDigestsOperation = &operation{
 	name: "compare-nodes", permission: rbac.ReadDigest, after: "transfer", label: "Compare the nodes", title: "Compare the states of the nodes", button: "Compare",
 	returnURL: nodesURL, command: "cryptoserve cluster digest", notice: "What the nodes say",

@@ -22,39 +22,39 @@ const (
 	signInPath = basePath + "/sign-in"
 	devicePath = "/device"
 
-	// maxUserPages and maxAnonymousPages limit concurrent pages separately, so that anonymous requests cannot
-	// delay signed-in users.
+	// maxUserPages and maxAnonymousPages are separate limits on concurrent page requests, so that anonymous requests
+	// cannot delay signed-in users.
 	maxUserPages      = 64
 	maxAnonymousPages = 16
-	// maxPagesPerUser is how many pages of one person are made at once, so that others get theirs.
+	// maxPagesPerUser limits one user's concurrent page requests, so that one user cannot starve the others.
 	maxPagesPerUser = 8
-	// sessionCacheSize is how many sessions are remembered, and cacheTTL for how long: only which buttons are shown
-	// depends on it.
+	// sessionCacheSize and cacheTTL bound the session cache. A stale entry affects only which links and buttons are
+	// shown; the API authorizes every request.
 	sessionCacheSize = 10_000
 	cacheTTL         = 30 * time.Second
-	// nameCacheSize is for how many tenants the names of their subjects are remembered.
+	// nameCacheSize is the number of tenants whose subject names are cached.
 	nameCacheSize = 100
-	// maxFormBytes is the longest form.
+	// maxFormBytes is the maximum size of a form submission.
 	maxFormBytes = 64 << 10
 )
 
-// Console serves the pages. Goroutines share it.
+// Console is the HTTP handler of the web console. It is safe for concurrent use.
 type Console struct {
 	api       *client.Client
-	transport localTransport // the same without the SDK
+	transport localTransport // for raw requests that bypass the client
 	log       *slog.Logger
 	assets    *assets
 	mux       *http.ServeMux
 	origins   *http.CrossOriginProtection
-	sessions  *otter.Cache[[32]byte, *wire.WhoAmIResponse] // by the hash of their session token
-	names     *otter.Cache[string, map[string]string]      // of subjects by id, by tenant
-	// A token for each page that is being made.
+	sessions  *otter.Cache[[32]byte, *wire.WhoAmIResponse] // keyed by session token hash
+	names     *otter.Cache[string, map[string]string]      // tenant ID -> subject ID -> name
+	// Semaphores that limit concurrent page requests.
 	userSlots, anonymousSlots chan struct{}
-	document                  atomic.Pointer[openapi.Document] // that describes the API, once somebody has asked for it
-	pagesByUser               sync.Map                         // id of a person -> *atomic.Int32, how many of the pages are theirs
+	document                  atomic.Pointer[openapi.Document] // loaded on first use
+	pagesByUser               sync.Map                         // user ID -> *atomic.Int32 of requests in flight
 }
 
-// newConsole returns a console without pages. Timeout bounds its calls; 0 is that of the SDK.
+// newConsole returns a Console without routes. timeout limits each API call; 0 selects the client's default.
 func newConsole(api http.Handler, timeout time.Duration, log *slog.Logger) (*Console, error) {
 	c := &Console{
 		transport: localTransport{api}, log: log, origins: http.NewCrossOriginProtection(),
@@ -72,7 +72,7 @@ func newConsole(api http.Handler, timeout time.Duration, log *slog.Logger) (*Con
 	return c, err
 }
 
-// New returns the console of a node whose API is given.
+// New returns a console that sends its API requests to the handler api.
 func New(api http.Handler, log *slog.Logger) (*Console, error) {
 	c, err := newConsole(api, 0, log)
 	if err != nil {
@@ -94,7 +94,7 @@ func New(api http.Handler, log *slog.Logger) (*Console, error) {
 	return c, nil
 }
 
-// ServeHTTP answers a browser.
+// ServeHTTP rejects cross-origin and oversized form submissions and routes all other requests.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setSecurityHeaders(w.Header())
 	if err := c.origins.Check(r); err != nil {
@@ -122,13 +122,12 @@ func setSecurityHeaders(h http.Header) {
 	h.Set("Cache-Control", "no-store")
 }
 
-// routes returns the addresses of all pages.
 func (c *Console) routes() *http.ServeMux {
 	mux := http.NewServeMux()
 	home := http.RedirectHandler(basePath+"/", http.StatusSeeOther)
 	mux.Handle("GET /{$}", home)
 	mux.Handle("GET "+basePath, home)
-	mux.Handle(setupPath, home) // whoever has set the node up goes back, or reloads
+	mux.Handle(setupPath, home) // a browser may reload a wizard page after setup
 	mux.Handle(setupPath+"/", home)
 	mux.Handle("GET "+basePath+"/assets/{file}", c.assets)
 	mux.HandleFunc("GET "+signInPath, c.public(signInPage))
@@ -152,13 +151,13 @@ func (c *Console) routes() *http.ServeMux {
 	return mux
 }
 
-// handler makes a page, or answers by itself and returns nil.
+// handler builds a page. It returns a nil page if it has written the response itself.
 type handler func(*request) (*page, error)
 
-// errNotFound is the error for a URL that has no page.
+// errNotFound is rendered as a 404 page.
 var errNotFound = errors.New("there is no such page")
 
-// errTooManyPages is the error for a user who has too many concurrent requests.
+// errTooManyPages reports that a user has exceeded maxPagesPerUser.
 var errTooManyPages = errors.New("the node still makes other pages for you")
 
 // public serves a page without authentication.
@@ -214,7 +213,8 @@ func (c *Console) buildPage(v *request, h handler) (*page, error) {
 	}
 }
 
-// renderError responds with an error page. Whoever is not signed in, or no longer, is sent to do so and comes back.
+// renderError responds with an error page. If the session is missing or has expired, it redirects to the sign-in page,
+// which returns the user to the requested URL.
 func (c *Console) renderError(v *request, err error) {
 	var apiErr *client.Error
 	switch {

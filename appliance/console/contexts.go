@@ -75,7 +75,7 @@ func contextPage(v *request) (*page, error) {
 	return p, nil
 }
 
-// factorsTable says what followed from each answer about the data.
+// factorsTable lists how each attribute of the data classification affected the recommendation.
 func factorsTable(d *wire.Derived) *table {
 	t := &table{Columns: []string{"What you said", "What follows"}, Empty: "Nothing was said about the data."}
 	for _, f := range d.Detail.Factors {
@@ -98,7 +98,7 @@ func formatRotation(days int, after uint64) string {
 	return strings.Join(when, " or ")
 }
 
-// versionsSection shows key versions with their use, for people who may see them.
+// versionsSection lists key versions with their usage counts. It is empty if the user may not list versions.
 func versionsSection(v *request, all func(context.Context, *client.Page) iter.Seq2[wire.Version, error]) (section, error) {
 	if !v.can(rbac.ListVersions) {
 		return section{}, nil
@@ -122,7 +122,7 @@ func versionsSection(v *request, all func(context.Context, *client.Page) iter.Se
 
 func contextURL(name string) string { return pageURL("contexts", name) }
 
-// rotationFields ask when keys are rotated by themselves.
+// rotationFields returns the form fields for automatic key rotation.
 func rotationFields(days int, after uint64) []field {
 	return []field{
 		{Name: "days", Label: "Rotate after days", Kind: numberField, Value: strconv.Itoa(days), Help: "0 is never."},
@@ -130,7 +130,7 @@ func rotationFields(days int, after uint64) []field {
 	}
 }
 
-// layerFields ask what follows the algorithm from.
+// layerFields are the data classification fields from which the recommended algorithm is derived.
 var layerFields = []field{
 	{Name: "sensitivity", Label: "How bad is it if others read it?", Kind: selectField, Choices: []choice{
 		{Value: "", Label: "not said"}, {Value: "low", Label: "no harm"}, {Value: "medium", Label: "embarrassing"},
@@ -251,7 +251,7 @@ func createContext(v *request, _ string, f formValues) (outcome, error) {
 	return outcome{returnURL: contextURL(made.Name)}, err
 }
 
-// parseLayers returns what the answers say about the data; nil is nothing.
+// parseLayers returns the data classification in a form, or nil if the user left it empty.
 func parseLayers(f formValues) (*wire.Layers, error) {
 	years, err := f.number("years")
 	if err != nil {
@@ -280,7 +280,7 @@ func parseLayers(f formValues) (*wire.Layers, error) {
 	return layers, nil
 }
 
-// changeContext keeps what the form does not ask.
+// changeContext updates a context, preserving the settings that the form does not include.
 func changeContext(v *request, name string, f formValues) (outcome, error) {
 	days, err := f.number("days")
 	if err != nil {
@@ -310,7 +310,7 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 	return outcome{}, err
 }
 
-// explainContextOperation tells which algorithm a context would get, without making one.
+// explainContextOperation previews the algorithm for a data classification without creating a context.
 var explainContextOperation = &operation{
 	name: "explain-context", permission: rbac.ExplainContext, after: "create-context", label: "Which algorithm?", title: "Which algorithm would a context get?",
 	button: "Tell me", returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context explain FILE", notice: "Nothing was made",

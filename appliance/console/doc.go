@@ -1,13 +1,14 @@
-// Package console is what people see of the appliance in a browser: pages below /console and the page for user codes at /device.
+// Package console implements the web console under /console and the device login page at /device.
 //
-// It asks the API of its node for everything, as the person who looks at a page, through the SDK and without a connection
-// (transport.go). So it can do nothing that the API cannot, each right is decided and each act recorded in the one place for it, and
-// a page has no way to the engine.
+// The console is a server-rendered API client. It calls its own node's API in process (transport.go) with the signed-in
+// user's session and has no direct access to the engine. Authorization and auditing therefore work as they do for any
+// other client.
 //
-//	browser -> Console.ServeHTTP -> a view (views.go) or an operation (operations.go) -> api/client -> api.Server -> engine
+//	browser -> Console.ServeHTTP -> view (views.go) or operation (operations.go) -> api/client -> api.Server -> engine
 //
-// A view returns a page, which is made of a few kinds of sections (page.go). One template shows all pages. An operation is a row of a table:
-// its fields, what it would do counted from live data, the command that does the same, and the call. Every operation works without scripts.
+// A view returns a page built from a small set of components (page.go), and a single template renders all pages. An
+// operation declares a form, a preview of its effects, the equivalent CLI command and the API call. Operations work
+// without JavaScript.
 //
-// DESIGN.md has the design language and the rules for new pages.
+// DESIGN.md describes the components and the rules for new pages.
 package console

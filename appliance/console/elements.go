@@ -6,7 +6,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// elementsPage shows every element of the design language, for those who change it.
+// elementsPage is the style guide: it renders an example of every UI component.
 func elementsPage(*request) (*page, error) {
 	all := []choice{{Value: "a", Label: "one"}, {Value: "b", Label: "another", Selected: true}}
 	now := time.Now().UTC()

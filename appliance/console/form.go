@@ -8,52 +8,53 @@ import (
 	"strings"
 )
 
-// formSpec is a form on a page.
+// formSpec describes an HTML form.
 type formSpec struct {
-	Get       bool   // it asks for a page, and its answers stand in the address
-	URL       string // where it is sent; empty is the page itself
+	Get       bool   // submit with GET, as query parameters
+	URL       string // form action; empty for the current page
 	Hidden    []field
 	Fields    []field
 	Button    string
 	Danger    bool
-	CancelURL string // address of Cancel
-	// Passkey is what the script asks the browser for and adds to the form: passkeys.go. Empty is nothing.
+	CancelURL string // target of the Cancel button
+	// Passkey is the WebAuthn ceremony that console.js runs before it submits the form (see passkeys.go), or empty for
+	// none.
 	Passkey   string
-	Secondary bool // the button does not stand out
+	Secondary bool // style the submit button as secondary
 }
 
-// The kinds of fields, which are also those of HTML where it has them.
+// Field kinds. The first three are also HTML input types.
 const (
 	textField            = "text"
 	passwordField        = "password"
 	numberField          = "number"
-	textareaField        = "long"   // several lines
-	selectField          = "choice" // one of some
-	multiSelectField     = "many"   // some of some
+	textareaField        = "long"   // <textarea>
+	selectField          = "choice" // <select>
+	multiSelectField     = "many"   // group of checkboxes
 	checkboxField        = "check"
 	fingerprintFieldName = "fingerprint"
 )
 
-// field is one question of a form.
+// field is one form input.
 type field struct {
 	Name, Label, Kind string
-	Value             string // of a check: anything is yes
+	Value             string // a checkbox is checked if Value is not empty
 	Required          bool
 	Help              string
 	Choices           []choice
-	Autocomplete      string // what a browser may fill in
+	Autocomplete      string // HTML autocomplete attribute
 }
 
-// Optional reports whether to say that the field may stay empty.
+// Optional reports whether the field's label is marked "optional".
 func (f field) Optional() bool { return !f.Required && f.Kind != selectField && f.Kind != numberField }
 
-// choice is one answer.
+// choice is an option of a select field or checkbox group.
 type choice struct {
 	Value, Label string
 	Selected     bool
 }
 
-// choices makes answers of their values.
+// choices returns one option per value and selects those listed in chosen.
 func choices(chosen []string, values ...string) []choice {
 	list := make([]choice, 0, len(values))
 	for _, v := range values {
@@ -65,17 +66,17 @@ func choices(chosen []string, values ...string) []choice {
 // formValues are the submitted values of a form.
 type formValues struct{ url.Values }
 
-// text returns a value without the spaces around it that come with copying.
+// text returns a field's value without surrounding whitespace, which pasted text often has.
 func (f formValues) text(name string) string { return strings.TrimSpace(f.Get(name)) }
 
 func (f formValues) checked(name string) bool { return f.Get(name) != "" }
 
-// names returns the names in a field, with commas or spaces between them.
+// names splits a field's value at commas and whitespace.
 func (f formValues) names(name string) []string {
 	return strings.FieldsFunc(f.Get(name), func(r rune) bool { return r == ',' || r == ' ' || r == '\n' || r == '\r' || r == '\t' })
 }
 
-// number returns a whole number; empty is 0.
+// number parses a field as an integer between 0 and math.MaxInt32. An empty field is 0.
 func (f formValues) number(name string) (int, error) {
 	s := f.text(name)
 	if s == "" {
@@ -112,7 +113,7 @@ func withSubmitted(fields []field, f formValues) []field {
 	return out
 }
 
-// checkboxValue is the value of a check.
+// checkboxValue returns the field.Value of a checkbox in the given state.
 func checkboxValue(b bool) string {
 	if b {
 		return "yes"
@@ -120,7 +121,6 @@ func checkboxValue(b bool) string {
 	return ""
 }
 
-// reasonField returns the field that asks for the reason for an operation.
 func reasonField(required bool) field {
 	return field{Name: "reason", Label: "Reason", Kind: textField, Required: required, Help: "Others read it when they look back."}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// groupDigits groups the digits of a number.
+// groupDigits inserts a thousands separator into a decimal integer.
 func groupDigits(digits string) string {
 	sign := ""
 	if strings.HasPrefix(digits, "-") {
@@ -40,7 +40,7 @@ func plural(n int, one string) string {
 	return groupDigits(strconv.Itoa(n)) + " " + one + "s"
 }
 
-// formatFingerprint shows a fingerprint in groups of four, as the command line does, to be compared by eye.
+// formatFingerprint splits a fingerprint into groups of four digits for visual comparison, as the CLI does.
 func formatFingerprint(hex string) string {
 	var groups []string
 	hex = withoutSpaces(hex)
@@ -61,7 +61,7 @@ func formatMicroseconds(us int64) string {
 	return strconv.FormatFloat(float64(us)/1000, 'f', -1, 64) + " ms"
 }
 
-// sentence gives a text of the API the form of one.
+// sentence capitalizes an API message and ends it with a period.
 func sentence(s string) string {
 	if s == "" {
 		return ""
@@ -72,7 +72,7 @@ func sentence(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// shellQuote quotes a name for a shell where it needs that.
+// shellQuote quotes s for a POSIX shell if necessary.
 func shellQuote(s string) string {
 	safe := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_./:@", r)
@@ -83,5 +83,5 @@ func shellQuote(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// sorted returns names in order.
+// sorted returns a sorted copy of names.
 func sorted(names []string) []string { return slices.Sorted(slices.Values(names)) }

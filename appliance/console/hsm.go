@@ -6,7 +6,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// hsmPage shows each node's HSM: its availability, load, latency and missing algorithms.
+// hsmPage shows the availability, load, latency and unsupported algorithms of each node's HSM.
 func hsmPage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {

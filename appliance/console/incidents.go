@@ -10,11 +10,12 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// incidentOperation is an act about an incident. The API makes the plan and refuses one that has changed.
+// incidentOperation returns an incident response operation. The API computes the plan and rejects the operation if the
+// plan has changed before it runs.
 func incidentOperation(name string, needs rbac.Action, label, title, command string, about func(*request, string) (string, error),
 	back func(string) string, fields []field, call func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error),
 ) *operation {
-	// The answers that the plan depends on are those that were sent, or none yet.
+	// The plan depends on the submitted form values, which are empty on the first GET.
 	answers := func(v *request) formValues { return formValues{v.r.PostForm} }
 	return &operation{
 		name: name, permission: needs, label: label, title: title, command: command, targetName: about, returnURL: back, planName: string(needs),
@@ -22,7 +23,7 @@ func incidentOperation(name string, needs rbac.Action, label, title, command str
 		plan: func(v *request, id string) ([]string, error) {
 			plan, err := call(v, id, "", answers(v))
 			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusConflict {
-				return []string{sentence(apiErr.Detail)}, nil // another answer may do
+				return []string{sentence(apiErr.Detail)}, nil // different options may resolve the conflict
 			}
 			return planLines(&plan), err
 		},
@@ -38,7 +39,7 @@ func incidentOperation(name string, needs rbac.Action, label, title, command str
 	}
 }
 
-// planLines says what an incident's act ends, leaves, and leaves to do.
+// planLines lists what an incident response revokes, what it leaves unchanged, and the remaining manual steps.
 func planLines(p *wire.IncidentPlan) []string {
 	var lines []string
 	add := func(head string, items []wire.IncidentItem) {

@@ -65,7 +65,7 @@ func keyPage(v *request) (*page, error) {
 	return p, nil
 }
 
-// versionPage shows one key version by its id, which is what ciphertexts and audit records name.
+// versionPage shows a key version, identified by the key ID that appears in ciphertexts and audit records.
 func versionPage(v *request) (*page, error) {
 	ver, err := v.api.Version(v.ctx, v.pathValue("id"))
 	if err != nil {
@@ -180,10 +180,10 @@ var keyOperations = []*operation{
 	},
 }
 
-// keyClasses are the classes of algorithms that named keys have.
+// keyClasses is the set of algorithm classes available for named keys.
 var keyClasses = map[string]bool{"signature": true, "mac": true, "kem": true, "agreement": true, "public-encryption": true}
 
-// versionOperation changes the state of a key version for a reason.
+// versionOperation returns an operation that changes a key version's state and records a reason.
 func versionOperation(name string, needs rbac.Action, takes, label, title, command, done string, needsReason bool,
 	do func(v *request, id, reason string) error,
 ) *operation {

@@ -8,7 +8,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// legacyKeysPage shows what still opens data although something newer protects: what would be missed.
+// legacyKeysPage lists superseded key versions that applications still use, so that an operator can see the impact of
+// destroying them.
 func legacyKeysPage(v *request) (*page, error) {
 	used := &table{Columns: []string{"Key version", "Context", "State", "Opened", "Last opened"}, Empty: "No program opens data under a key version that another one replaced."}
 	err := fillTable(v, used, v.api.AllKeyUsage, func(ver *wire.Version) []cell {
@@ -31,7 +32,7 @@ func legacyKeysPage(v *request) (*page, error) {
 	return p, nil
 }
 
-// addLegacyImports lists the master keys of imported deployments, where there are any.
+// addLegacyImports adds a section for master keys imported from upstream CryptoServe, if there are any.
 func addLegacyImports(v *request, p *page) error {
 	legacies, err := v.api.LegacyImports(v.ctx)
 	if err != nil || len(legacies) == 0 {
@@ -57,7 +58,7 @@ func addLegacyImports(v *request, p *page) error {
 	return nil
 }
 
-// addImports lists the keys that somebody is about to bring.
+// addImports adds a section for pending key imports, if there are any.
 func addImports(v *request, p *page) error {
 	t := &table{Columns: []string{"Import", "For", "Begun", "Ends", ""}}
 	for i, err := range v.api.AllImports(v.ctx, &client.Page{Limit: pageSize}) {

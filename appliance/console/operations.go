@@ -18,30 +18,30 @@ import (
 
 const operationPath = basePath + "/do/"
 
-// operation is something that a user can do in the console. It has one page, which is also where the form is sent to.
+// operation is an action that a user can perform in the console. Its page displays a form and handles the submission.
 type operation struct {
-	name       string      // in its address
-	permission rbac.Action // who is shown it
-	label      string      // on buttons that lead to it
-	// after names the operation whose button this one always follows; empty for operations that pages offer by name.
+	name       string      // URL path segment
+	permission rbac.Action // required for its button to be shown
+	label      string      // text of buttons that link to it
+	// after, if set, names another operation. This operation's button is shown wherever that one's is.
 	after string
-	title string // {} is what it is about
-	// planName names the row of package impact that sets the confirmation level and selects the node's plan; empty if
-	// the operation is not destructive.
+	title string // {} is replaced by the target's name
+	// planName is the entry in package impact that sets the confirmation level and selects the plan computed by the
+	// node. It is empty if the operation needs no confirmation.
 	planName string
-	// button is what the person presses; empty is label.
+	// button is the text of the submit button. It defaults to label.
 	button string
-	// command does the same on the command line; {} is the target. It is never the name, which may match something
-	// else.
+	// command is the equivalent CLI command. {} is replaced by the target itself, never by its display name, which
+	// could match another object.
 	command string
 	// targetName returns the display name of the target; nil means the target itself.
 	targetName func(v *request, target string) (string, error)
 	// defaultName is the display name if there is no target.
 	defaultName string
-	// fields are the questions, with today's answers.
+	// fields returns the form fields, filled in with their current values.
 	fields func(v *request, target string) ([]field, error)
-	// plan says what will happen where the node makes no plan, or one that depends on the answers. When it changes
-	// before the button is pressed, nothing is done.
+	// plan describes the operation's effects when the node has no plan for it or the plan depends on form values. If
+	// the description changes before the form is submitted, the operation does not run.
 	plan func(v *request, target string) ([]string, error)
 	run  func(v *request, target string, f formValues) (outcome, error)
 	// returnURL returns the page that shows the result.
@@ -50,11 +50,12 @@ type operation struct {
 	notice string
 }
 
-// outcome is what came of an act. Without parts the browser goes back to the page that shows it.
+// outcome is the result of an operation. If it has no sections and no approval, the browser is redirected to the return
+// URL.
 type outcome struct {
-	sections  []section      // shown once
-	approval  *wire.Approval // others must agree first
-	returnURL string         // instead of that of the act
+	sections  []section      // displayed once, in the POST response
+	approval  *wire.Approval // set if the operation awaits approval
+	returnURL string         // overrides operation.returnURL
 }
 
 // allOperations lists all operations, and operationsByName indexes them.
@@ -75,7 +76,8 @@ func indexByName(list []*operation) map[string]*operation {
 	return all
 }
 
-// buttons returns buttons for those of the named operations that the user may run. What a list begins with stands out.
+// buttons returns links to the named operations that the user may run. The first is styled as primary if it has no
+// target and needs no confirmation.
 func (v *request) buttons(target string, names ...string) []link {
 	var links []link
 	var offered []*operation
@@ -112,8 +114,8 @@ func operationPage(v *request) (*page, error) {
 	return a.page(v, v.pathValue("target"), nil, nil)
 }
 
-// page returns the page of the act. With a form it is one that was sent and could not be carried out, for what the
-// alert says.
+// page returns the operation's form. After a rejected submission, submitted holds the values to show again and why
+// explains the rejection.
 func (a *operation) page(v *request, target string, submitted *formValues, why *alert) (*page, error) {
 	name, err := a.displayName(v, target)
 	if err != nil {
@@ -146,7 +148,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 		f.Fields = withSubmitted(f.Fields, *submitted)
 	}
 	p.Sections = append(p.Sections, section{Form: f})
-	if a.command != "" && !strings.HasPrefix(target, "-") { // which a command would take for an option
+	if a.command != "" && !strings.HasPrefix(target, "-") { // the CLI would parse it as a flag
 		p.Sections = append(p.Sections, section{
 			Code: &code{
 				Label: "The same on the command line", Text: strings.ReplaceAll(a.command, "{}", shellQuote(target)),
@@ -166,7 +168,7 @@ func (a *operation) displayName(v *request, target string) (string, error) {
 	return a.targetName(v, target)
 }
 
-// level is how much care the act needs.
+// level returns the confirmation level that the operation requires.
 func (a *operation) level() rbac.Confirmation {
 	if row := impact.Find(a.planName); row != nil {
 		return row.Level
@@ -174,18 +176,18 @@ func (a *operation) level() rbac.Confirmation {
 	return rbac.NoConfirm
 }
 
-// destructive reports whether the operation is destructive.
 func (a *operation) destructive() bool {
 	row := impact.Find(a.planName)
 	return row != nil && !row.NonDestructive
 }
 
-// needsConfirmation reports whether the user must type the target's name. Where it has none, the form asks for it.
+// needsConfirmation reports whether the user must type the target's name. An operation without a named target
+// identifies it through a form field instead.
 func (a *operation) needsConfirmation(name string) bool {
 	return name != "" && a.level() >= rbac.ConfirmName
 }
 
-// effects returns what the operation will do, and a digest of that.
+// effects returns a description of the operation's effects and a digest of that description.
 func (a *operation) effects(v *request, target string) (lines []string, planDigest string, err error) {
 	switch {
 	case a.plan != nil:
@@ -206,7 +208,8 @@ func (a *operation) backURL(_ *request, target string) string {
 	return a.returnURL(target)
 }
 
-// digest is of what a page says. Whoever sends the form has seen that.
+// digest returns a short hash of displayed content. Forms carry it so that a submission based on outdated content can
+// be detected.
 func digest(of any) string {
 	hash := sha256.Sum256(fmt.Appendf(nil, "%+q", of))
 	return hex.EncodeToString(hash[:8])
@@ -224,7 +227,7 @@ func runOperation(v *request) (*page, error) {
 		if err != nil {
 			return nil, err
 		}
-		if why == staleFormAlert { // what was typed is about what was before
+		if why == staleFormAlert { // discard input that was based on outdated values
 			return a.page(v, target, nil, why)
 		}
 		return a.page(v, target, &submitted, why)
@@ -282,11 +285,11 @@ func (a *operation) checkSubmission(v *request, target string, submitted formVal
 	if before != digest(current) || seen == "" {
 		return staleFormAlert, nil
 	}
-	if a.plan == nil && a.planName != "" { // the node compares it when it does the act
+	if a.plan == nil && a.planName != "" { // the node verifies the plan digest
 		v.ctx = client.WithPlan(v.ctx, seen)
 	} else if _, now, err := a.effects(v, target); err != nil {
 		return nil, err
-	} else if now != seen { // also because of what was typed
+	} else if now != seen { // form values can also change the plan
 		return changedPlanAlert, nil
 	}
 	name, err := a.displayName(v, target)
@@ -329,7 +332,7 @@ func pendingApprovalPage(a *wire.Approval) *page {
 	}
 }
 
-// withNotice adds to an address which act led there, so that the page can say so.
+// withNotice adds the name of a completed operation to a URL, so that the target page shows its success message.
 func withNotice(to, name string) string {
 	separator := "?"
 	if strings.Contains(to, "?") {
@@ -339,7 +342,7 @@ func withNotice(to, name string) string {
 }
 
 func noticeOf(v *request) string {
-	// Links of other sites must not say that something was done. Old browsers do not tell where a link is.
+	// A link from another site must not be able to trigger a success message. Older browsers do not send Sec-Fetch-Site.
 	from := v.r.Header.Get("Sec-Fetch-Site")
 	if a := operationsByName[v.query("did")]; a != nil && v.r.Method == http.MethodGet &&
 		(from == "" || from == "same-origin") {

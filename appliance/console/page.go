@@ -8,33 +8,33 @@ import (
 	"time"
 )
 
-// page is what a view shows. Its parts are the whole design language; the page "elements" shows each of them.
+// page is the content that a view renders. /console/elements shows an example of each component.
 type page struct {
 	Title    string
-	Parent   *link  // the page that it belongs to
-	Lead     string // what the page is about, in a sentence
+	Parent   *link  // breadcrumb link
+	Lead     string // one-sentence introduction
 	Alert    *alert
 	Buttons  []link
 	Sections []section
-	Wide     bool  // more than a form for strangers
-	File     *file // is sent instead of all else
+	Wide     bool  // use the wide layout when signed out
+	File     *file // if set, sent instead of the page
 }
 
-// file is what a browser saves.
+// file is a download.
 type file struct {
 	Name, Type string
 	Body       []byte
 }
 
-// alert is what must be seen first.
+// alert is a highlighted status message.
 type alert struct {
 	Level   string // good, notice, warn or bad
 	Lines   []string
-	Next    string // what to do
+	Next    string // recommended next step
 	Buttons []link
 }
 
-// section is one section of a page. It has what is set, in this order.
+// section is a panel on a page. Its non-empty fields are rendered in the order of declaration.
 type section struct {
 	Title   string
 	Text    []string
@@ -48,46 +48,46 @@ type section struct {
 	Buttons []link
 }
 
-// fact is a name with its value.
+// fact is a labeled value in a property list.
 type fact struct {
 	Name  string
 	Value cell
 }
 
-// table lists things. Empty says what belongs here and how it comes.
+// table is a list of rows. Empty is the message shown when there are no rows.
 type table struct {
 	Columns []string
 	Rows    [][]cell
 	Empty   string
-	NextURL string // address of what follows
+	NextURL string // URL of the next page of results
 }
 
-// filter searches in a list, on the server.
+// filter is a search box for server-side filtering by name prefix.
 type filter struct{ Label, Value string }
 
-// code is a text to copy.
+// code is a block of text with a copy button.
 type code struct{ Label, Text string }
 
-// link leads to a page or an act.
+// link points to a page or an operation.
 type link struct {
 	Text, URL string
-	Primary   bool // the usual next act of the page
+	Primary   bool // the page's main action
 	Danger    bool
 }
 
-// cell is one value, shown by its kind.
+// cell is a value in a table or property list. The fields that are set determine how it is rendered.
 type cell struct {
 	Text    string
-	URL     string // address
-	Time    string // a time, RFC 3339
-	State   string // level of a state: good, notice, warn, bad or quiet
+	URL     string // link target
+	Time    string // RFC 3339 timestamp
+	State   string // badge level: good, notice, warn, bad or quiet
 	Mono    bool
 	Buttons []link
 }
 
 func text(s string) cell { return cell{Text: s} }
 
-// mono is for what is compared or copied: ids, fingerprints, expressions.
+// mono returns a monospace cell, for IDs, fingerprints and expressions.
 func mono(s string) cell { return cell{Text: s, Mono: true} }
 
 func countCell[N int | int64 | uint32 | uint64](n N) cell {
@@ -103,10 +103,10 @@ func timeCell(at string) cell {
 	return cell{Text: t.UTC().Format("2006-01-02 15:04") + " UTC", Time: at}
 }
 
-// linkCell links to a resource by its name.
+// linkCell returns a cell that links to a console page.
 func linkCell(name string, path ...string) cell { return cell{Text: name, URL: pageURL(path...)} }
 
-// pageURL returns the address of a page.
+// pageURL returns the URL of a console page. It escapes the path segments in place.
 func pageURL(path ...string) string {
 	for i, part := range path {
 		path[i] = url.PathEscape(part)
@@ -122,7 +122,7 @@ var stateLevels = map[string]string{
 	"disabled": "bad", "rejected": "bad", "denied": "bad",
 }
 
-// stateCell is a state in its colour and in words, so that nobody needs the colour.
+// stateCell returns a status badge. The badge always includes text, so color is never the only indicator.
 func stateCell(s string) cell {
 	level := stateLevels[s]
 	if level == "" {
@@ -138,7 +138,7 @@ func boolCell(b bool) cell {
 	return text("no")
 }
 
-// listCell joins names, or says that there are none.
+// listCell joins names with commas, or shows none if the list is empty.
 func listCell(names []string, none string) cell {
 	if len(names) == 0 {
 		return text(none)

@@ -9,8 +9,9 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// Passkeys are the one thing that needs the page's script: only that can ask the browser for one. It begins the ceremony at the API, adds the
-// state and the answer to the form, and sends it. All else is done here.
+// Passkeys are the only feature that requires JavaScript, because WebAuthn is a browser API. console.js starts the
+// ceremony through the REST API, adds the ceremony state and the authenticator's response to the form, and submits it.
+// The handlers in this file do the rest.
 
 const (
 	passkeyPath    = basePath + "/passkey"
@@ -18,14 +19,14 @@ const (
 	addPasskeyPath = passkeyPath + "/add"
 )
 
-// What a form wants of the browser: console.js has them too.
+// WebAuthn ceremonies that a form can request. console.js uses the same names.
 const (
 	passkeyModeSignIn  = "show"
 	passkeyModeConfirm = "confirm"
 	passkeyModeAdd     = "add"
 )
 
-// passkeyHiddenFields has the hidden fields of a form that the script fills in.
+// passkeyHiddenFields returns the hidden fields of a passkey form. console.js fills in state and answer.
 func passkeyHiddenFields(next string) []field {
 	return []field{{Name: "next", Value: next}, {Name: "state"}, {Name: "answer"}}
 }
@@ -45,7 +46,7 @@ func (v *request) isPasskeyOrigin(address string) bool {
 	return strings.EqualFold(address, "https://"+v.r.Host)
 }
 
-// passkeySignIn is the button on the sign-in page.
+// passkeySignIn returns the passkey button of the sign-in page, or nil if passkeys are not configured.
 func passkeySignIn(v *request, address, next string) []section {
 	const button = "Sign in with a passkey"
 	switch {
@@ -67,14 +68,14 @@ func signInWithPasskey(v *request) (*page, error) {
 	}, func(why *alert) (*page, error) { return signInForm(v, next, nil, why) })
 }
 
-// finishCeremony passes the authenticator's response to the API and redirects to the next page. again shows the form
-// once more.
+// finishCeremony passes the authenticator's response to do and redirects to next. On failure it calls again to
+// redisplay the form.
 func (v *request) finishCeremony(submitted formValues, next string, do func(wire.PasskeyAnswer) error, again func(*alert) (*page, error)) (*page, error) {
 	answer, why := parsePasskeyResponse(submitted)
 	if why != nil {
 		return again(why)
 	}
-	v.console.sessions.Invalidate(v.sessionHash()) // what the session lacked, it has now
+	v.console.sessions.Invalidate(v.sessionHash()) // the cached passkey requirement is outdated
 	if err := do(answer); err != nil {
 		return retryForm(v, err, again)
 	}
@@ -101,7 +102,7 @@ func (v *request) passkeyRedirect() string {
 	}
 }
 
-// confirmPage asks somebody for their passkey who has signed in with something else.
+// confirmPage requests a passkey from a user who signed in with another method.
 func confirmPage(v *request) (*page, error) {
 	return confirmForm(v, safeRedirect(v.query("next")), nil)
 }
@@ -128,7 +129,7 @@ func confirmWithPasskey(v *request) (*page, error) {
 	}, func(why *alert) (*page, error) { return confirmForm(v, next, why) })
 }
 
-// passkeyOriginSections says where passkeys work, when that is not here.
+// passkeyOriginSections explains that passkeys are not configured, or links to the origin where they are valid.
 func passkeyOriginSections(v *request, page string) []section {
 	if v.user.PasskeyAddress == "" {
 		return []section{{Text: []string{
@@ -180,7 +181,7 @@ func addPasskey(v *request) (*page, error) {
 	}, func(why *alert) (*page, error) { return addPasskeyForm(v, next, &submitted, why) })
 }
 
-// passkeySections is what the account page has about passkeys.
+// passkeySections returns the passkey section of the account page.
 func passkeySections(v *request) ([]section, error) {
 	if v.user.PasskeyAddress == "" {
 		about := passkeyOriginSections(v, "")

@@ -139,7 +139,7 @@ var policyOperations = []*operation{
 	},
 }
 
-// replayPolicy shows what there is time for in one request: the newest calls.
+// replayPolicy evaluates a policy against past requests, newest first, for as long as one API call allows.
 func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	days, err := f.number("days")
 	if err == nil && (days < 1 || days > 3650) {
@@ -159,7 +159,7 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	calls := 0
 	for _, u := range r.Unmet {
 		calls += u.Calls
-		who := text(u.Subject) // of one that is gone
+		who := text(u.Subject) // deleted subjects have no name
 		if u.Name != "" {
 			who = linkCell(u.Name, "applications", u.Subject)
 		}
@@ -200,7 +200,7 @@ func testPolicy(v *request, _ string, f formValues) (outcome, error) {
 	return outcome{sections: []section{{Alerts: []alert{verdict}, Table: t}}}, nil
 }
 
-// defaultPoliciesSection offers policies to begin with, for who may make them.
+// defaultPoliciesSection lists the built-in policy templates.
 func defaultPoliciesSection(v *request) (section, error) {
 	defaults, err := v.api.PolicyDefaults(v.ctx)
 	t := &table{Columns: []string{"Policy", "What it is for", ""}}
@@ -211,7 +211,7 @@ func defaultPoliciesSection(v *request) (section, error) {
 	return section{Title: "To begin with", Text: []string{"None of these is in force until somebody makes it."}, Table: t}, err
 }
 
-// defaultPolicy returns what the form for a new policy begins with.
+// defaultPolicy returns the initial form values for a new policy: the named template, or an empty policy.
 func defaultPolicy(v *request, name string) (*wire.Policy, error) {
 	none := &wire.Policy{Enforcement: "warn", Enabled: true}
 	if name == "" {

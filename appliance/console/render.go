@@ -20,7 +20,8 @@ var pageHTML string
 //go:embed assets/console.css assets/console.js assets/icon.svg
 var assetFiles embed.FS
 
-// assets are the files that pages need. Their addresses have a part of their hash, so browsers may keep them for good.
+// assets holds the page template and static files. Asset URLs include a content hash, so browsers can cache them
+// indefinitely.
 type assets struct {
 	layout *template.Template
 	files  map[string]asset // by name
@@ -29,7 +30,7 @@ type assets struct {
 
 type asset struct {
 	contentType    string
-	plain, gzipped []byte // small is compressed
+	plain, gzipped []byte // uncompressed and gzip bodies
 }
 
 var contentTypes = map[string]string{
@@ -48,7 +49,7 @@ func newAssets() (*assets, error) {
 			return nil, err
 		}
 		var small bytes.Buffer
-		w, _ := gzip.NewWriterLevel(&small, gzip.BestCompression) // the level is one
+		w, _ := gzip.NewWriterLevel(&small, gzip.BestCompression) // the level is valid
 		if _, err := w.Write(body); err != nil {
 			return nil, err
 		}
@@ -63,7 +64,7 @@ func newAssets() (*assets, error) {
 	return a, err
 }
 
-// ServeHTTP answers with a file.
+// ServeHTTP serves a static file, compressed if the client accepts gzip.
 func (a *assets) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	file, ok := a.files[r.PathValue("file")]
 	if !ok {
@@ -79,24 +80,24 @@ func (a *assets) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.Set("Content-Encoding", "gzip")
 		body = file.gzipped
 	}
-	_, _ = w.Write(body) // the browser may have gone
+	_, _ = w.Write(body) // the client may have disconnected
 }
 
 // layoutData is the template's data: a page and its surrounding layout.
 type layoutData struct {
 	*page
 
-	User, Tenant string // empty for strangers
+	User, Tenant string // empty when signed out
 	Menu         []menuGroup
 	Theme        string
-	CurrentURL   string // address, to come back to
+	CurrentURL   string // return URL for the theme switcher
 	Search       string
-	Notice       string // what an act that sent the browser here has done
+	Notice       string // success message of the preceding operation
 }
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// render writes a page. It is made whole before anything is sent.
+// render writes a page. It buffers the output so that a template error cannot produce a partial response.
 func (c *Console) render(v *request, status int, p *page) {
 	if p.File != nil {
 		v.w.Header().Set("Content-Type", p.File.Type)
@@ -112,7 +113,7 @@ func (c *Console) render(v *request, status int, p *page) {
 	}
 	out := buffers.Get().(*bytes.Buffer)
 	defer func() {
-		clear(out.Bytes()) // it may have shown a token
+		clear(out.Bytes()) // the page may contain a secret
 		out.Reset()
 		buffers.Put(out)
 	}()
@@ -124,7 +125,7 @@ func (c *Console) render(v *request, status int, p *page) {
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	v.w.Header().Set("Content-Length", fmt.Sprint(out.Len()))
 	v.w.WriteHeader(status)
-	_, _ = v.w.Write(out.Bytes()) // the browser may have gone
+	_, _ = v.w.Write(out.Bytes()) // the client may have disconnected
 }
 
 const themeCookie = "theme"
@@ -133,7 +134,7 @@ func themeOf(r *http.Request) string {
 	if c, err := r.Cookie(themeCookie); err == nil && (c.Value == "light" || c.Value == "dark") {
 		return c.Value
 	}
-	return "" // as the system
+	return "" // follow the system preference
 }
 
 func setTheme(v *request) (*page, error) {

@@ -13,10 +13,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// sessionCookie is where the API keeps the session of a browser.
+// sessionCookie is the name of the cookie in which the API stores the session token.
 const sessionCookie = "__Host-session"
 
-// request is one request of a browser.
+// request holds the state of one console request.
 type request struct {
 	w       http.ResponseWriter
 	r       *http.Request
@@ -36,7 +36,8 @@ func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
 	return v
 }
 
-// token is that of the session; empty without one, and with several, of which none can be trusted.
+// token returns the session token. It returns "" if the request has no session cookie or more than one, since none of
+// them could then be trusted.
 func (v *request) token() string {
 	if cookies := v.r.CookiesNamed(sessionCookie); len(cookies) == 1 {
 		return cookies[0].Value
@@ -46,8 +47,8 @@ func (v *request) token() string {
 
 func (v *request) sessionHash() [32]byte { return sha256.Sum256([]byte(v.token())) }
 
-// identify finds out who the person is and what they may do. The API decides all the same: this is for what they are
-// shown.
+// identify loads the signed-in user and their permissions. The result controls only what is displayed; the API
+// authorizes each call.
 func (v *request) identify() error {
 	if v.token() == "" {
 		return client.ErrNoToken
@@ -87,8 +88,7 @@ func parseRoles(names []string) []directory.Role {
 	return roles
 }
 
-// query returns a parameter of the address.
+// query returns a query parameter without surrounding whitespace.
 func (v *request) query(name string) string { return strings.TrimSpace(v.r.URL.Query().Get(name)) }
 
-// pathValue returns a wildcard of the URL path.
 func (v *request) pathValue(part string) string { return v.r.PathValue(part) }

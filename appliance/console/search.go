@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// Names of what lists hold, for the searches.
+// Aliases for the searchable resource types.
 type (
 	wireContext     = wire.Context
 	wireKey         = wire.Key
@@ -20,7 +20,7 @@ type (
 	wireUser        = wire.User
 )
 
-// searchPage looks for what a person has in their hand: a name or an id.
+// searchPage finds resources by name prefix, key ID or audit receipt.
 func searchPage(v *request) (*page, error) {
 	wanted := v.query("q")
 	p := &page{Title: "Search", Lead: "Names that begin with “" + wanted + "”."}
@@ -52,10 +52,10 @@ func searchPage(v *request) (*page, error) {
 	return p, nil
 }
 
-// maxSearchResults limits the search results of each kind.
+// maxSearchResults limits the results per resource type.
 const maxSearchResults = 10
 
-// searches are the kinds of things that have names.
+// searches lists the resource types that can be searched by name.
 var searches = []struct {
 	what  string
 	needs rbac.Action

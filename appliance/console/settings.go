@@ -34,7 +34,7 @@ func settingsPage(v *request) (*page, error) {
 	}, nil
 }
 
-// waitDaysOrDefault is the waiting period that is meant by 0.
+// waitDaysOrDefault returns the key destruction waiting period. 0 selects the default of 7 days.
 func waitDaysOrDefault(days int) int {
 	if days == 0 {
 		return 7
@@ -49,7 +49,7 @@ func formatRate(r wire.Rate) string {
 	return groupDigits(strconv.Itoa(int(r.PerSecond))) + " calls a second, " + groupDigits(strconv.Itoa(int(r.Burst))) + " at once"
 }
 
-// approvable are the acts that can need approval.
+// approvable lists the operations that can be configured to require approval.
 var approvable = []string{"key.destroy", "tenant.delete", "settings.change"}
 
 var settingsOperations = []*operation{{
@@ -89,7 +89,7 @@ var settingsOperations = []*operation{{
 	run: changeSettings,
 }}
 
-// passkeyRoles is the field for the roles that need a passkey.
+// passkeyRoles is the name of the form field that lists the roles that require a passkey.
 const passkeyRoles = "passkey-roles"
 
 func roleNames(roles []directory.Role) []string {
@@ -124,7 +124,7 @@ func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 		}
 	}
 	if v.user.PasskeyAddress != "" {
-		s.PasskeyRoles = append([]string{}, f.Values[passkeyRoles]...) // none is an answer too
+		s.PasskeyRoles = append([]string{}, f.Values[passkeyRoles]...) // non-nil, so an empty list clears the setting
 	}
 	changed, err := v.api.ChangeSettings(v.ctx, wire.ChangeSettingsRequest{Settings: s, Reason: f.text("reason")})
 	return outcome{approval: changed.Approval}, err

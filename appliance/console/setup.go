@@ -16,38 +16,39 @@ import (
 const (
 	setupPath   = basePath + "/setup"
 	setupCookie = "__Host-setup"
-	// setupTimeout bounds each step of a first run: some tokens take minutes to make their keys.
+	// setupTimeout limits each setup step. Some HSMs take minutes to generate keys.
 	setupTimeout = 10 * time.Minute
-	// maxSetupSessions limits the number of setup sessions. Each had the setup code once.
+	// maxSetupSessions limits the number of wizard sessions. Creating a session requires the setup code.
 	maxSetupSessions  = 16
-	setupCookieMaxAge = 24 * 3600 // seconds that a browser keeps its cookie: no setup code holds longer
+	setupCookieMaxAge = 24 * 3600 // seconds; the maximum lifetime of a setup code
 )
 
-// setupWizard serves the pages of a node that was not set up yet, for those who have its setup code.
+// setupWizard serves the initial setup pages of an unprovisioned node. Access requires the setup code.
 type setupWizard struct {
 	*Console
-	fingerprint string // of the certificate that the node shows now
+	fingerprint string // of the node's temporary TLS certificate
 
 	mu            sync.Mutex
-	setupSessions map[string]*setupSession // by their cookie
-	latest        *provisionedNode         // nil before the node was made
+	setupSessions map[string]*setupSession // keyed by cookie value
+	latest        *provisionedNode         // nil until the node is provisioned
 }
 
-// setupSession is the state of the wizard in one browser. Its requests take turns.
+// setupSession is the wizard state of one browser. mu serializes its requests.
 type setupSession struct {
 	mu      sync.Mutex
-	code    string // the setup code, which the API looks at each time
+	code    string // setup code; the API verifies it on every call
 	created time.Time
 
 	host        wire.SetupPlace
-	answers     url.Values        // as they were sent last, nil for none
-	checked     *checkedAnswers   // nil until answers could be taken
-	provisioned *provisionedNode  // nil until this browser has made the node
-	join        *wire.JoinCluster // nil unless the node joins
-	joinAlert   *alert            // why it does not
+	answers     url.Values        // last submitted form, or nil
+	checked     *checkedAnswers   // nil until the answers pass validation
+	provisioned *provisionedNode  // nil until this session provisions the node
+	join        *wire.JoinCluster // nil unless a join is in progress
+	joinAlert   *alert            // why the last join failed
 }
 
-// NewSetup returns the pages of a node that was not set up yet. Its certificate, which nobody has signed, has the fingerprint.
+// NewSetup returns the setup wizard of an unprovisioned node. fingerprint identifies the node's self-signed certificate
+// and is displayed so that the user can verify the connection.
 func NewSetup(api http.Handler, fingerprint string, log *slog.Logger) (http.Handler, error) {
 	c, err := newConsole(api, setupTimeout, log)
 	if err != nil {
@@ -76,7 +77,7 @@ func NewSetup(api http.Handler, fingerprint string, log *slog.Logger) (http.Hand
 	return c, nil
 }
 
-// setupHandler makes a page for a browser with the setup code. The client of v has that.
+// setupHandler builds a wizard page. The API client in v authenticates with the session's setup code.
 type setupHandler func(v *request, b *setupSession) (*page, error)
 
 // withSetupCode serves a page to browsers that have presented the setup code, and asks others for it.
@@ -140,7 +141,7 @@ func (s *setupWizard) newSession() (cookie string, b *setupSession) {
 	return cookie, b
 }
 
-// redirectToCode sends a browser to the page that asks for the setup code. One that has lost a form is told so there.
+// redirectToCode redirects to the setup code prompt. If a form submission is discarded, the prompt says so.
 func (s *setupWizard) redirectToCode(v *request) (*page, error) {
 	if v.r.Method == http.MethodGet {
 		return s.redirect(v, "/code")
@@ -217,7 +218,6 @@ func (s *setupWizard) submitCode(v *request) (*page, error) {
 	return s.redirect(v, "")
 }
 
-// clearSetupCookie removes the setup cookie from the browser.
 func clearSetupCookie(w http.ResponseWriter) {
 	http.SetCookie(w, &http.Cookie{Name: setupCookie, Path: "/", MaxAge: -1, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 }

@@ -16,14 +16,14 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// ceremonyField is the field for the ceremony.pem of custodians who have their shares already.
+// ceremonyField is the form field for a ceremony.pem from an earlier offline key ceremony.
 const ceremonyField = "ceremony"
 
-// checkedAnswers are answers that the node can take.
+// checkedAnswers are setup answers that have passed validation.
 type checkedAnswers struct {
 	in    wire.FirstRun
-	text  string // the same as JSON, which is YAML, too
-	plan  string // their hash: what one tab shows may differ from what another has sent
+	text  string // in as JSON, which is also valid YAML
+	plan  string // hash of text; detects edits from another tab
 	notes []wire.AnswerNote
 }
 
@@ -63,7 +63,7 @@ func questionsForm(b *setupSession, why *alert) *page {
 	}
 }
 
-// questionFields returns the fields for questions, with what was sent before.
+// questionFields returns a form field for each question, filled in with any previously submitted values.
 func questionFields(questions []interview.Question, submitted url.Values) []field {
 	var fields []field
 	for _, q := range questions {
@@ -85,7 +85,7 @@ func questionFields(questions []interview.Question, submitted url.Values) []fiel
 	return fields
 }
 
-// parseAnswers returns the answers of a form.
+// parseAnswers converts a submitted form to a setup request, using defaults for empty fields.
 func parseAnswers(questions []interview.Question, f formValues) wire.FirstRun {
 	in := interview.New()
 	for _, q := range questions {
@@ -98,7 +98,8 @@ func parseAnswers(questions []interview.Question, f formValues) wire.FirstRun {
 	return in
 }
 
-// answersAlert lists the invalid answers under their labels in the form. It is nil for another error.
+// answersAlert converts an API error to an alert that names invalid fields by their form labels. It returns nil for
+// authentication errors and errors that did not come from the API.
 func answersAlert(questions []interview.Question, err error) *alert {
 	apiErr, ok := errors.AsType[*client.Error](err)
 	if !ok || apiErr.Status == http.StatusUnauthorized {
@@ -115,7 +116,7 @@ func answersAlert(questions []interview.Question, err error) *alert {
 	return a
 }
 
-// submitAnswers has the node validate the answers.
+// submitAnswers validates the submitted answers and redirects to the review page.
 func (s *setupWizard) submitAnswers(v *request, b *setupSession) (*page, error) {
 	b.answers, b.checked = v.r.PostForm, nil
 	questions := interview.Questions(b.host)
@@ -173,7 +174,7 @@ func noteLines(list []wire.AnswerNote) []string {
 	return lines
 }
 
-// provision provisions the node. Sent twice, it finds the one that was made.
+// provision provisions the node. It is idempotent: a repeated submission returns the same result.
 func (s *setupWizard) provision(v *request, b *setupSession) (*page, error) {
 	if b.checked == nil {
 		return s.redirect(v, "")
@@ -183,9 +184,9 @@ func (s *setupWizard) provision(v *request, b *setupSession) (*page, error) {
 			Level: "warn", Lines: []string{"Nothing was made: the answers were changed since, perhaps in another window. These count now."},
 		}))
 	}
-	// It goes on when the browser has gone, and is there when that comes back.
+	// Continue if the browser disconnects, so that the result is available when it reconnects.
 	record, err := v.api.FirstRun(context.WithoutCancel(v.ctx), b.checked.in)
-	if err != nil { // what was made before is gone, too
+	if err != nil { // a failure also discards any earlier provisioning
 		s.setProvisioned(b, nil)
 	}
 	if why := answersAlert(interview.Questions(b.host), err); why != nil {

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// joinRefreshSeconds is how often the browser reloads the progress of a join.
+// joinRefreshSeconds is the reload interval of the join progress page.
 const joinRefreshSeconds = "5"
 
 func (s *setupWizard) joinPage(_ *request, b *setupSession) (*page, error) {
@@ -48,14 +48,14 @@ func (s *setupWizard) submitInvitation(v *request, b *setupSession) (*page, erro
 	return s.redirect(v, "/joining")
 }
 
-// joiningPage shows what an operator compares, and looks again until the node has joined.
+// joiningPage shows the fingerprint that an operator must verify and reloads until the node has joined.
 func (s *setupWizard) joiningPage(v *request, b *setupSession) (*page, error) {
 	if b.join == nil {
 		return s.redirect(v, "/join")
 	}
 	now, err := v.api.JoinCluster(v.ctx, *b.join)
 	if why := answersAlert(interview.Settings(b.host), err); why != nil {
-		b.join, b.joinAlert = nil, why // asking again is for the person
+		b.join, b.joinAlert = nil, why // do not retry automatically
 		return s.redirect(v, "/join")
 	}
 	if err != nil {

@@ -16,12 +16,12 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// provisionedNode is a node that is provisioned and waits until its one-time secrets are recorded.
+// provisionedNode is a provisioned node that does not start until the user has recorded its one-time secrets.
 type provisionedNode struct {
 	wire.FirstRunRecord
-	answers   string // as first-run.yaml has them
-	opened    []bool // which shares somebody has looked at
-	confirmed bool   // all is on paper
+	answers   string // in first-run.yaml format
+	opened    []bool // which shares have been viewed
+	confirmed bool   // the user confirmed recording all secrets
 }
 
 func (s *setupWizard) secretsPage(v *request, b *setupSession) (*page, error) {
@@ -79,7 +79,7 @@ func shareTitle(r *provisionedNode, i int) string {
 	return fmt.Sprintf("Share %d of %d", i+1, len(r.Shares))
 }
 
-// replaced reports whether another browser has made the node anew.
+// replaced reports whether the node that b provisioned has since been discarded or provisioned again by another session.
 func (s *setupWizard) replaced(b *setupSession) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +122,7 @@ func (s *setupWizard) confirmSecrets(v *request, b *setupSession) (*page, error)
 	return s.redirect(v, "/record")
 }
 
-// recordPage is the record of the first run without its secrets.
+// recordPage shows a printable setup record that contains no secrets.
 func (s *setupWizard) recordPage(v *request, b *setupSession) (*page, error) {
 	if b.provisioned == nil || !b.provisioned.confirmed {
 		return s.redirect(v, "/papers")
@@ -166,7 +166,8 @@ func (s *setupWizard) recordPage(v *request, b *setupSession) (*page, error) {
 	return p, nil
 }
 
-// certificateFingerprint is that of a certificate in PEM, as people compare it.
+// certificateFingerprint returns the formatted SHA-256 fingerprint of a PEM certificate, or "unknown" if it cannot be
+// parsed.
 func certificateFingerprint(text string) string {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
@@ -180,7 +181,8 @@ func certificateFingerprint(text string) string {
 	return formatFingerprint(hex.EncodeToString(sum[:]))
 }
 
-// startNode ends the first run. The node that serves then answers the browser, which waits for it.
+// startNode completes the setup and redirects to the sign-in page, which the provisioned node serves once it has
+// started.
 func (s *setupWizard) startNode(v *request, b *setupSession) (*page, error) {
 	if b.provisioned == nil || !b.provisioned.confirmed {
 		return s.redirect(v, "/papers")
@@ -198,10 +200,10 @@ func (s *setupWizard) startNode(v *request, b *setupSession) (*page, error) {
 	return s.redirectToSignIn(v)
 }
 
-// redirectToSignIn sends a browser to the node that opens now.
+// redirectToSignIn ends the wizard session and redirects to the provisioned node's sign-in page.
 func (*setupWizard) redirectToSignIn(v *request) (*page, error) {
 	clearSetupCookie(v.w)
-	v.w.Header().Set("Connection", "close") // the next one is the serving node's
+	v.w.Header().Set("Connection", "close") // the next connection reaches the provisioned node
 	http.Redirect(v.w, v.r, signInPath, http.StatusSeeOther)
 	return nil, nil //nolint:nilnil // the answer is written
 }

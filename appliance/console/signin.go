@@ -37,7 +37,7 @@ func signInForm(v *request, next string, submitted *formValues, why *alert) (*pa
 		URL: signInPath, Hidden: []field{{Name: "next", Value: next}}, Fields: fields, Button: "Sign in",
 	}}}}
 	ways, err := v.api.SignInWays(v.ctx)
-	if err != nil { // a node that is in trouble still takes passwords, or says why not
+	if err != nil { // still offer password sign-in
 		return p, nil //nolint:nilerr // see above
 	}
 	p.Sections = append(p.Sections, passkeySignIn(v, ways.PasskeyAddress, next)...)
@@ -63,8 +63,8 @@ func signIn(v *request) (*page, error) {
 	return nil, nil //nolint:nilnil // the answer is written
 }
 
-// retryForm shows a public form again with the reason for its rejection. To them a wrong password is no reason to sign
-// in first.
+// retryForm redisplays a form with the API's error message. Unlike renderError, it does not redirect on status 401,
+// which here means that the submitted credentials were wrong.
 func retryForm(v *request, err error, show func(*alert) (*page, error)) (*page, error) {
 	var apiErr *client.Error
 	if !errors.As(err, &apiErr) {

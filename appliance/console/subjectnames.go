@@ -5,8 +5,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// maxSubjectNames limits how many user names, and how many application names, are resolved from IDs. Those after them
-// keep their ids.
+// maxSubjectNames limits the number of users, and of applications, whose names are loaded. Any others are displayed by
+// ID.
 const maxSubjectNames = 1000
 
 // subjectNames maps the IDs of the tenant's subjects to their names, if the user may list them.

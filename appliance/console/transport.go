@@ -8,18 +8,17 @@ import (
 	"net/http"
 )
 
-// localTransport passes the calls of a page to the API handler of the same node, in process. They come from the address
-// of whoever looks at the page, and count among what their connection holds.
+// localTransport is an http.RoundTripper that calls the node's API handler in process. Requests keep the browser's
+// address and count against the resource quota of its connection.
 type localTransport struct{ api http.Handler }
 
 var errResponseAborted = errors.New("the API broke the answer off")
 
-// RoundTrip has the API answer a request.
 func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	v := requestFrom(r.Context())
 	in := r.Clone(r.Context())
 	in.RequestURI, in.RemoteAddr, in.Host = r.URL.RequestURI(), v.r.RemoteAddr, v.r.Host
-	in.Proto, in.ProtoMajor, in.ProtoMinor = v.r.Proto, v.r.ProtoMajor, v.r.ProtoMinor // what it holds is counted by that
+	in.Proto, in.ProtoMajor, in.ProtoMinor = v.r.Proto, v.r.ProtoMajor, v.r.ProtoMinor // quota accounting depends on the protocol
 	if in.Body == nil {
 		in.Body = http.NoBody
 	}
@@ -38,7 +37,7 @@ func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error)
 		}
 	}()
 	t.api.ServeHTTP(out, in)
-	for _, cookie := range out.header["Set-Cookie"] { // a session that began or ended
+	for _, cookie := range out.header["Set-Cookie"] { // forward sign-in and sign-out cookies
 		v.w.Header().Add("Set-Cookie", cookie)
 	}
 	return &http.Response{
@@ -58,7 +57,7 @@ func (a *responseBuffer) Header() http.Header         { return a.header }
 func (a *responseBuffer) WriteHeader(status int)      { a.status = status }
 func (a *responseBuffer) Write(p []byte) (int, error) { return a.body.Write(p) }
 
-// sessionToken is the token of the session that the browser has in its cookie.
+// sessionToken is a client.TokenSource that returns the token from the browser's session cookie.
 type sessionToken struct{}
 
 func (sessionToken) Token(ctx context.Context) (string, error) { return requestFrom(ctx).token(), nil }

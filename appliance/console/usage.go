@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// maxUsageMonths is how many months there are to choose from.
+	// maxUsageMonths is the number of months in the month picker.
 	maxUsageMonths = 24
-	// maxExportRows bounds a file that is made in memory: some megabytes.
+	// maxExportRows limits a CSV export, which is built in memory, to a few megabytes.
 	maxExportRows = 50_000
 )
 
-// usagePage shows who had the appliance do how much in a month.
+// usagePage shows one month's request counts by subject and operation.
 func usagePage(v *request) (*page, error) {
 	now := time.Now().UTC()
 	month := v.query("month")
@@ -68,7 +68,7 @@ func usagePage(v *request) (*page, error) {
 	return p, nil
 }
 
-// monthChoices returns the months to choose from, the present one first.
+// monthChoices returns the options of the month picker, starting with the current month.
 func monthChoices(now time.Time, chosen string) []choice {
 	var names []string
 	first := time.Date(now.Year(), now.Month(), 1, 0, 0, 0, 0, time.UTC)
@@ -78,7 +78,7 @@ func monthChoices(now time.Time, chosen string) []choice {
 	return choices([]string{chosen}, names...)
 }
 
-// usageFile is a month for a spreadsheet. Its name says when logs are missing in it.
+// usageFile exports one month as CSV. The file name ends in "-incomplete" if any node's audit log was unavailable.
 func usageFile(v *request) (*page, error) {
 	month, ok := strings.CutSuffix(v.pathValue("month"), ".csv")
 	if _, err := time.Parse("2006-01", month); !ok || err != nil {
@@ -101,7 +101,7 @@ func usageFile(v *request) (*page, error) {
 	if len(found.Missing) > 0 {
 		name += "-incomplete"
 	}
-	body := bytes.NewBufferString("\ufeff") // without it Excel takes UTF-8 for something else
+	body := bytes.NewBufferString("\ufeff") // Excel needs the BOM to detect UTF-8
 	if err := client.WriteAuditUsage(body, found.Usage); err != nil {
 		return nil, err
 	}

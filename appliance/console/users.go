@@ -94,7 +94,7 @@ func userName(v *request, id string) (string, error) {
 	return u.Name, err
 }
 
-// roleChoices are all roles of the appliance.
+// roleChoices returns an option for each role and selects those listed in chosen.
 func roleChoices(v *request, chosen []string) ([]choice, error) {
 	roles, err := v.api.Roles(v.ctx)
 	if err != nil {
@@ -107,7 +107,7 @@ func roleChoices(v *request, chosen []string) ([]choice, error) {
 	return choices(chosen, names...), nil
 }
 
-// userOperation changes the state of a user.
+// userOperation returns an operation without form fields that acts on one user.
 func userOperation(name string, needs rbac.Action, takes, label, title, command, done string, do func(v *request, id string) error) *operation {
 	return &operation{
 		name: name, permission: needs, planName: takes, label: label, title: title, command: command, notice: done, targetName: userName, returnURL: userURL,

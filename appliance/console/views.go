@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// view is a page with an address of its own. Those with a group stand in the menu for people who may do what they need.
+// view is a read-only page. A view with a group appears in the navigation for users who have its permission.
 type view struct {
 	path        string
 	group, name string
@@ -20,7 +20,7 @@ type view struct {
 
 func (v *view) handler() handler { return v.show }
 
-// views are all pages that show something, in the order of the menu.
+// views returns all read-only pages in navigation order.
 func views() []view {
 	return []view{
 		{path: "{$}", group: "Overview", name: "How things are", permission: rbac.ReadOverview, show: overviewPage},
@@ -94,7 +94,8 @@ func menu(v *request) []menuGroup {
 // pageSize is the number of rows on one page of a list.
 const pageSize = 50
 
-// fillTable puts one page of a list of the API into a table. Where the page is to begin stands in the address.
+// fillTable loads one page of an API list into t. The query parameters "after" and "find" supply the cursor and the
+// name prefix.
 func fillTable[T any](v *request, t *table, all func(context.Context, *client.Page) iter.Seq2[T, error], row func(*T) []cell) error {
 	p := &client.Page{After: v.query("after"), Limit: pageSize, Prefix: v.query("find")}
 	for item, err := range all(v.ctx, p) {
@@ -113,7 +114,7 @@ func fillTable[T any](v *request, t *table, all func(context.Context, *client.Pa
 	return nil
 }
 
-// nameFilter is the filter of a list whose things have names.
+// nameFilter returns the name prefix filter for a list of the given resource type.
 func (v *request) nameFilter(what string) *filter {
 	return &filter{Label: "Names of " + what + " that begin with", Value: v.query("find")}
 }

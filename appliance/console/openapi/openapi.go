@@ -1,5 +1,5 @@
-// Package openapi reads the document that describes the API, for the pages that explain it: operations, what they take, and a body to begin
-// with.
+// Package openapi parses the appliance's OpenAPI document for the console's API reference and generates example request
+// bodies.
 package openapi
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// Document is what the pages need of an OpenAPI 3.1 document.
+// Document is the subset of an OpenAPI 3.1 document that the console displays.
 type Document struct {
 	Info struct {
 		Description string `yaml:"description"`
@@ -27,7 +27,7 @@ type Document struct {
 	} `yaml:"components"`
 }
 
-// Operation is one call.
+// Operation is an HTTP method on one path.
 type Operation struct {
 	ID          string       `yaml:"operationId"`
 	Summary     string       `yaml:"summary"`
@@ -49,7 +49,7 @@ type Operation struct {
 	Method, Path string `yaml:"-"`
 }
 
-// Parameter stands in the path, the query or a header.
+// Parameter is a path, query or header parameter.
 type Parameter struct {
 	Ref         string  `yaml:"$ref"`
 	Name        string  `yaml:"name"`
@@ -59,7 +59,7 @@ type Parameter struct {
 	Schema      *Schema `yaml:"schema"`
 }
 
-// Schema describes a value.
+// Schema is the subset of JSON Schema that the document uses.
 type Schema struct {
 	Ref         string             `yaml:"$ref"`
 	Type        string             `yaml:"type"`
@@ -74,7 +74,7 @@ type Schema struct {
 	Items       *Schema            `yaml:"items"`
 }
 
-// Read reads a document.
+// Read parses a YAML document and resolves its parameter references.
 func Read(text []byte) (*Document, error) {
 	d := new(Document)
 	if err := yaml.Unmarshal(text, d); err != nil {
@@ -95,7 +95,7 @@ func Read(text []byte) (*Document, error) {
 
 func refName(ref string) string { return ref[strings.LastIndex(ref, "/")+1:] }
 
-// Operations returns the calls with a tag, in order of path and method.
+// Operations returns the operations with the given tag, sorted by path and method.
 func (d *Document) Operations(tag string) (list []*Operation) {
 	for _, methods := range d.Paths {
 		for _, o := range methods {
@@ -108,7 +108,7 @@ func (d *Document) Operations(tag string) (list []*Operation) {
 	return list
 }
 
-// Operation finds a call by its id; nil is none.
+// Operation returns the operation with the given ID, or nil.
 func (d *Document) Operation(id string) *Operation {
 	for _, methods := range d.Paths {
 		for _, o := range methods {
@@ -122,10 +122,10 @@ func (d *Document) Operation(id string) *Operation {
 
 const jsonType = "application/json"
 
-// Body returns the schema of the JSON body that the call takes; nil is none.
+// Body returns the schema of the operation's JSON request body, or nil.
 func (d *Document) Body(o *Operation) *Schema { return d.resolve(o.Request.Content[jsonType].Schema) }
 
-// Response returns the schema of the JSON that the call answers with when it succeeds; nil is none.
+// Response returns the schema of the operation's successful JSON response, or nil.
 func (d *Document) Response(o *Operation) *Schema {
 	for status, r := range o.Responses {
 		if strings.HasPrefix(status, "2") {
@@ -135,7 +135,7 @@ func (d *Document) Response(o *Operation) *Schema {
 	return nil
 }
 
-// resolve follows references. What stands beside one holds too.
+// resolve follows $ref links. A description next to a $ref overrides that of the referenced schema.
 func (d *Document) resolve(s *Schema) *Schema {
 	for s != nil && s.Ref != "" {
 		of := d.Components.Schemas[refName(s.Ref)]
@@ -149,13 +149,13 @@ func (d *Document) resolve(s *Schema) *Schema {
 	return s
 }
 
-// Field is a member of an object.
+// Field is a property of an object schema.
 type Field struct {
 	Name, Type, Description string
 	Required                bool
 }
 
-// Fields returns the members of an object, those that are needed first.
+// Fields returns the properties of an object schema, required ones first, then by name.
 func (d *Document) Fields(s *Schema) (list []Field) {
 	if s == nil {
 		return nil
@@ -177,7 +177,7 @@ func (d *Document) Fields(s *Schema) (list []Field) {
 	return list
 }
 
-// typeOf says in words what a value is.
+// typeOf returns a human-readable name for a schema's type.
 func (d *Document) typeOf(s *Schema) string {
 	switch {
 	case len(s.Enum) > 0:
@@ -209,7 +209,7 @@ func text(v any) string {
 	return string(raw)
 }
 
-// Sample returns a body with what a schema needs. Capital letters stand for what only the caller knows.
+// Sample returns an example JSON body with the schema's required properties. Uppercase strings are placeholders.
 func (d *Document) Sample(s *Schema) string {
 	var b strings.Builder
 	d.sample(&b, s, "value")
