@@ -9,11 +9,11 @@ import (
 )
 
 func accountPage(v *request) (*page, error) {
-	t := &table{Columns: []string{"Signed in", "With", "From", "Last seen", "Ends", ""}}
+	t := &table{Columns: []string{"Signed in", "Method", "Source address", "Last seen", "Expires", ""}}
 	err := fillTable(v, t, v.api.AllSessions, func(s *wire.Session) []cell {
 		row := []cell{timeCell(s.CreatedAt), text(s.Provider), text(s.Source), timeCell(s.LastSeenAt), timeCell(s.ExpiresAt), {}}
 		if s.Current {
-			row[5] = text("this one")
+			row[5] = text("current session")
 		} else {
 			row[5].Buttons = v.buttons(s.ID, "end-session")
 		}
@@ -27,11 +27,11 @@ func accountPage(v *request) (*page, error) {
 		return nil, err
 	}
 	return &page{
-		Title: "Your account", Buttons: v.buttons("", "change-password", "approve-sign-in"),
+		Title: "Account", Buttons: v.buttons("", "change-password", "approve-sign-in"),
 		Sections: slices.Concat([]section{{Facts: []fact{
 			{"Name", text(v.user.User.Name)}, {"Tenant", text(v.user.Tenant)}, {"Roles", listCell(v.user.User.Roles, "none")},
 		}}}, passkeys, []section{
-			{Title: "Your sessions", Table: t}, {Title: "What your roles allow", Text: []string{strings.Join(sorted(v.user.Actions), ", ")}},
+			{Title: "Sessions", Table: t}, {Title: "Permissions", Text: []string{strings.Join(sorted(v.user.Actions), ", ")}},
 		}),
 	}, nil
 }
@@ -44,53 +44,55 @@ const decideSignIn = "decide-sign-in"
 var accountOperations = []*operation{
 	{
 		name: "change-password", permission: rbac.ChangePassword, label: "Change password", title: "Change your password", returnURL: accountURL,
-		command: "cryptoserve passwd", notice: "Your password is changed, and your other sessions have ended. Remove the passkeys below that you do not know.",
+		command: "cryptoserve passwd", notice: "Your password was changed and your other sessions were revoked. " +
+			"Remove any passkeys below that you do not recognize.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
-				{Name: "current", Label: "Present password", Kind: passwordField, Required: true, Autocomplete: "current-password"},
-				{Name: "new", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "12 characters at least."},
-				{Name: "again", Label: "New password again", Kind: passwordField, Required: true, Autocomplete: "new-password"},
+				{Name: "current", Label: "Current password", Kind: passwordField, Required: true, Autocomplete: "current-password"},
+				{Name: "new", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters."},
+				{Name: "again", Label: "Confirm new password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
 			}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			if f.Get("new") != f.Get("again") {
-				return outcome{}, &fieldError{"the two new passwords", "differ"}
+				return outcome{}, &fieldError{"the new passwords", "differ"}
 			}
 			return outcome{}, v.api.ChangePassword(v.ctx, wire.ChangePasswordRequest{Current: f.Get("current"), New: f.Get("new")})
 		},
 	},
 	{
-		name: "end-session", permission: rbac.EndSession, label: "End", title: "End a session of yours", returnURL: accountURL, command: "cryptoserve session end {}",
-		notice: "The session has ended.",
+		name: "end-session", permission: rbac.EndSession, label: "Revoke", title: "Revoke session", returnURL: accountURL, command: "cryptoserve session end {}",
+		notice: "The session was revoked.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.EndSession(v.ctx, id)
 		},
 	},
 	{
-		name: "approve-sign-in", permission: rbac.DecideDevice, label: "Approve a sign-in", title: "Let a program sign in as you", button: "Show who asks",
+		name: "approve-sign-in", permission: rbac.DecideDevice, label: "Approve device login", title: "Approve device login", button: "Continue",
 		command: "cryptoserve approve-login CODE", returnURL: accountURL,
 		fields: func(v *request, code string) ([]field, error) {
-			return []field{{Name: "code", Label: "Code that the program shows", Kind: textField, Required: true, Value: code}}, nil
+			return []field{{Name: "code", Label: "Code shown by the client", Kind: textField, Required: true, Value: code}}, nil
 		},
 		run: func(_ *request, _ string, f formValues) (outcome, error) {
 			return outcome{returnURL: (&operation{name: decideSignIn}).url(f.text("code"))}, nil
 		},
 	},
 	{
-		name: decideSignIn, permission: rbac.DecideDevice, label: "Decide", title: "Let a program sign in as you?", button: "Decide", returnURL: accountURL,
-		command: "cryptoserve approve-login {}", notice: "It is decided.",
+		name: decideSignIn, permission: rbac.DecideDevice, label: "Review", title: "Review device login", button: "Submit decision", returnURL: accountURL,
+		command: "cryptoserve approve-login {}", notice: "Your decision was recorded.",
 		plan: func(v *request, code string) ([]string, error) {
 			d, err := v.api.Device(v.ctx, code)
 			if err != nil {
 				return nil, err
 			}
 			return []string{
-				"“" + d.Client + "” at the address " + d.Source + " shows the code " + d.UserCode + ". It will be able to do everything that you may.",
-				"Approve only if you started it yourself a moment ago. Nobody who is honest asks you for a code.",
+				"“" + d.Client + "” at " + d.Source + " requests a login with code " + d.UserCode + ". If you approve, the client gets all of your permissions.",
+				"Approve only a login that you just started yourself. If someone sent you this code, deny the " +
+					"request.",
 			}, nil
 		},
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "decision", Label: "Your decision", Kind: selectField, Choices: []choice{{Value: "deny", Label: "refuse"}, {Value: "approve", Label: "let it sign in as me"}}}}, nil
+			return []field{{Name: "decision", Label: "Decision", Kind: selectField, Choices: []choice{{Value: "deny", Label: "refuse"}, {Value: "approve", Label: "approve"}}}}, nil
 		},
 		run: func(v *request, code string, f formValues) (outcome, error) {
 			_, err := v.api.DecideDevice(v.ctx, wire.DecideDeviceRequest{UserCode: code, Approve: f.text("decision") == "approve"})

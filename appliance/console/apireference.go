@@ -39,9 +39,9 @@ func apiIndexPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &page{Title: "API", Lead: "What programs can ask this node for. Everything in this console is one of these calls."}
+	p := &page{Title: "API reference", Lead: "The REST API of this node. The console uses the same endpoints."}
 	for _, tag := range d.Tags {
-		t := &table{Columns: []string{"Call", "What it does", "Who may"}}
+		t := &table{Columns: []string{"Endpoint", "Summary", "Roles"}}
 		for _, o := range d.Operations(tag.Name) {
 			t.Rows = append(t.Rows, []cell{{Text: o.Method + " " + o.Path, URL: pageURL("api", o.ID), Mono: true}, text(o.Summary), listCell(o.Roles, "")})
 		}
@@ -60,13 +60,13 @@ func apiOperationPage(v *request) (*page, error) {
 	if o == nil {
 		return nil, errNotFound
 	}
-	p := &page{Title: o.Summary, Parent: &link{Text: "API", URL: pageURL("api")}, Sections: []section{
-		{Facts: []fact{{"Call", mono(o.Method + " " + o.Path)}, {"Who may", listCell(o.Roles, "")}}},
+	p := &page{Title: o.Summary, Parent: &link{Text: "API reference", URL: pageURL("api")}, Sections: []section{
+		{Facts: []fact{{"Endpoint", mono(o.Method + " " + o.Path)}, {"Roles", listCell(o.Roles, "")}}},
 	}}
 	if o.Description != "" {
 		p.Sections[0].Text = []string{o.Description}
 	}
-	parameters := &table{Columns: []string{"Parameter", "Where", "Needed", "What it is"}}
+	parameters := &table{Columns: []string{"Parameter", "Location", "Required", "Description"}}
 	for _, q := range o.Parameters {
 		parameters.Rows = append(parameters.Rows, []cell{mono(q.Name), text(q.In), boolCell(q.Required), text(q.Description)})
 	}
@@ -76,8 +76,8 @@ func apiOperationPage(v *request) (*page, error) {
 	for _, body := range []struct {
 		title, required string
 		schema          *openapi.Schema
-	}{{"Body", "Needed", d.Body(o)}, {"Answer", "Always there", d.Response(o)}} {
-		t := &table{Columns: []string{"Member", "Type", body.required, "What it is"}}
+	}{{"Request body", "Required", d.Body(o)}, {"Response", "Always present", d.Response(o)}} {
+		t := &table{Columns: []string{"Field", "Type", body.required, "Description"}}
 		for _, f := range d.Fields(body.schema) {
 			t.Rows = append(t.Rows, []cell{mono(f.Name), text(f.Type), boolCell(f.Required), text(f.Description)})
 		}
@@ -85,7 +85,7 @@ func apiOperationPage(v *request) (*page, error) {
 			p.Sections = append(p.Sections, section{Title: body.title, Table: t})
 		}
 	}
-	p.Sections = append(p.Sections, section{Title: "Try it", Code: &code{Label: "With a token in $TOKEN; replace what stands in capitals", Text: curlCommand(v, d, o)}})
+	p.Sections = append(p.Sections, section{Title: "Example", Code: &code{Label: "Set $TOKEN to an access token and replace the uppercase placeholders", Text: curlCommand(v, d, o)}})
 	return p, nil
 }
 

@@ -11,8 +11,8 @@ import (
 
 func applicationsPage(v *request) (*page, error) {
 	t := &table{
-		Columns: []string{"Application", "Team", "Environment", "State", "Contexts", "Made"},
-		Empty:   "An application is a program with tokens of its own. Make one and give its tokens to the program, once.",
+		Columns: []string{"Application", "Team", "Environment", "Status", "Contexts", "Created"},
+		Empty:   "No applications found. An application is a client identity with its own grants and access tokens.",
 	}
 	err := fillTable(v, t, v.api.AllApplications, func(a *wire.Application) []cell {
 		return []cell{linkCell(a.Name, "applications", a.ID), text(a.Team), text(a.Environment), stateCell(a.Status), countCell(len(a.Grants)), timeCell(a.CreatedAt)}
@@ -38,7 +38,7 @@ func applicationPage(v *request) (*page, error) {
 	if mine {
 		p.Buttons = v.buttons(a.ID, "grant", "rotate-tokens", change, "contain-application", "delete-application")
 	}
-	grants := &table{Columns: []string{"Context", "Encrypt", "Decrypt", "Compromised versions", "Budget for decryption", ""}, Empty: "It may use no context yet."}
+	grants := &table{Columns: []string{"Context", "Encrypt", "Decrypt", "Compromised versions", "Decryption budget", ""}, Empty: "This application has no grants."}
 	for _, g := range a.Grants {
 		row := []cell{linkCell(g.Context, "contexts", g.Context), boolCell(g.Encrypt), boolCell(g.Decrypt), boolCell(g.Compromised), text(formatBudget(g.Budget)), {}}
 		if mine {
@@ -48,21 +48,21 @@ func applicationPage(v *request) (*page, error) {
 	}
 	p.Sections = []section{
 		{Facts: []fact{
-			{"State", stateCell(a.Status)}, {"Id", mono(a.ID)}, {"Team", text(a.Team)}, {"Environment", text(a.Environment)}, {"Made", timeCell(a.CreatedAt)},
-			{"Tokens revoked up to", timeCell(a.TokensRevokedAt)},
+			{"Status", stateCell(a.Status)}, {"ID", mono(a.ID)}, {"Team", text(a.Team)}, {"Environment", text(a.Environment)}, {"Created", timeCell(a.CreatedAt)},
+			{"Tokens last revoked", timeCell(a.TokensRevokedAt)},
 		}},
-		{Title: "What it may do", Table: grants},
+		{Title: "Grants", Table: grants},
 	}
 	if v.can(rbac.ReadTokens) {
 		tokens, err := v.api.ApplicationTokens(v.ctx, a.ID)
 		if err != nil {
 			return nil, err
 		}
-		t := &table{Columns: []string{"First token", "Refreshed", "Good until"}, Empty: "No refresh token is open."}
+		t := &table{Columns: []string{"Issued", "Refreshed", "Expires"}, Empty: "No active refresh tokens."}
 		for _, f := range tokens.RefreshFamilies {
 			t.Rows = append(t.Rows, []cell{timeCell(f.CreatedAt), text(plural(f.Refreshed, "time")), timeCell(f.ExpiresAt)})
 		}
-		open := section{Title: "Tokens", Table: t}
+		open := section{Title: "Refresh tokens", Table: t}
 		if mine {
 			open.Buttons = v.buttons(a.ID, "revoke-tokens")
 		}
@@ -73,9 +73,9 @@ func applicationPage(v *request) (*page, error) {
 
 func formatBudget(b *wire.GrantBudget) string {
 	if b == nil {
-		return "that of the tenant"
+		return "tenant default"
 	}
-	return groupDigits(strconv.FormatUint(b.Records, 10)) + " records, " + sizeCell(int64(min(b.Bytes, 1<<62))).Text + " in " + plural(int(b.Seconds), "second")
+	return groupDigits(strconv.FormatUint(b.Records, 10)) + " records, " + sizeCell(int64(min(b.Bytes, 1<<62))).Text + " per " + plural(int(b.Seconds), "second")
 }
 
 func applicationURL(id string) string { return pageURL("applications", id) }
@@ -96,28 +96,30 @@ func applicationOperation(name string, needs rbac.Action, takes, label, title, c
 // issuedTokenSections displays newly issued tokens, which cannot be retrieved later.
 func issuedTokenSections(i *wire.IssuedApplication) []section {
 	if i.AccessToken == "" {
-		return []section{{Text: []string{"The application keeps its key itself, so there are no tokens to show."}}}
+		return []section{{Text: []string{"The application holds its own signing key, so no tokens were issued."}}}
 	}
 	return []section{
 		{
-			Text: []string{"Give these to the program now. They are not shown again; if they get lost, make new ones."},
-			Code: &code{Label: "Refresh token, good until " + timeCell(i.RefreshExpiresAt).Text, Text: i.RefreshToken},
+			Text: []string{"Copy these tokens to the application now. They are shown only once; if you lose them, " +
+				"rotate the tokens."},
+			Code: &code{Label: "Refresh token, expires " + timeCell(i.RefreshExpiresAt).Text, Text: i.RefreshToken},
 		},
-		{Code: &code{Label: "Access token, good until " + timeCell(i.ExpiresAt).Text, Text: i.AccessToken}},
+		{Code: &code{Label: "Access token, expires " + timeCell(i.ExpiresAt).Text, Text: i.AccessToken}},
 	}
 }
 
 var applicationOperations = []*operation{
 	{
-		name: "create-application", permission: rbac.CreateApplication, label: "New application", title: "Make an application", button: "Make it",
-		command: "cryptoserve app create NAME --grant CONTEXT", returnURL: func(string) string { return pageURL("applications") }, notice: "The application is there",
+		name: "create-application", permission: rbac.CreateApplication, label: "Create application", title: "Create application", button: "Create application",
+		command: "cryptoserve app create NAME --grant CONTEXT", returnURL: func(string) string { return pageURL("applications") }, notice: "Application created",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "name", Label: "Name", Kind: textField, Required: true},
 				{Name: "team", Label: "Team", Kind: textField},
-				{Name: "environment", Label: "Environment", Kind: textField, Help: "Such as production or test."},
-				{Name: "description", Label: "What it does", Kind: textField},
-				{Name: "contexts", Label: "Contexts that it may use", Kind: textField, Help: "With commas between them."},
+				{Name: "environment", Label: "Environment", Kind: textField, Help: "For example, production or test."},
+				{Name: "description", Label: "Description", Kind: textField},
+				{Name: "contexts", Label: "Contexts", Kind: textField, Help: "Comma-separated. The " +
+					"application may encrypt and decrypt in these contexts."},
 			}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
@@ -135,12 +137,12 @@ var applicationOperations = []*operation{
 		},
 	},
 	{
-		name: "grant", permission: rbac.ChangeApplication, label: "Grant a context", title: "Let {} use a context", button: "Grant", targetName: applicationName,
-		command: "cryptoserve app grant {} CONTEXT", returnURL: applicationURL, notice: "The application may use the context.",
+		name: "grant", permission: rbac.ChangeApplication, label: "Add grant", title: "Grant {} access to a context", button: "Add grant", targetName: applicationName,
+		command: "cryptoserve app grant {} CONTEXT", returnURL: applicationURL, notice: "The grant was added.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "context", Label: "Context", Kind: textField, Required: true},
-				{Name: "may", Label: "It may", Kind: multiSelectField, Choices: []choice{
+				{Name: "may", Label: "Permissions", Kind: multiSelectField, Choices: []choice{
 					{Value: "encrypt", Label: "encrypt", Selected: true}, {Value: "decrypt", Label: "decrypt", Selected: true},
 				}},
 			}, nil
@@ -155,12 +157,12 @@ var applicationOperations = []*operation{
 		},
 	},
 	{
-		name: "revoke-grant", permission: rbac.ChangeApplication, label: "Take away", title: "Take the context away: {}", planName: "application.revoke-grant",
-		command: "cryptoserve app revoke-grant APPLICATION CONTEXT", notice: "No node lets the application use the context any more.",
+		name: "revoke-grant", permission: rbac.ChangeApplication, label: "Revoke", title: "Revoke the grant of {}", planName: "application.revoke-grant",
+		command: "cryptoserve app revoke-grant APPLICATION CONTEXT", notice: "The grant was revoked on all nodes.",
 		targetName: func(v *request, target string) (string, error) {
 			id, context, _ := strings.Cut(target, "/")
 			name, err := applicationName(v, id)
-			return name + " and " + context, err
+			return name + " on " + context, err
 		},
 		returnURL: func(target string) string { id, _, _ := strings.Cut(target, "/"); return applicationURL(id) },
 		run: func(v *request, target string, _ formValues) (outcome, error) {
@@ -169,8 +171,8 @@ var applicationOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-tokens", permission: rbac.RotateTokens, label: "New tokens", title: "Give {} another key and new tokens", planName: "token.rotate", targetName: applicationName,
-		command: "cryptoserve app rotate {}", returnURL: applicationURL, notice: "The former tokens are good for nothing any more",
+		name: "rotate-tokens", permission: rbac.RotateTokens, label: "Rotate tokens", title: "Rotate the signing key and tokens of {}", planName: "token.rotate", targetName: applicationName,
+		command: "cryptoserve app rotate {}", returnURL: applicationURL, notice: "Previous access and refresh tokens were revoked",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			made, err := v.api.RotateTokens(v.ctx, id, wire.ApplicationKey{})
 			if err != nil {
@@ -179,24 +181,24 @@ var applicationOperations = []*operation{
 			return outcome{sections: issuedTokenSections(&made)}, nil
 		},
 	},
-	applicationOperation("revoke-tokens", rbac.RevokeTokens, "token.revoke-all", "End all tokens", "End all tokens of {}", "cryptoserve app revoke {}",
-		"No token of the application is good any more.",
+	applicationOperation("revoke-tokens", rbac.RevokeTokens, "token.revoke-all", "Revoke all tokens", "Revoke all tokens of {}", "cryptoserve app revoke {}",
+		"All tokens of the application were revoked.",
 		func(v *request, id string) error { return v.api.RevokeTokens(v.ctx, id) }),
 	applicationOperation("disable-application", rbac.DisableApplication, "application.disable", "Disable", "Disable {}", "cryptoserve app disable {}",
-		"The application is served nothing until it is enabled.",
+		"The application was disabled. Its requests are denied until you enable it.",
 		func(v *request, id string) error { _, err := v.api.DisableApplication(v.ctx, id); return err }),
 	applicationOperation("enable-application", rbac.EnableApplication, "", "Enable", "Enable {}", "cryptoserve app enable {}",
-		"The application has its rights back.",
+		"The application was enabled.",
 		func(v *request, id string) error { _, err := v.api.EnableApplication(v.ctx, id); return err }),
 	{
 		name: "delete-application", permission: rbac.DeleteApplication, label: "Delete", title: "Delete {}", planName: "application.delete", targetName: applicationName,
-		command: "cryptoserve app delete {} --yes", returnURL: func(string) string { return pageURL("applications") }, notice: "The application is gone.",
+		command: "cryptoserve app delete {} --yes", returnURL: func(string) string { return pageURL("applications") }, notice: "The application was deleted.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteApplication(v.ctx, id)
 		},
 	},
-	incidentOperation("contain-application", rbac.ContainApplication, "A token was stolen", "Contain the application {}", "cryptoserve incident application {}",
-		applicationName, applicationURL, []field{{Name: "disable", Label: "Disable it as well", Kind: checkboxField}},
+	incidentOperation("contain-application", rbac.ContainApplication, "Report compromise", "Revoke the compromised credentials of {}", "cryptoserve incident application {}",
+		applicationName, applicationURL, []field{{Name: "disable", Label: "Also disable the application", Kind: checkboxField}},
 		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
 			return v.api.ContainApplication(v.ctx, wire.ApplicationIncident{Application: id, Disable: f.checked("disable"), Plan: plan})
 		}),

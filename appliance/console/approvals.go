@@ -9,8 +9,8 @@ import (
 
 func approvalsPage(v *request) (*page, error) {
 	t := &table{
-		Columns: []string{"Act", "On", "State", "Asked by", "Asked", "Until"},
-		Empty:   "Nobody has asked for an act that others must approve. The page “Limits and approvals” shows which do.",
+		Columns: []string{"Operation", "Resource", "Status", "Requester", "Requested", "Expires"},
+		Empty:   "No approval requests. “Limits and approvals” lists the operations that require approval.",
 	}
 	err := fillTable(v, t, v.api.AllApprovals, func(a *wire.Approval) []cell {
 		return []cell{linkCell(a.Act, "approvals", a.ID), text(a.Resource), stateCell(a.State), text(a.Requester), timeCell(a.CreatedAt), timeCell(a.ExpiresAt)}
@@ -28,8 +28,8 @@ func approvalPage(v *request) (*page, error) {
 		Sections: []section{
 			{Text: a.Details},
 			{Facts: []fact{
-				{"State", stateCell(a.State)}, {"Asked by", text(a.Requester)}, {"Reason", text(a.Reason)}, {"Asked", timeCell(a.CreatedAt)}, {"Until", timeCell(a.ExpiresAt)},
-				{"Approvals needed", countCell(a.Required)}, {"Decided", timeCell(a.DecidedAt)},
+				{"Status", stateCell(a.State)}, {"Requester", text(a.Requester)}, {"Reason", text(a.Reason)}, {"Requested", timeCell(a.CreatedAt)}, {"Expires", timeCell(a.ExpiresAt)},
+				{"Approvals required", countCell(a.Required)}, {"Decided", timeCell(a.DecidedAt)},
 			}},
 			{Title: "Decisions", Table: decisionsTable(a.Decisions)},
 		},
@@ -45,7 +45,7 @@ func approvalPage(v *request) (*page, error) {
 }
 
 func decisionsTable(decisions []wire.ApprovalDecision) *table {
-	t := &table{Columns: []string{"Who", "Decision", "When", "Reason"}, Empty: "Nobody has decided yet."}
+	t := &table{Columns: []string{"Approver", "Decision", "Time", "Reason"}, Empty: "No decisions yet."}
 	for _, d := range decisions {
 		decision := stateCell("rejected")
 		if d.Approve {
@@ -63,16 +63,16 @@ func approvalText(v *request, id string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append([]string{strings.TrimSpace(a.Act + " " + a.Resource + ", asked by " + a.Requester + ": " + a.Reason)}, a.Details...), nil
+	return append([]string{strings.TrimSpace(a.Act + " " + a.Resource + ", requested by " + a.Requester + ": " + a.Reason)}, a.Details...), nil
 }
 
 var approvalOperations = []*operation{
 	{
-		name: "decide-approval", permission: rbac.DecideApproval, label: "Decide", title: "Approve or reject", returnURL: approvalURL, plan: approvalText,
-		command: "cryptoserve approval approve {}", notice: "Your decision is recorded.",
+		name: "decide-approval", permission: rbac.DecideApproval, label: "Submit decision", title: "Approve or reject the request", returnURL: approvalURL, plan: approvalText,
+		command: "cryptoserve approval approve {}", notice: "Your decision was recorded.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
-				{Name: "decision", Label: "Your decision", Kind: selectField, Choices: []choice{{Value: "reject", Label: "reject"}, {Value: "approve", Label: "approve"}}},
+				{Name: "decision", Label: "Decision", Kind: selectField, Choices: []choice{{Value: "reject", Label: "reject"}, {Value: "approve", Label: "approve"}}},
 				reasonField(false),
 			}, nil
 		},
@@ -83,7 +83,7 @@ var approvalOperations = []*operation{
 	},
 	{
 		name: "cancel-approval", permission: rbac.CancelApproval, label: "Withdraw", title: "Withdraw your request", returnURL: approvalURL, plan: approvalText,
-		command: "cryptoserve approval cancel {}", notice: "The request is withdrawn. Nothing was changed.",
+		command: "cryptoserve approval cancel {}", notice: "The request was withdrawn. No changes were made.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			_, err := v.api.CancelApproval(v.ctx, id)
 			return outcome{}, err

@@ -75,7 +75,7 @@ func auditRow(v *request, names map[string]string, r *wire.AuditRecord) []cell {
 
 func missingLogAlerts(missing []wire.AuditMissing) (alerts []alert) {
 	for _, m := range missing {
-		alerts = append(alerts, alert{Level: "warn", Lines: []string{"The log of " + m.Node + " is missing here: " + m.Reason + "."}})
+		alerts = append(alerts, alert{Level: "warn", Lines: []string{"The audit log of " + m.Node + " is not included: " + m.Reason + "."}})
 	}
 	return alerts
 }
@@ -111,8 +111,9 @@ func recordPage(v *request) (*page, error) {
 		return nil, err
 	}
 	if len(found.Records) == 0 || found.Records[0].Receipt() != v.query("receipt") {
-		return &page{Title: "No such record", Parent: &link{Text: "Audit log", URL: pageURL("audit")}, Alert: &alert{Level: "bad", Lines: []string{
-			"No node that answers has this record, or you may not see it. If you have the receipt of an answer, its record was changed or removed: verify the log of that node.",
+		return &page{Title: "Audit record not found", Parent: &link{Text: "Audit log", URL: pageURL("audit")}, Alert: &alert{Level: "bad", Lines: []string{
+			"No reachable node has this record, or you lack permission to read it. If the receipt came from an " +
+				"API response, the record may have been altered or deleted; verify that node's audit log.",
 		}}}, nil
 	}
 	names, err := v.subjectNames()
@@ -121,22 +122,22 @@ func recordPage(v *request) (*page, error) {
 	}
 	r := &found.Records[0]
 	facts := []fact{
-		{"When", timeCell(r.Time)}, {"Who", subjectCell(v, names, r.Subject)}, {"Kind", text(r.Kind)}, {"From", text(r.Source)}, {"Did", text(r.Action)}, {"Result", resultCell(r)},
+		{"Time", timeCell(r.Time)}, {"Subject", subjectCell(v, names, r.Subject)}, {"Subject type", text(r.Kind)}, {"Source address", text(r.Source)}, {"Action", text(r.Action)}, {"Result", resultCell(r)},
 	}
 	for _, f := range []struct{ name, value string }{
-		{"Program", r.UserAgent}, {"On", r.Resource}, {"Context", r.Context}, {"Key version", r.KeyID}, {"Algorithm", r.Algorithm}, {"Cause", r.Cause}, {"Policies not met", r.Policies}, {"Request", r.RequestID},
+		{"User agent", r.UserAgent}, {"Resource", r.Resource}, {"Context", r.Context}, {"Key version", r.KeyID}, {"Algorithm", r.Algorithm}, {"Cause", r.Cause}, {"Policy violations", r.Policies}, {"Request ID", r.RequestID},
 	} {
 		if f.value != "" {
 			facts = append(facts, fact{f.name, text(f.value)})
 		}
 	}
-	facts = append(facts, fact{"Bytes in", countCell(r.In)}, fact{"Bytes out", countCell(r.Out)}, fact{"Took", text(groupDigits(strconv.FormatInt(r.LatencyUS, 10)) + " µs")}, fact{"Node", mono(r.Node)})
+	facts = append(facts, fact{"Bytes in", countCell(r.In)}, fact{"Bytes out", countCell(r.Out)}, fact{"Latency", text(groupDigits(strconv.FormatInt(r.LatencyUS, 10)) + " µs")}, fact{"Node", mono(r.Node)})
 	return &page{
 		Title: r.Action, Parent: &link{Text: "Audit log", URL: pageURL("audit")},
 		Sections: []section{{Facts: facts}, {Code: &code{Label: "Receipt", Text: r.Receipt()}, Buttons: []link{
-			{Text: "Proof as a file", URL: pageURL("audit", "proof") + "?receipt=" + url.QueryEscape(r.Receipt())},
-			{Text: "All of this request", URL: pageURL("audit") + "?request_id=" + url.QueryEscape(r.RequestID)},
-			{Text: "All of this subject", URL: pageURL("audit") + "?subject=" + url.QueryEscape(r.Subject)},
+			{Text: "Download inclusion proof", URL: pageURL("audit", "proof") + "?receipt=" + url.QueryEscape(r.Receipt())},
+			{Text: "Records of this request", URL: pageURL("audit") + "?request_id=" + url.QueryEscape(r.RequestID)},
+			{Text: "Records of this subject", URL: pageURL("audit") + "?subject=" + url.QueryEscape(r.Subject)},
 		}}},
 	}, nil
 }
@@ -146,13 +147,14 @@ func evidenceSection(now time.Time) section {
 	to := time.Date(now.Year(), now.Month()-(now.Month()-1)%3, 1, 0, 0, 0, 0, time.UTC)
 	from := to.AddDate(0, -3, 0)
 	return section{
-		Title: "For an audit",
+		Title: "Export for auditors",
 		Text: []string{
-			"The command line makes a folder with the signed logs, tables of people, keys, changes and refusals, and a page that says which part answers " +
-				"what the standards ask for. It is verified without the appliance, by keys that you get now and keep yourself.",
+			"An evidence pack contains the signed logs, tables of users, keys, changes and denials, and a mapping " +
+				"to compliance requirements. It can be verified offline. Download the verification keys now and " +
+				"store them outside the appliance.",
 		},
 		Code:    &code{Label: "Evidence pack", Text: fmt.Sprintf("cryptoserve audit report --from %s --to %s --out evidence", from.Format(time.DateOnly), to.Format(time.DateOnly))},
-		Buttons: []link{{Text: "Get the keys", URL: pageURL("audit", "policy")}},
+		Buttons: []link{{Text: "Download verification keys", URL: pageURL("audit", "policy")}},
 	}
 }
 

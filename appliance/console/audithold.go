@@ -7,8 +7,8 @@ import (
 
 func holdsPage(v *request) (*page, error) {
 	t := &table{
-		Columns: []string{"Hold", "From", "To", "Reason", "Set by", "Set", ""},
-		Empty:   "A hold keeps audit records for a case: no node removes them before it is released.",
+		Columns: []string{"Name", "From", "To", "Reason", "Created by", "Created", ""},
+		Empty:   "No legal holds.",
 	}
 	names, err := v.subjectNames()
 	if err != nil {
@@ -26,7 +26,7 @@ func holdsPage(v *request) (*page, error) {
 		return []cell{text(h.Name), timeCell(h.From), end, text(h.Reason), subjectCell(v, names, h.SetBy), timeCell(h.SetAt), {Buttons: v.buttons(ref, "release-hold")}}
 	})
 	return &page{
-		Title: "Holds", Parent: &link{Text: "Audit log", URL: pageURL("audit")}, Lead: "Audit records that a case needs outlive the time that they are kept otherwise.",
+		Title: "Legal holds", Parent: &link{Text: "Audit log", URL: pageURL("audit")}, Lead: "A legal hold preserves audit records beyond the retention period.",
 		Buttons: v.buttons("", "set-hold"), Sections: []section{{Table: t}},
 	}, err
 }
@@ -35,13 +35,15 @@ func holdsURL(string) string { return pageURL("holds") }
 
 var holdOperations = []*operation{
 	{
-		name: "set-hold", permission: rbac.SetAuditHold, label: "New hold", title: "Keep audit records for a case", button: "Keep them", returnURL: holdsURL,
-		command: "cryptoserve audit hold set NAME --from TIME --reason TEXT", notice: "No node removes these records before the hold is released.",
+		name: "set-hold", permission: rbac.SetAuditHold, label: "Create legal hold", title: "Create legal hold", button: "Create legal hold", returnURL: holdsURL,
+		command: "cryptoserve audit hold set NAME --from TIME --reason TEXT", notice: "The legal hold was created. " +
+			"Its records are retained until you release it.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
-				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Small letters, digits and hyphens, such as case-17."},
-				{Name: "from", Label: "From", Kind: textField, Required: true, Help: "The time of the first record that the case needs, such as 2026-12-24T18:00:00Z."},
-				{Name: "to", Label: "Before", Kind: textField, Help: "Empty keeps what is yet to come, too."},
+				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Lowercase letters, digits and hyphens, for example case-17."},
+				{Name: "from", Label: "From", Kind: textField, Required: true, Help: "Start of the period to preserve, for example 2026-12-24T18:00:00Z."},
+				{Name: "to", Label: "To", Kind: textField, Help: "End of the period (exclusive). Leave empty " +
+					"to include future records."},
 				reasonField(true),
 			}, nil
 		},
@@ -51,8 +53,8 @@ var holdOperations = []*operation{
 		},
 	},
 	{
-		name: "release-hold", permission: rbac.ReleaseAuditHold, label: "Release", title: "Release {}", planName: "audit.hold-release", returnURL: holdsURL,
-		command: "cryptoserve audit hold release {}", notice: "The hold is released.",
+		name: "release-hold", permission: rbac.ReleaseAuditHold, label: "Release", title: "Release legal hold {}", planName: "audit.hold-release", returnURL: holdsURL,
+		command: "cryptoserve audit hold release {}", notice: "The legal hold was released.",
 		run: func(v *request, ref string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.ReleaseAuditHold(v.ctx, ref)
 		},

@@ -20,14 +20,14 @@ func backupsPage(v *request) (*page, error) {
 	if b.Problem != "" {
 		p.Alert = &alert{Level: "warn", Lines: []string{b.Problem}}
 	}
-	schedule := []fact{{"Made", text("by people only")}}
+	schedule := []fact{{"Frequency", text("manual only")}}
 	if s := b.Schedule; s != nil {
 		schedule = []fact{
-			{"Made", text(formatInterval(s.EveryMinutes) + ", in " + s.Target)}, {"Rehearsed", text(formatInterval(s.RehearseMinutes))},
-			{"Kept", text("the newest " + plural(int(s.Keep), "one") + ", " + plural(int(s.Days), "day") + ", " + plural(int(s.Weeks), "week") + ", " + plural(int(s.Months), "month"))},
+			{"Frequency", text(formatInterval(s.EveryMinutes) + ", to target " + s.Target)}, {"Restore rehearsal", text(formatInterval(s.RehearseMinutes))},
+			{"Retention", text("the newest " + plural(int(s.Keep), "one") + ", " + plural(int(s.Days), "day") + ", " + plural(int(s.Weeks), "week") + ", " + plural(int(s.Months), "month"))},
 		}
 	}
-	stored := &table{Columns: []string{"Backup", "Stored", "Where", "Size", "Rehearsed", ""}, Empty: "There is no backup. Make one now, and a schedule for the next ones."}
+	stored := &table{Columns: []string{"Backup", "Created", "Target", "Size", "Last rehearsal", ""}, Empty: "No backups found. Create a backup and set up a schedule."}
 	for i := range b.Backups {
 		one := &b.Backups[i]
 		rehearsed := timeCell(one.RehearsedAt)
@@ -41,7 +41,7 @@ func backupsPage(v *request) (*page, error) {
 			mono(one.ID), timeCell(one.StoredAt), text(one.Target), sizeCell(one.Bytes), rehearsed, {Buttons: append(v.buttons(one.ID, "rehearse-backup", "restore-backup"), downloadButton(v, one.ID)...)},
 		})
 	}
-	runs := &table{Columns: []string{"When", "What", "State", "Node", "Took", "Why it failed"}, Empty: "None yet."}
+	runs := &table{Columns: []string{"Time", "Type", "Status", "Node", "Duration", "Details"}, Empty: "No backups or rehearsals have run yet."}
 	for i, run := range slices.Backward(b.Runs) {
 		if i < len(b.Runs)-maxBackupRuns {
 			break
@@ -52,7 +52,7 @@ func backupsPage(v *request) (*page, error) {
 		}
 		runs.Rows = append(runs.Rows, []cell{timeCell(run.At), text(run.Kind), stateCell(run.State), text(run.Node), text(strconv.FormatInt(run.TookMS, 10) + " ms"), text(why)})
 	}
-	p.Sections = []section{{Title: "Schedule", Facts: schedule}, {Title: "Stored", Table: stored}, {Title: "What was done", Table: runs}}
+	p.Sections = []section{{Title: "Schedule", Facts: schedule}, {Title: "Stored backups", Table: stored}, {Title: "History", Table: runs}}
 	return p, nil
 }
 
@@ -68,21 +68,21 @@ func backupsURL(string) string { return pageURL("backups") }
 
 // backupReportSections shows the report of a restore or restore rehearsal.
 func backupReportSections(r *wire.BackupReport) []section {
-	verdict := alert{Level: "good", Lines: []string{"All " + plural(int(r.Records), "record") + " can be read and belong together."}} //nolint:gosec // a count
+	verdict := alert{Level: "good", Lines: []string{"Verified " + plural(int(r.Records), "record") + ": the backup is readable and consistent."}} //nolint:gosec // a count
 	if r.ProblemsFound > 0 {
 		verdict = alert{Level: "bad", Lines: append([]string{plural(r.ProblemsFound, "problem") + " found."}, r.Problems...)}
 	}
 	parts := []section{{Alerts: []alert{verdict}, Facts: []fact{
-		{"Backup", mono(r.Backup)}, {"Made", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)}, {"Tokens that open it", text(r.Tokens)},
+		{"Backup", mono(r.Backup)}, {"Created", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)}, {"HSMs that can decrypt it", text(r.Tokens)},
 	}}}
 	if r.Before != "" {
-		parts[0].Facts = append(parts[0].Facts, fact{"The state before it is in the backup", mono(r.Before)}, fact{"Records changed or dropped", countCell(r.Replaced)})
+		parts[0].Facts = append(parts[0].Facts, fact{"Pre-restore backup", mono(r.Before)}, fact{"Records changed or removed", countCell(r.Replaced)})
 	}
 	if len(r.Kept) > 0 {
-		parts = append(parts, section{Title: "Kept as it was", Text: r.Kept})
+		parts = append(parts, section{Title: "Preserved", Text: r.Kept})
 	}
 	if len(r.Changed) > 0 {
-		parts = append(parts, section{Title: "Changed or dropped", Text: r.Changed})
+		parts = append(parts, section{Title: "Changed or removed", Text: r.Changed})
 	}
 	return parts
 }
@@ -90,7 +90,7 @@ func backupReportSections(r *wire.BackupReport) []section {
 var backupOperations = []*operation{
 	{
 		name: "create-backup", permission: rbac.CreateBackup, label: "Back up now", title: "Back up now", command: "cryptoserve backup create", returnURL: backupsURL,
-		notice: "The backup is made.",
+		notice: "The backup was created.",
 		fields: func(v *request, _ string) ([]field, error) {
 			b, err := v.api.Backups(v.ctx)
 			if err != nil {
@@ -100,7 +100,7 @@ var backupOperations = []*operation{
 			for _, t := range b.Targets {
 				targets = append(targets, choice{Value: t.Name, Label: t.Name + ": " + t.Place})
 			}
-			return []field{{Name: "target", Label: "Where", Kind: selectField, Choices: targets}}, nil
+			return []field{{Name: "target", Label: "Target", Kind: selectField, Choices: targets}}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			_, err := v.api.CreateBackup(v.ctx, wire.CreateBackupRequest{Target: f.text("target")})
@@ -108,8 +108,8 @@ var backupOperations = []*operation{
 		},
 	},
 	{
-		name: "rehearse-backup", permission: rbac.RehearseBackup, label: "Rehearse", title: "Read the backup as a restore does", button: "Rehearse", returnURL: backupsURL,
-		command: "cryptoserve backup rehearse {}", notice: "What a restore would find",
+		name: "rehearse-backup", permission: rbac.RehearseBackup, label: "Rehearse", title: "Rehearse a restore", button: "Rehearse", returnURL: backupsURL,
+		command: "cryptoserve backup rehearse {}", notice: "Restore rehearsal report",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			r, err := v.api.RehearseBackup(v.ctx, id, wire.RehearseBackupRequest{})
 			if err != nil {
@@ -119,8 +119,8 @@ var backupOperations = []*operation{
 		},
 	},
 	{
-		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Put the state of the backup {} in the place of the present one", planName: "backup.restore",
-		returnURL: backupsURL, command: "cryptoserve backup restore {} --reason TEXT", notice: "The state of the backup is in force",
+		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Restore backup {}", planName: "backup.restore",
+		returnURL: backupsURL, command: "cryptoserve backup restore {} --reason TEXT", notice: "Backup restored",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			r, err := v.api.RestoreBackup(v.ctx, id, wire.RestoreBackupRequest{Reason: f.text("reason")})
@@ -131,8 +131,8 @@ var backupOperations = []*operation{
 		},
 	},
 	{
-		name: "backup-schedule", permission: rbac.SetBackupSchedule, label: "Schedule", title: "When backups are made by themselves", button: "Save", returnURL: backupsURL,
-		command: "cryptoserve backup schedule --every 24h", notice: "Saved.", fields: scheduleFields, run: setSchedule,
+		name: "backup-schedule", permission: rbac.SetBackupSchedule, label: "Edit schedule", title: "Edit backup schedule", button: "Save", returnURL: backupsURL,
+		command: "cryptoserve backup schedule --every 24h", notice: "The backup schedule was saved.", fields: scheduleFields, run: setSchedule,
 	},
 }
 
@@ -147,10 +147,10 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 		return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(int(value)), Help: help}
 	}
 	return []field{
-		number("hours", "Every so many hours", s.EveryMinutes/minutesPerHour, "0 is never."),
-		{Name: "target", Label: "Where", Kind: textField, Value: s.Target},
-		number("rehearse", "Rehearse the newest every so many hours", s.RehearseMinutes/minutesPerHour, "0 is never."),
-		number("keep", "Keep the newest", s.Keep, ""), number("days", "and one for each of so many days", s.Days, ""),
+		number("hours", "Backup interval (hours)", s.EveryMinutes/minutesPerHour, "0 disables scheduled backups."),
+		{Name: "target", Label: "Target", Kind: textField, Value: s.Target},
+		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "Rehearsals use the latest backup. 0 disables them."),
+		number("keep", "Latest backups to keep", s.Keep, ""), number("days", "Daily backups to keep", s.Days, ""),
 		number("weeks", "weeks", s.Weeks, ""), number("months", "months", s.Months, ""),
 	}, nil
 }

@@ -90,14 +90,14 @@ func nodesPage(v *request) (*page, error) {
 		}
 		p.Sections = append(p.Sections, joins...)
 	}
-	removed := &table{Columns: []string{"Node", "Removed", "What it still knows"}}
+	removed := &table{Columns: []string{"Name", "Removed", "Key exposure"}}
 	for i := range c.Members {
 		if m := &c.Members[i]; m.Now == nil {
 			removed.Rows = append(removed.Rows, []cell{linkCell(m.Name, "nodes", m.ID), timeCell(m.RemovedAt), text(m.StillKnows)})
 		}
 	}
 	if len(removed.Rows) > 0 {
-		p.Sections = append(p.Sections, section{Title: "Removed", Table: removed})
+		p.Sections = append(p.Sections, section{Title: "Removed nodes", Table: removed})
 	}
 	return p, nil
 }
@@ -109,8 +109,8 @@ func joinSections(v *request) ([]section, error) {
 		return nil, err
 	}
 	asked := &table{
-		Columns: []string{"Node", "State", "Fingerprint", "Asked", ""},
-		Empty:   "No node asks to join. Invite one, and run the command that you get on its machine.",
+		Columns: []string{"Node", "Status", "Fingerprint", "Requested", ""},
+		Empty:   "No join requests. To add a node, create an invitation and run the join command on the new host.",
 	}
 	for _, j := range joins {
 		row := []cell{text(j.Name + " at " + j.Address), stateCell(j.State), mono(formatFingerprint(j.Fingerprint)), timeCell(j.CreatedAt), {}}
@@ -119,17 +119,17 @@ func joinSections(v *request) ([]section, error) {
 		}
 		asked.Rows = append(asked.Rows, row)
 	}
-	parts := []section{{Title: "Asked to join", Table: asked}}
+	parts := []section{{Title: "Join requests", Table: asked}}
 	invitations, err := v.api.JoinInvitations(v.ctx)
 	if err != nil {
 		return nil, err
 	}
 	if len(invitations) > 0 {
-		open := &table{Columns: []string{"Invitation", "Made", "Ends", ""}}
+		open := &table{Columns: []string{"Invitation", "Created", "Expires", ""}}
 		for _, i := range invitations {
 			open.Rows = append(open.Rows, []cell{mono(i.ID), timeCell(i.CreatedAt), timeCell(i.ExpiresAt), {Buttons: v.buttons(i.ID, "uninvite-node")}})
 		}
-		parts = append(parts, section{Title: "Open invitations", Table: open})
+		parts = append(parts, section{Title: "Pending invitations", Table: open})
 	}
 	return parts, nil
 }
@@ -146,12 +146,12 @@ func nodePage(v *request) (*page, error) {
 		}
 		p := &page{Title: m.Name, Parent: &link{Text: "Nodes", URL: pageURL("nodes")}}
 		facts := []fact{
-			{"Id", mono(m.ID)}, {"State", stateCell(m.Status)}, {"Cluster port", text(m.Address)}, {"API", text(m.API)},
-			{"Program", text(m.Program)}, {"Joined", timeCell(m.JoinedAt)}, {"Key fingerprint", mono(formatFingerprint(m.KeyFingerprint))},
+			{"ID", mono(m.ID)}, {"Membership", stateCell(m.Status)}, {"Cluster address", text(m.Address)}, {"API address", text(m.API)},
+			{"Version", text(m.Program)}, {"Joined", timeCell(m.JoinedAt)}, {"Key fingerprint", mono(formatFingerprint(m.KeyFingerprint))},
 		}
 		if m.Now != nil {
 			p.Buttons = v.buttons(m.ID, "lead", "seal-node", "remove-node", "contain-node")
-			facts = append(facts, fact{"Now", memberHealth(m.Now)}, fact{"Part", text(raftRole(m.Now))})
+			facts = append(facts, fact{"Health", memberHealth(m.Now)}, fact{"Role", text(raftRole(m.Now))})
 			if m.Now.Reason != "" {
 				p.Alert = &alert{Level: "warn", Lines: []string{sentence(m.Now.Reason)}}
 			}
@@ -176,9 +176,9 @@ func certificatesTable(c *wire.Cluster, node string) *table {
 		names[c.Members[i].ID] = c.Members[i].Name
 	}
 	uses := map[string]string{
-		"cluster-ca": "CA of the cluster", "former-cluster-ca": "former CA of the cluster", "api-ca": "CA that programs trust", "cluster": "cluster port", "api": "API",
+		"cluster-ca": "Cluster CA", "former-cluster-ca": "Previous cluster CA", "api-ca": "API CA", "cluster": "Peer certificate", "api": "API certificate",
 	}
-	t := &table{Columns: []string{"Node", "Use", "From", "Until", ""}, Empty: "No node answered."}
+	t := &table{Columns: []string{"Node", "Type", "Valid from", "Expires", ""}, Empty: "No node reported its certificates."}
 	for _, cert := range c.Certificates {
 		if node != "" && cert.Node != node {
 			continue
@@ -186,7 +186,7 @@ func certificatesTable(c *wire.Cluster, node string) *table {
 		row := []cell{text(names[cert.Node]), text(uses[cert.Use]), timeCell(cert.NotBefore), timeCell(cert.NotAfter), {}}
 		end, err := time.Parse(time.RFC3339, cert.NotAfter)
 		if err == nil && strings.HasSuffix(cert.Use, "-ca") && time.Until(end) < expiryWarning {
-			row[4] = stateCell("ends soon")
+			row[4] = stateCell("expires soon")
 		}
 		t.Rows = append(t.Rows, row)
 	}
@@ -199,11 +199,12 @@ func certificatesPage(v *request) (*page, error) {
 		return nil, err
 	}
 	return &page{
-		Title: "Certificates", Lead: "Nodes renew their own certificates, and the CA of the cluster before its end. A CA that has replaced it for programs is replaced by people.",
+		Title: "Certificates", Lead: "Node certificates and the cluster CA are renewed automatically. A separate " +
+			"API CA must be rotated by an operator.",
 		Buttons: v.buttons("", "rotate-ca"),
 		Sections: []section{
 			{Table: certificatesTable(&c, "")},
-			{Title: "The CA that programs trust", Code: &code{Label: "ca.pem", Text: strings.TrimSpace(c.CACertificate)}},
+			{Title: "CA certificate for clients", Code: &code{Label: "ca.pem", Text: strings.TrimSpace(c.CACertificate)}},
 		},
 	}, nil
 }
@@ -213,7 +214,7 @@ func masterKeysPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Columns: []string{"Generation", "Of", "Check value", "Since", "Key versions that need it", "Held by", "Removed nodes that may have it"}}
+	t := &table{Columns: []string{"Generation", "Scope", "Key check value", "Created", "Dependent key versions", "Held by", "Removed nodes that may hold it"}}
 	acts := []string{"rotate-master-key"}
 	for _, g := range keys.Generations {
 		var holders []string
@@ -235,12 +236,13 @@ func masterKeysPage(v *request) (*page, error) {
 			acts = append(acts, "cancel-rotation")
 		}
 		t.Rows = append(t.Rows, []cell{
-			text(name), text(cmp.Or(g.Tenant, g.TenantID, "the cluster")), mono(formatFingerprint(g.KCV)), timeCell(g.BeganAt), countCell(g.KeyVersions),
-			listCell(holders, "no node"), listCell(g.Removed, "none"),
+			text(name), text(cmp.Or(g.Tenant, g.TenantID, "cluster")), mono(formatFingerprint(g.KCV)), timeCell(g.BeganAt), countCell(g.KeyVersions),
+			listCell(holders, "none"), listCell(g.Removed, "none"),
 		})
 	}
 	p := &page{
-		Title: "Master keys", Lead: "They never leave the tokens. Every other key is derived from one of them, or wrapped under it.",
+		Title: "Master keys", Lead: "Master keys never leave the HSMs. Every other key is derived from or wrapped " +
+			"by a master key.",
 		Buttons: v.buttons("", acts...), Sections: []section{{Table: t}},
 	}
 	if keys.NextStep != "" {

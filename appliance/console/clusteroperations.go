@@ -35,10 +35,10 @@ func planEffects(v *request, act, target string, more ...string) ([]string, erro
 
 var clusterOperations = []*operation{
 	{
-		name: "invite-node", permission: rbac.InviteMember, label: "Invite a node", title: "Invite a node", command: "cryptoserve cluster invite",
-		returnURL: nodesURL, notice: "One node may ask to join",
+		name: "invite-node", permission: rbac.InviteMember, label: "Invite node", title: "Invite a node", command: "cryptoserve cluster invite",
+		returnURL: nodesURL, notice: "Invitation created",
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "minutes", Label: "Minutes for which the code is good", Kind: numberField, Value: "60", Required: true}}, nil
+			return []field{{Name: "minutes", Label: "Validity (minutes)", Kind: numberField, Value: "60", Required: true}}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			minutes, err := f.number("minutes")
@@ -47,21 +47,22 @@ var clusterOperations = []*operation{
 			}
 			invited, err := v.api.InviteMember(v.ctx, wire.InviteMemberRequest{ExpiresMinutes: minutes})
 			return outcome{sections: []section{{
-				Text: []string{"Run this on the machine of the new node. The code is good until " + timeCell(invited.ExpiresAt).Text + " and is not shown again."},
-				Code: &code{Label: "On the new node", Text: "cryptoserve join " + invited.Code},
+				Text: []string{"Run this command on the new node's host. The code is single-use, expires " + timeCell(invited.ExpiresAt).Text + " and is shown only once."},
+				Code: &code{Label: "Join command", Text: "cryptoserve join " + invited.Code},
 			}}}, err
 		},
 	},
 	{
-		name: "uninvite-node", permission: rbac.DropJoinInvitation, label: "Take back", title: "Take the invitation back", returnURL: nodesURL,
-		command: "cryptoserve cluster uninvite {}", notice: "The invitation is good for nothing any more.",
+		name: "uninvite-node", permission: rbac.DropJoinInvitation, label: "Revoke", title: "Revoke invitation", returnURL: nodesURL,
+		command: "cryptoserve cluster uninvite {}", notice: "The invitation was revoked.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropJoinInvitation(v.ctx, id)
 		},
 	},
 	{
-		name: "approve-join", permission: rbac.DecideJoin, label: "Compare and approve", title: "Let a node join", button: "Let it join", returnURL: nodesURL,
-		command: "cryptoserve cluster approve {} FINGERPRINT", notice: "The node may join. It gets the keys now.",
+		name: "approve-join", permission: rbac.DecideJoin, label: "Review", title: "Approve join request", button: "Approve", returnURL: nodesURL,
+		command: "cryptoserve cluster approve {} FINGERPRINT", notice: "The join request was approved. The node " +
+			"now receives the cluster keys.",
 		plan: func(v *request, id string) ([]string, error) {
 			joins, err := v.api.Joins(v.ctx)
 			if err != nil {
@@ -70,8 +71,9 @@ var clusterOperations = []*operation{
 			for _, j := range joins {
 				if j.ID == id {
 					plan := []string{
-						j.Name + " at " + j.Address + " gets every key of the cluster.",
-						"Read the fingerprint on the screen of the new node, not in a message, and type it here: its first four groups are enough. It is compared with that of the request.",
+						j.Name + " at " + j.Address + " will receive all cluster keys.",
+						"Enter the fingerprint displayed on the new node itself; do not take it from a message. " +
+							"The first four groups are sufficient. It must match the fingerprint of the request.",
 					}
 					for _, w := range j.Warnings {
 						plan = append(plan, sentence(w))
@@ -82,7 +84,7 @@ var clusterOperations = []*operation{
 			return nil, errNotFound
 		},
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: fingerprintFieldName, Label: "Fingerprint that the node shows", Kind: textField, Required: true}}, nil
+			return []field{{Name: fingerprintFieldName, Label: "Fingerprint shown on the new node", Kind: textField, Required: true}}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			_, err := v.api.ApproveJoin(v.ctx, id, withoutSpaces(f.Get(fingerprintFieldName)))
@@ -90,40 +92,40 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "deny-join", permission: rbac.DecideJoin, label: "Refuse", title: "Refuse the node", returnURL: nodesURL, command: "cryptoserve cluster deny {}",
-		notice: "The node was refused. It got no keys.",
+		name: "deny-join", permission: rbac.DecideJoin, label: "Deny", title: "Deny join request", returnURL: nodesURL, command: "cryptoserve cluster deny {}",
+		notice: "The join request was denied. The node received no keys.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			_, err := v.api.DenyJoin(v.ctx, id)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "transfer", permission: rbac.TransferLeadership, label: "Have another node lead", title: "Have another node lead", planName: "cluster.transfer", returnURL: nodesURL,
-		command: "cryptoserve cluster transfer", notice: "Another node leads.",
+		name: "transfer", permission: rbac.TransferLeadership, label: "Transfer leadership", title: "Transfer leadership", planName: "cluster.transfer", returnURL: nodesURL,
+		command: "cryptoserve cluster transfer", notice: "Leadership was transferred.",
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.TransferLeadership(v.ctx, "")
 		},
 	},
 	{
-		name: "confirm-clock", permission: rbac.ConfirmClock, after: "transfer", label: "Confirm the clock",
+		name: "confirm-clock", permission: rbac.ConfirmClock, after: "transfer", label: "Confirm clock",
 		title: "Confirm that the clock is correct", planName: "cluster.confirm-clock", returnURL: nodesURL,
-		command: "cryptoserve cluster confirm-clock", notice: "The clock is trusted.",
+		command: "cryptoserve cluster confirm-clock", notice: "The clock is now trusted.",
 		run: func(v *request, _ string, _ formValues) (outcome, error) { return outcome{}, v.api.ConfirmClock(v.ctx) },
 	},
 	{
-		name: "lead", permission: rbac.TransferLeadership, label: "Have it lead", title: "Have {} lead", planName: "cluster.transfer", targetName: nodeName, returnURL: nodesURL,
-		command: "cryptoserve cluster transfer {}", notice: "The node leads.",
+		name: "lead", permission: rbac.TransferLeadership, label: "Make leader", title: "Transfer leadership to {}", planName: "cluster.transfer", targetName: nodeName, returnURL: nodesURL,
+		command: "cryptoserve cluster transfer {}", notice: "Leadership was transferred.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.TransferLeadership(v.ctx, id)
 		},
 	},
 	{
 		name: "remove-node", permission: rbac.RemoveMember, label: "Remove", title: "Remove {} from the cluster", targetName: nodeName, planName: "cluster.remove",
-		returnURL: nodesURL, command: "cryptoserve cluster remove {} --yes", notice: "The node is no member any more.",
+		returnURL: nodesURL, command: "cryptoserve cluster remove {} --yes", notice: "The node was removed from the cluster.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
 				reasonField(false),
-				{Name: "force", Label: "Even if the rest has no majority then", Kind: checkboxField},
+				{Name: "force", Label: "Remove the node even if the cluster loses quorum", Kind: checkboxField},
 			}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
@@ -133,27 +135,27 @@ var clusterOperations = []*operation{
 	},
 	{
 		name: "seal-node", permission: rbac.SealNode, label: "Seal", title: "Seal {}", targetName: nodeName, planName: "node.seal", returnURL: nodesURL,
-		command: "cryptoserve seal {} --yes", notice: "The node is sealed.",
+		command: "cryptoserve seal {} --yes", notice: "The node was sealed.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			nodes, err := v.api.Seal(v.ctx, wire.SealRequest{Node: id})
 			return sealOutcome(nodes), err
 		},
 	},
 	{
-		name: "seal-all", permission: rbac.SealNode, label: "Seal the cluster", title: "Seal every node", defaultName: "all nodes", planName: "cluster.seal", returnURL: nodesURL,
-		command: "cryptoserve seal --all --yes", notice: "The nodes are sealed",
+		name: "seal-all", permission: rbac.SealNode, label: "Seal cluster", title: "Seal all nodes", defaultName: "all nodes", planName: "cluster.seal", returnURL: nodesURL,
+		command: "cryptoserve seal --all --yes", notice: "Seal results",
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			nodes, err := v.api.Seal(v.ctx, wire.SealRequest{All: true})
 			return sealOutcome(nodes), err
 		},
 	},
 	{
-		name: "shutdown", permission: rbac.ShutdownCluster, label: "Shut down the cluster", title: "Stop every node",
+		name: "shutdown", permission: rbac.ShutdownCluster, label: "Shut down cluster", title: "Shut down all nodes",
 		defaultName: "all nodes", planName: "cluster.shutdown", returnURL: nodesURL,
 		command: "cryptoserve cluster shutdown --yes", notice: "The cluster is shutting down",
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			nodes, err := v.api.ShutdownCluster(v.ctx)
-			t := &table{Columns: []string{"Node", "State", "Reason"}}
+			t := &table{Columns: []string{"Node", "Status", "Reason"}}
 			for _, n := range nodes {
 				now := "stopping"
 				if !n.Stopping {
@@ -165,8 +167,8 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "upgrade-node", permission: rbac.UpgradeNode, after: "seal-node", label: "Change over", title: "Have {} run the program that is installed",
-		button: "Restart it", targetName: nodeName, planName: "node.upgrade", returnURL: nodesURL, command: "cryptoserve upgrade {}", notice: "The node restarts.",
+		name: "upgrade-node", permission: rbac.UpgradeNode, after: "seal-node", label: "Upgrade", title: "Restart {} into the installed version",
+		button: "Restart node", targetName: nodeName, planName: "node.upgrade", returnURL: nodesURL, command: "cryptoserve upgrade {}", notice: "The node is restarting.",
 		plan: func(v *request, id string) ([]string, error) {
 			c, err := v.api.Cluster(v.ctx)
 			if err != nil {
@@ -180,24 +182,25 @@ var clusterOperations = []*operation{
 			return nil, errNotFound
 		},
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "interrupt", Label: "Even if nobody is served meanwhile", Kind: checkboxField}}, nil
+			return []field{{Name: "interrupt", Label: "Restart even if this interrupts service", Kind: checkboxField}}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			node, err := v.api.UpgradeNode(v.ctx, wire.UpgradeNodeRequest{Node: id, Interrupt: f.checked("interrupt")})
 			if err == nil && node.From == node.To {
-				return outcome{sections: []section{{Text: []string{"It runs " + node.From + ", which is installed, and goes on as it is."}}}}, nil
+				return outcome{sections: []section{{Text: []string{"The node already runs the installed version, " + node.From + ", and was not restarted."}}}}, nil
 			}
 			return outcome{}, err
 		},
 	},
 	{
-		name: "contain-recovery", permission: rbac.ContainRecovered, after: "seal-all", label: "End a recovery of access",
-		title: "End who came in by a recovery of access that nobody knows of", button: "End it", planName: "incident.recovery", returnURL: nodesURL,
-		command: "cryptoserve incident recovery NAME", notice: "What was ended, and what is left to do",
+		name: "contain-recovery", permission: rbac.ContainRecovered, after: "seal-all", label: "Revoke recovered access",
+		title: "Revoke access gained through an unauthorized recovery", button: "Revoke access", planName: "incident.recovery", returnURL: nodesURL,
+		command: "cryptoserve incident recovery NAME", notice: "Incident response report",
 		plan: func(v *request, _ string) ([]string, error) {
 			who := formValues{v.r.PostForm}.text("who")
 			if who == "" {
-				return []string{"Say who it was. You see what will end before anything does."}, nil
+				return []string{"Enter the user whose access was recovered. You can review the effects before " +
+					"anything is revoked."}, nil
 			}
 			plan, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: who})
 			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusNotFound {
@@ -206,7 +209,7 @@ var clusterOperations = []*operation{
 			return planLines(&plan), err
 		},
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "who", Label: "Who came in", Kind: textField, Required: true, Help: "As the notice about it names them, or by id."}}, nil
+			return []field{{Name: "who", Label: "User", Kind: textField, Required: true, Help: "The name from the recovery notice, or the user ID."}}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			plan, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: f.text("who")})
@@ -217,14 +220,14 @@ var clusterOperations = []*operation{
 			return outcome{sections: []section{{Text: planLines(&done)}}}, err
 		},
 	},
-	incidentOperation("contain-node", rbac.ContainNode, "Somebody had access to it", "Contain the node {}", "cryptoserve incident node {}", nodeName,
-		nodesURL, []field{{Name: "force", Label: "Even if the rest has no majority then", Kind: checkboxField}},
+	incidentOperation("contain-node", rbac.ContainNode, "Report compromise", "Contain compromised node {}", "cryptoserve incident node {}", nodeName,
+		nodesURL, []field{{Name: "force", Label: "Proceed even if the cluster loses quorum", Kind: checkboxField}},
 		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
 			return v.api.ContainNode(v.ctx, wire.NodeIncident{Node: id, Force: f.checked("force"), Plan: plan})
 		}),
 	{
-		name: "finalise", permission: rbac.FinalizeVersion, label: "Finish the upgrade", title: "Finish the upgrade", planName: "cluster.finalise", returnURL: nodesURL,
-		command: "cryptoserve cluster finalise VERSION", notice: "The upgrade is finished.",
+		name: "finalise", permission: rbac.FinalizeVersion, label: "Finalize upgrade", title: "Finalize the upgrade", planName: "cluster.finalise", returnURL: nodesURL,
+		command: "cryptoserve cluster finalise VERSION", notice: "The upgrade was finalized.",
 		plan: func(v *request, _ string) ([]string, error) {
 			c, err := v.api.Cluster(v.ctx)
 			if err != nil {
@@ -248,16 +251,20 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-master-key", permission: rbac.RotateMasterKey, label: "Make a new one", title: "Make a new master key", planName: "cluster.master-key-rotate",
-		command: "cryptoserve cluster rotate-master-key", notice: "A new master key is on its way to all tokens.",
+		name: "rotate-master-key", permission: rbac.RotateMasterKey, label: "Rotate master key", title: "Rotate the master key", planName: "cluster.master-key-rotate",
+		command: "cryptoserve cluster rotate-master-key", notice: "Master key rotation has started. The new key " +
+			"is being distributed to all HSMs.",
 		returnURL: func(string) string { return pageURL("master-keys") },
 		fields: func(*request, string) ([]field, error) {
 			return []field{
-				{Name: "tenant", Label: "Tenant", Kind: textField, Help: "Whose own master key it is to be. Without one it is the cluster's."},
-				{Name: "keys", Label: "Then give every context and named key a new version, or those of the tenant", Kind: checkboxField},
+				{Name: "tenant", Label: "Tenant", Kind: textField, Help: "Rotate this tenant's dedicated master " +
+					"key. Leave empty to rotate the cluster master key."},
+				{Name: "keys", Label: "Also rotate all contexts and named keys (only the tenant's, if a tenant is " +
+					"set)", Kind: checkboxField},
 				{
 					Name: "generation", Label: "Generation", Kind: numberField,
-					Help: "Leave it empty for the next free number, or enter the number of keys that you provisioned.",
+					Help: "Leave empty to use the next generation, or enter the generation of keys that you " +
+						"provisioned in the HSMs.",
 				},
 			}, nil
 		},
@@ -274,7 +281,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "cancel-rotation", permission: rbac.CancelRotation, label: "Cancel the rotation",
+		name: "cancel-rotation", permission: rbac.CancelRotation, label: "Cancel rotation",
 		title: "Cancel the master key rotation", command: "cryptoserve cluster cancel-rotation",
 		notice: "The rotation was canceled.", returnURL: func(string) string { return pageURL("master-keys") },
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
@@ -283,15 +290,16 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "retire-master-key", permission: rbac.RetireMasterKey, after: "rotate-master-key", label: "Delete a former one", title: "Delete a former master key",
-		button: "Delete it", planName: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", notice: "The nodes delete the master key from their tokens.",
+		name: "retire-master-key", permission: rbac.RetireMasterKey, after: "rotate-master-key", label: "Retire master key", title: "Retire a previous master key",
+		button: "Retire master key", planName: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", notice: "The nodes are deleting the master key from their HSMs.",
 		returnURL: func(string) string { return pageURL("master-keys") },
 		plan: func(v *request, _ string) ([]string, error) {
 			keys, err := v.api.MasterKeys(v.ctx)
 			if err != nil {
 				return nil, err
 			}
-			lines := []string{"Every node permanently deletes it from its HSM. The first and the active master keys cannot be retired."}
+			lines := []string{"Every node permanently deletes the key from its HSM. The first and the active " +
+				"master keys cannot be retired."}
 			for i := range keys.Generations {
 				if g := &keys.Generations[i]; g.Generation > 1 && !g.Protects && g.RetiredAt == "" {
 					lines = append(lines, neededBy(g))
@@ -302,9 +310,9 @@ var clusterOperations = []*operation{
 		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "generation", Label: "Generation", Kind: numberField, Required: true},
-				{Name: "lose", Label: "Even if there are backups that need this key, or may", Kind: checkboxField},
-				{Name: "inherited", Label: "Delete it even if another cluster created it", Kind: checkboxField},
-				{Name: "abandon", Label: "Abandon it: delete nothing, and accept that it may be lost", Kind: checkboxField},
+				{Name: "lose", Label: "Retire the key even if backups may depend on it", Kind: checkboxField},
+				{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
+				{Name: "abandon", Label: "Abandon the key: delete nothing and accept that it may be lost", Kind: checkboxField},
 			}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
@@ -319,10 +327,10 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-ca", permission: rbac.RotateCA, label: "Replace the CA", title: "Replace the CA that programs trust", planName: "cluster.ca-rotate",
-		command: "cryptoserve cluster rotate-ca", returnURL: func(string) string { return pageURL("certificates") }, notice: "What programs must trust now",
+		name: "rotate-ca", permission: rbac.RotateCA, label: "Rotate CA", title: "Rotate the API CA", planName: "cluster.ca-rotate",
+		command: "cryptoserve cluster rotate-ca", returnURL: func(string) string { return pageURL("certificates") }, notice: "Updated CA bundle for clients",
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "use", Label: "Second step: all programs trust the new CA, so use it", Kind: checkboxField}}, nil
+			return []field{{Name: "use", Label: "Step 2: activate the new CA (all clients already trust it)", Kind: checkboxField}}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			made, err := v.api.RotateCA(v.ctx, wire.RotateCARequest{Use: f.checked("use")})
@@ -335,11 +343,11 @@ var clusterOperations = []*operation{
 func formatProgramVersion(m *wire.ClusterMember) string {
 	switch m.Installed {
 	case "":
-		return "It runs " + m.Program + ". Which program is installed is not known."
+		return "The node runs " + m.Program + ". The installed version is unknown."
 	case m.Program:
-		return "It runs " + m.Program + ", which is installed: it goes on as it is."
+		return "The node already runs the installed version, " + m.Program + ", and will not restart."
 	default:
-		return "It runs " + m.Program + ", and " + m.Installed + " is installed."
+		return "The node runs " + m.Program + "; " + m.Installed + " is installed."
 	}
 }
 
@@ -347,17 +355,17 @@ func formatProgramVersion(m *wire.ClusterMember) string {
 func neededBy(g *wire.MasterKey) string {
 	name := "Master key " + strconv.FormatUint(uint64(g.Generation), 10)
 	if len(g.NeededBy) == 0 {
-		return name + ": nothing needs it."
+		return name + " is unused."
 	}
 	var what []string
 	for _, n := range g.NeededBy {
 		what = append(what, strconv.Itoa(n.Count)+" "+n.Words())
 	}
-	return name + " is needed by " + strings.Join(what, ", ") + "."
+	return name + " is required by " + strings.Join(what, ", ") + "."
 }
 
 func sealOutcome(nodes []wire.SealedNode) outcome {
-	t := &table{Columns: []string{"Node", "State", "Why not"}}
+	t := &table{Columns: []string{"Node", "Status", "Error"}}
 	for _, n := range nodes {
 		now := stateCell("sealed")
 		if !n.Sealed {
@@ -370,21 +378,23 @@ func sealOutcome(nodes []wire.SealedNode) outcome {
 
 // compareDigestsOperation checks that all nodes have the same state digest.
 var compareDigestsOperation = &operation{
-	name: "compare-nodes", permission: rbac.ReadDigest, after: "transfer", label: "Compare the nodes", title: "Compare the states of the nodes", button: "Compare",
-	returnURL: nodesURL, command: "cryptoserve cluster digest", notice: "What the nodes say",
+	name: "compare-nodes", permission: rbac.ReadDigest, after: "transfer", label: "Check consistency", title: "Compare state digests across nodes", button: "Compare digests",
+	returnURL: nodesURL, command: "cryptoserve cluster digest", notice: "State digests",
 	run: func(v *request, _ string, _ formValues) (outcome, error) {
 		d, err := v.api.ClusterDigest(v.ctx)
 		if err != nil {
 			return outcome{}, err
 		}
 		verdict := map[string]alert{
-			"equal":     {Level: "good", Lines: []string{"All nodes have the same state."}},
-			"different": {Level: "bad", Lines: []string{"Nodes have different states at one index, which must never be."}, Next: "Run 'cryptoserve cluster digest': it says what to do."},
+			"equal": {Level: "good", Lines: []string{"All nodes have the same state digest."}},
+			"different": {Level: "bad", Lines: []string{"Replicated state has diverged: nodes report different " +
+				"digests at the same Raft index."}, Next: "Run 'cryptoserve cluster digest' for recovery steps."},
 		}[d.Agreement]
 		if verdict.Level == "" {
-			verdict = alert{Level: "notice", Lines: []string{"Not all nodes told their state at one index."}, Next: "Try again in a moment."}
+			verdict = alert{Level: "notice", Lines: []string{"The result is inconclusive: not all nodes reported " +
+				"a digest at the same Raft index."}, Next: "Try again in a moment."}
 		}
-		t := &table{Columns: []string{"Node", "Applied", "Digest", "Why not"}}
+		t := &table{Columns: []string{"Node", "Applied index", "Digest", "Error"}}
 		for _, n := range d.Nodes {
 			t.Rows = append(t.Rows, []cell{mono(n.ID), countCell(n.Applied), mono(n.Digest), text(n.Reason)})
 		}

@@ -99,13 +99,13 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setSecurityHeaders(w.Header())
 	if err := c.origins.Check(r); err != nil {
 		c.renderMessage(c.newRequest(w, r), http.StatusForbidden,
-			"This form was sent by another site, so nothing was done.")
+			"The form was submitted from another site and was rejected. No changes were made.")
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	if err := r.ParseForm(); err != nil {
 		c.renderMessage(c.newRequest(w, r), http.StatusBadRequest,
-			"The form is too long, or was cut off. Nothing was done.")
+			"The form submission is too large or incomplete. No changes were made.")
 		return
 	}
 	c.mux.ServeHTTP(w, r)
@@ -155,10 +155,10 @@ func (c *Console) routes() *http.ServeMux {
 type handler func(*request) (*page, error)
 
 // errNotFound is rendered as a 404 page.
-var errNotFound = errors.New("there is no such page")
+var errNotFound = errors.New("page not found")
 
 // errTooManyPages reports that a user has exceeded maxPagesPerUser.
-var errTooManyPages = errors.New("the node still makes other pages for you")
+var errTooManyPages = errors.New("too many concurrent page requests")
 
 // public serves a page without authentication.
 func (c *Console) public(h handler) http.HandlerFunc {
@@ -219,10 +219,10 @@ func (c *Console) renderError(v *request, err error) {
 	var apiErr *client.Error
 	switch {
 	case errors.Is(err, errNotFound):
-		c.renderMessage(v, http.StatusNotFound, "There is no such page.")
+		c.renderMessage(v, http.StatusNotFound, "This page does not exist.")
 	case errors.Is(err, errTooManyPages):
-		c.renderMessage(v, http.StatusTooManyRequests, "The node still makes other pages for you.",
-			"Nothing was done: try again in a moment.")
+		c.renderMessage(v, http.StatusTooManyRequests, "You have too many page requests in progress.",
+			"No changes were made. Try again in a moment.")
 	case errors.Is(err, client.ErrNoToken), errors.As(err, &apiErr) && apiErr.Status == http.StatusUnauthorized:
 		c.sessions.Invalidate(v.sessionHash())
 		next := ""
@@ -234,8 +234,8 @@ func (c *Console) renderError(v *request, err error) {
 		v.w.Header().Set("X-Request-Id", apiErr.RequestID)
 		c.renderMessage(v, apiErr.Status, v.errorLines(apiErr)...)
 	default:
-		c.log.Error("page failed", "path", v.r.URL.Path, "error", err)
-		c.renderMessage(v, http.StatusInternalServerError, "The page could not be made. The node's log says why.")
+		c.log.Error("failed to render console page", "path", v.r.URL.Path, "error", err)
+		c.renderMessage(v, http.StatusInternalServerError, "The page could not be rendered. See the node's log for details.")
 	}
 }
 
@@ -250,11 +250,12 @@ func (v *request) errorLines(apiErr *client.Error) []string {
 	}
 	switch {
 	case apiErr.Status == http.StatusForbidden && v.user != nil && !strings.Contains(apiErr.Detail, "Who can"):
-		lines = append(lines, "Your account page shows what you may do. An owner of your tenant can change it.")
+		lines = append(lines, "Your permissions are listed on the Account page. Ask a tenant owner if you need "+
+			"another role.")
 	case apiErr.Retryable:
-		lines = append(lines, "Nothing is lost: try again in a moment.")
+		lines = append(lines, "This error is temporary. Try again in a moment.")
 	}
-	return append(lines, "Request "+apiErr.RequestID)
+	return append(lines, "Request ID: "+apiErr.RequestID)
 }
 
 func (c *Console) renderMessage(v *request, status int, lines ...string) {

@@ -15,9 +15,9 @@ import (
 
 func contextsPage(v *request) (*page, error) {
 	t := &table{
-		Columns: []string{"Context", "Algorithm", "State", "Version", "What it is for"},
-		Empty: "A context is a class of data with an algorithm and rules of its own, such as user-pii or invoices. " +
-			"Make one, then let an application use it.",
+		Columns: []string{"Context", "Algorithm", "Status", "Version", "Description"},
+		Empty: "No contexts found. A context is a class of data, such as user-pii or invoices, with its own keys, " +
+			"algorithm and policies. Create a context, then grant it to an application.",
 	}
 	err := fillTable(v, t, v.api.AllContexts, func(c *wire.Context) []cell {
 		return []cell{linkCell(c.Name, "contexts", c.Name), text(c.Algorithm), stateCell(c.Status), countCell(c.Version), text(c.Description)}
@@ -41,18 +41,18 @@ func contextPage(v *request) (*page, error) {
 		Buttons: v.buttons(c.Name, "rotate-context", "change-context", change, "delete-context"),
 	}
 	facts := []fact{
-		{"State", stateCell(c.Status)}, {"Algorithm", text(c.Algorithm)}, {"Rotated", text(formatRotation(c.RotationDays, c.RotateAfter))},
-		{"Rights are checked", text(map[string]string{"strict": "with the majority, at every call"}[c.Consistency])},
-		{"Developers may grant it", boolCell(c.SelfService)}, {"Made", timeCell(c.CreatedAt)},
+		{"Status", stateCell(c.Status)}, {"Algorithm in use", text(c.Algorithm)}, {"Key rotation", text(formatRotation(c.RotationDays, c.RotateAfter))},
+		{"Authorization consistency", text(map[string]string{"strict": "strict (quorum check on every request)"}[c.Consistency])},
+		{"Self-service grants", boolCell(c.SelfService)}, {"Created", timeCell(c.CreatedAt)},
 	}
 	if facts[3].Value.Text == "" {
-		facts[3].Value.Text = "by this node, as long as it has a lease"
+		facts[3].Value.Text = "lease (checked on the local node)"
 	}
 	if c.Grants != nil {
-		facts = append(facts, fact{"Applications that may use it", countCell(*c.Grants)})
+		facts = append(facts, fact{"Applications with a grant", countCell(*c.Grants)})
 	}
 	if c.MinimumVersion > 0 {
-		facts = append(facts, fact{"Oldest version in use", countCell(c.MinimumVersion)})
+		facts = append(facts, fact{"Minimum key version", countCell(c.MinimumVersion)})
 	}
 	p.Sections = []section{{Facts: facts}}
 	if len(c.Warnings) > 0 {
@@ -70,14 +70,14 @@ func contextPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p.Sections = append(p.Sections, versions, section{
-		Title: "Use it", Code: &code{Label: "With the command line", Text: "echo hello | cryptoserve encrypt --context " + shellQuote(c.Name)},
+		Title: "Example", Code: &code{Label: "CLI", Text: "echo hello | cryptoserve encrypt --context " + shellQuote(c.Name)},
 	})
 	return p, nil
 }
 
 // factorsTable lists how each attribute of the data classification affected the recommendation.
 func factorsTable(d *wire.Derived) *table {
-	t := &table{Columns: []string{"What you said", "What follows"}, Empty: "Nothing was said about the data."}
+	t := &table{Columns: []string{"Data classification", "Effect on the recommendation"}, Empty: "The data has not been classified."}
 	for _, f := range d.Detail.Factors {
 		t.Rows = append(t.Rows, []cell{text(f.Input), text(f.Consequence)})
 	}
@@ -93,7 +93,7 @@ func formatRotation(days int, after uint64) string {
 		when = append(when, "after "+groupDigits(strconv.FormatUint(after, 10))+" messages")
 	}
 	if len(when) == 0 {
-		return "by people only"
+		return "manual only"
 	}
 	return strings.Join(when, " or ")
 }
@@ -103,15 +103,15 @@ func versionsSection(v *request, all func(context.Context, *client.Page) iter.Se
 	if !v.can(rbac.ListVersions) {
 		return section{}, nil
 	}
-	t := &table{Columns: []string{"Version", "State", "Made", "Protected", "Opened", "Last opened", "Key id"}}
+	t := &table{Columns: []string{"Version", "State", "Created", "Encrypt/sign operations", "Decrypt/verify operations", "Last decrypt/verify", "Key ID"}}
 	err := fillTable(v, t, all, func(ver *wire.Version) []cell {
 		now := stateCell(ver.State)
 		if ver.DestroyAt != "" && ver.DestroyedAt == "" {
-			now = cell{Text: "destroyed on " + timeCell(ver.DestroyAt).Text, State: "warn"}
+			now = cell{Text: "destruction scheduled for " + timeCell(ver.DestroyAt).Text, State: "warn"}
 		}
 		number := strconv.Itoa(int(ver.Version))
 		if ver.Active {
-			number += " (protects)"
+			number += " (current)"
 		}
 		return []cell{
 			text(number), now, timeCell(ver.CreatedAt), countCell(ver.Protected), countCell(ver.Processed), timeCell(ver.LastProcessedAt), linkCell(ver.KeyID, "versions", ver.KeyID),
@@ -125,58 +125,61 @@ func contextURL(name string) string { return pageURL("contexts", name) }
 // rotationFields returns the form fields for automatic key rotation.
 func rotationFields(days int, after uint64) []field {
 	return []field{
-		{Name: "days", Label: "Rotate after days", Kind: numberField, Value: strconv.Itoa(days), Help: "0 is never."},
-		{Name: "after", Label: "Rotate after messages", Kind: numberField, Value: strconv.FormatUint(after, 10), Help: "0 is never."},
+		{Name: "days", Label: "Rotation period (days)", Kind: numberField, Value: strconv.Itoa(days), Help: "0 disables time-based rotation."},
+		{Name: "after", Label: "Rotation threshold (messages)", Kind: numberField, Value: strconv.FormatUint(after, 10), Help: "0 disables usage-based rotation."},
 	}
 }
 
 // layerFields are the data classification fields from which the recommended algorithm is derived.
 var layerFields = []field{
-	{Name: "sensitivity", Label: "How bad is it if others read it?", Kind: selectField, Choices: []choice{
-		{Value: "", Label: "not said"}, {Value: "low", Label: "no harm"}, {Value: "medium", Label: "embarrassing"},
-		{Value: "high", Label: "harms people or the company"}, {Value: "critical", Label: "a disaster"},
+	{Name: "sensitivity", Label: "Sensitivity", Kind: selectField, Choices: []choice{
+		{Value: "", Label: "not specified"}, {Value: "low", Label: "low: disclosure causes no harm"}, {Value: "medium", Label: "embarrassing"},
+		{Value: "high", Label: "high: disclosure harms individuals or the organization"}, {Value: "critical", Label: "critical: disclosure is catastrophic"},
 	}},
-	{Name: "kinds", Label: "It holds", Kind: multiSelectField, Choices: []choice{
-		{Value: "pii", Label: "data about people"}, {Value: "phi", Label: "health data"}, {Value: "pci", Label: "payment cards"},
+	{Name: "kinds", Label: "Data types", Kind: multiSelectField, Choices: []choice{
+		{Value: "pii", Label: "Personal data (PII)"}, {Value: "phi", Label: "Health data (PHI)"}, {Value: "pci", Label: "Payment card data (PCI)"},
 	}},
-	{Name: "years", Label: "Years for which it must stay secret", Kind: numberField, Help: "Long times ask for algorithms that quantum computers cannot break."},
+	{Name: "years", Label: "Confidentiality period (years)", Kind: numberField, Help: "Long periods require a post-quantum algorithm."},
 }
 
 var contextOperations = []*operation{
 	{
-		name: "create-context", permission: rbac.CreateContext, label: "New context", title: "Make a context", button: "Make it",
-		command: "cryptoserve context create NAME", returnURL: func(string) string { return pageURL("contexts") }, notice: "The context is there.",
+		name: "create-context", permission: rbac.CreateContext, label: "Create context", title: "Create context", button: "Create context",
+		command: "cryptoserve context create NAME", returnURL: func(string) string { return pageURL("contexts") }, notice: "The context was created.",
 		fields: func(*request, string) ([]field, error) {
 			return slices.Concat([]field{
-				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Programs name it in each call. It cannot be changed."},
-				{Name: "description", Label: "What the data is", Kind: textField},
-			}, layerFields, []field{{Name: "self", Label: "Developers may grant it to their applications", Kind: checkboxField}}, rotationFields(0, 0)), nil
+				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Applications pass this name in " +
+					"every request. It cannot be changed later."},
+				{Name: "description", Label: "Description", Kind: textField},
+			}, layerFields, []field{{Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField}}, rotationFields(0, 0)), nil
 		},
 		run: createContext,
 	},
 	{
-		name: "rotate-context", permission: rbac.RotateContext, label: "Rotate", title: "Give {} a new key version", planName: "context.rotate", returnURL: contextURL,
-		command: "cryptoserve context rotate {}", notice: "A new key version protects from now on. Older ones still open what they protected.",
+		name: "rotate-context", permission: rbac.RotateContext, label: "Rotate", title: "Rotate the key of {}", planName: "context.rotate", returnURL: contextURL,
+		command: "cryptoserve context rotate {}", notice: "The key was rotated. New data is encrypted with the " +
+			"new version; older versions can still decrypt.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.Rotate(v.ctx, name)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "change-context", permission: rbac.ChangeContext, label: "Change", title: "Change {}", returnURL: contextURL, button: "Save",
-		command: "cryptoserve context change {}", notice: "Saved.",
+		name: "change-context", permission: rbac.ChangeContext, label: "Edit", title: "Edit {}", returnURL: contextURL, button: "Save",
+		command: "cryptoserve context change {}", notice: "The context was saved.",
 		fields: func(v *request, name string) ([]field, error) {
 			c, err := v.api.Context(v.ctx, name)
 			if err != nil {
 				return nil, err
 			}
 			return append([]field{
-				{Name: "description", Label: "What the data is", Kind: textField, Value: c.Description},
-				{Name: "self", Label: "Developers may grant it to their applications", Kind: checkboxField, Value: checkboxValue(c.SelfService)},
-				{Name: "strict", Label: "Ask the majority of nodes about rights at every call", Kind: checkboxField, Value: checkboxValue(c.Consistency == "strict")},
+				{Name: "description", Label: "Description", Kind: textField, Value: c.Description},
+				{Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField, Value: checkboxValue(c.SelfService)},
+				{Name: "strict", Label: "Strict consistency: confirm authorization with a quorum on every request", Kind: checkboxField, Value: checkboxValue(c.Consistency == "strict")},
 				{
-					Name: "lent", Label: "Seconds for which applications may use a message key by themselves", Kind: numberField,
-					Value: strconv.Itoa(c.ClientKeySeconds), Help: "0 is never. What they do with it is not in the audit log.",
+					Name: "lent", Label: "Client-side message key lifetime (seconds)", Kind: numberField,
+					Value: strconv.Itoa(c.ClientKeySeconds), Help: "0 disables client-side keys. Operations that " +
+						"an application performs locally are not audited.",
 				},
 			}, rotationFields(c.RotationDays, c.RotateAfter)...), nil
 		},
@@ -184,7 +187,8 @@ var contextOperations = []*operation{
 	},
 	{
 		name: "disable-context", permission: rbac.DisableContext, label: "Disable", title: "Disable {}", planName: "context.disable", returnURL: contextURL,
-		command: "cryptoserve context disable {}", notice: "The context serves nothing until it is enabled.",
+		command: "cryptoserve context disable {}", notice: "The context was disabled. Requests that use it are " +
+			"rejected until you enable it.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.DisableContext(v.ctx, name)
 			return outcome{}, err
@@ -192,7 +196,7 @@ var contextOperations = []*operation{
 	},
 	{
 		name: "enable-context", permission: rbac.EnableContext, label: "Enable", title: "Enable {}", returnURL: contextURL,
-		command: "cryptoserve context enable {}", notice: "The context serves again.",
+		command: "cryptoserve context enable {}", notice: "The context was enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableContext(v.ctx, name)
 			return outcome{}, err
@@ -200,14 +204,15 @@ var contextOperations = []*operation{
 	},
 	{
 		name: "delete-context", permission: rbac.DeleteContext, label: "Delete", title: "Delete {}", planName: "context.delete",
-		returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context delete {} --yes", notice: "The context is gone.",
+		returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context delete {} --yes", notice: "The context was deleted.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteContext(v.ctx, name)
 		},
 	},
 	{
-		name: "context-minimum", permission: rbac.SetMinimumVersion, label: "Close older versions", title: "Close old key versions of {}", planName: "context.minimum-version",
-		returnURL: contextURL, command: "cryptoserve context minimum-version {} VERSION", notice: "Older versions open nothing any more.",
+		name: "context-minimum", permission: rbac.SetMinimumVersion, label: "Set minimum version", title: "Set the minimum key version of {}", planName: "context.minimum-version",
+		returnURL: contextURL, command: "cryptoserve context minimum-version {} VERSION", notice: "The minimum key version was " +
+			"set. Older versions can no longer decrypt.",
 		fields: minimumField,
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			version, err := f.number("version")
@@ -221,7 +226,7 @@ var contextOperations = []*operation{
 
 func minimumField(*request, string) ([]field, error) {
 	return []field{{
-		Name: "version", Label: "Oldest version that stays in use", Kind: numberField, Required: true, Help: "0 opens all again.",
+		Name: "version", Label: "Minimum key version", Kind: numberField, Required: true, Help: "0 allows all versions.",
 	}}, nil
 }
 
@@ -312,8 +317,8 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 
 // explainContextOperation previews the algorithm for a data classification without creating a context.
 var explainContextOperation = &operation{
-	name: "explain-context", permission: rbac.ExplainContext, after: "create-context", label: "Which algorithm?", title: "Which algorithm would a context get?",
-	button: "Tell me", returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context explain FILE", notice: "Nothing was made",
+	name: "explain-context", permission: rbac.ExplainContext, after: "create-context", label: "Recommend algorithm", title: "Get an algorithm recommendation",
+	button: "Show recommendation", returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context explain FILE", notice: "Algorithm recommendation",
 	fields: func(*request, string) ([]field, error) { return layerFields, nil },
 	run: func(v *request, _ string, f formValues) (outcome, error) {
 		layers, err := parseLayers(f)
@@ -328,8 +333,8 @@ var explainContextOperation = &operation{
 			return outcome{}, err
 		}
 		return outcome{sections: []section{
-			{Facts: []fact{{"Algorithm", text(r.Algorithm)}, {"Rotated", text(formatRotation(int(r.Derived.RotationDays), 0))}}, Text: []string{r.Derived.Detail.Summary}},
-			{Title: "Why", Table: factorsTable(&r.Derived)},
+			{Facts: []fact{{"Algorithm for a new context", text(r.Algorithm)}, {"Key rotation", text(formatRotation(int(r.Derived.RotationDays), 0))}}, Text: []string{r.Derived.Detail.Summary}},
+			{Title: "Rationale", Table: factorsTable(&r.Derived)},
 		}}, nil
 	},
 }

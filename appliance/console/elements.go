@@ -11,34 +11,36 @@ func elementsPage(*request) (*page, error) {
 	all := []choice{{Value: "a", Label: "one"}, {Value: "b", Label: "another", Selected: true}}
 	now := time.Now().UTC()
 	return &page{
-		Title: "Elements", Parent: &link{Text: "The page above", URL: basePath + "/"}, Lead: "Every page is made of these and nothing else. DESIGN.md says when to use which.",
-		Alert:   &alert{Level: "good", Lines: []string{"All well. 3 nodes serve, 1 may fail."}},
-		Buttons: []link{{Text: "The usual next act", URL: "#", Primary: true}, {Text: "Another", URL: "#"}, {Text: "One that takes care", URL: "#", Danger: true}},
+		Title: "UI components", Parent: &link{Text: "Parent page", URL: basePath + "/"}, Lead: "All pages are built from these " +
+			"components. DESIGN.md describes when to use each.",
+		Alert:   &alert{Level: "good", Lines: []string{"The operation succeeded."}},
+		Buttons: []link{{Text: "Primary action", URL: "#", Primary: true}, {Text: "Secondary action", URL: "#"}, {Text: "Destructive action", URL: "#", Danger: true}},
 		Sections: []section{
 			{Title: "Alerts", Alerts: []alert{
-				{Level: "bad", Lines: []string{"Something does not work."}, Next: "What to do about it."},
-				{Level: "warn", Lines: []string{"Something will not work for long."}, Next: "What to do about it."},
-				{Level: "notice", Lines: []string{"Something is good to know."}},
+				{Level: "bad", Lines: []string{"A failure that requires immediate action."}, Next: "The recommended next step."},
+				{Level: "warn", Lines: []string{"A problem that requires action soon."}, Next: "The recommended next step."},
+				{Level: "notice", Lines: []string{"An informational message."}},
 			}},
-			{Title: "Facts", Facts: []fact{
-				{"Text", text("words")}, {"State", stateCell("active")}, {"Time", timeCell("2026-12-23T19:48:00Z")}, {"Id", mono("key_user-pii_0123456789abcdef")}, {"Number", countCell(1234567)},
+			{Title: "Properties", Facts: []fact{
+				{"Text", text("words")}, {"Status", stateCell("active")}, {"Time", timeCell("2026-12-23T19:48:00Z")}, {"ID", mono("key_user-pii_0123456789abcdef")}, {"Number", countCell(1234567)},
 			}},
 			activitySection([]wire.Minute{{At: now.Add(-20 * time.Minute).Format(time.RFC3339), Answered: 1200, Refused: 2, WithinUS: 2500, TokenWithinUS: 500}}, now),
 			{
-				Title: "Table", Filter: &filter{Label: "Names that begin with", Value: "inv"},
-				Table: &table{Columns: []string{"Name", "State", ""}, Rows: [][]cell{
-					{linkCell("invoices", "elements"), stateCell("active"), {Buttons: []link{{Text: "An act", URL: "#"}}}},
+				Title: "Table", Filter: &filter{Label: "Filter by name prefix", Value: "inv"},
+				Table: &table{Columns: []string{"Name", "Status", ""}, Rows: [][]cell{
+					{linkCell("invoices", "elements"), stateCell("active"), {Buttons: []link{{Text: "Row action", URL: "#"}}}},
 					{linkCell("قواعد البيانات", "elements"), stateCell("suspended"), {}}, {linkCell("user-pii", "elements"), stateCell("compromised"), {}}, {linkCell("old", "elements"), stateCell("destroyed"), {}},
 				}, NextURL: "#"},
 			},
-			{Title: "Empty table", Table: &table{Empty: "What belongs here, and how it comes."}},
-			{Title: "Form", Form: &formSpec{URL: basePath + "/elements", Button: "Do it", CancelURL: basePath + "/", Fields: []field{
-				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "What helps to answer."}, {Name: "secret", Label: "Secret", Kind: passwordField},
-				{Name: "number", Label: "Number", Kind: numberField, Value: "7"}, {Name: "long", Label: "Several lines", Kind: textareaField, Value: "algorithm.security_bits >= 256"},
-				{Name: "one", Label: "One of some", Kind: selectField, Choices: all}, {Name: "some", Label: "Some of some", Kind: multiSelectField, Choices: all},
-				{Name: "check", Label: "Yes or no", Kind: checkboxField},
+			{Title: "Empty table", Table: &table{Empty: "No items found. An empty table explains how to create " +
+				"the first item."}},
+			{Title: "Form", Form: &formSpec{URL: basePath + "/elements", Button: "Submit", CancelURL: basePath + "/", Fields: []field{
+				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Help text for the field."}, {Name: "secret", Label: "Secret", Kind: passwordField},
+				{Name: "number", Label: "Number", Kind: numberField, Value: "7"}, {Name: "long", Label: "Text area", Kind: textareaField, Value: "algorithm.security_bits >= 256"},
+				{Name: "one", Label: "Select", Kind: selectField, Choices: all}, {Name: "some", Label: "Checkbox group", Kind: multiSelectField, Choices: all},
+				{Name: "check", Label: "Checkbox", Kind: checkboxField},
 			}}},
-			{Title: "Text to copy", Code: &code{Label: "On the command line", Text: "cryptoserve context rotate invoices"}},
+			{Title: "Code block", Code: &code{Label: "CLI", Text: "cryptoserve context rotate invoices"}},
 		},
 	}, nil
 }

@@ -84,7 +84,7 @@ func (f formValues) number(name string) (int, error) {
 	}
 	n, err := strconv.Atoi(s)
 	if err != nil || n < 0 || n > math.MaxInt32 {
-		return 0, &fieldError{name, "is not a whole number, or too large"}
+		return 0, &fieldError{name, "must be a whole number between 0 and 2147483647"}
 	}
 	return n, nil
 }
@@ -122,5 +122,5 @@ func checkboxValue(b bool) string {
 }
 
 func reasonField(required bool) field {
-	return field{Name: "reason", Label: "Reason", Kind: textField, Required: required, Help: "Others read it when they look back."}
+	return field{Name: "reason", Label: "Reason", Kind: textField, Required: required, Help: "Recorded for later review."}
 }

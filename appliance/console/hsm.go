@@ -13,10 +13,12 @@ func hsmPage(v *request) (*page, error) {
 		return nil, err
 	}
 	t := &table{
-		Columns: []string{"Node", "State", "Module", "Keys", "Sessions busy", "Half of calls within", "99 of 100 within", "Algorithms it lacks"},
-		Empty:   "This node has no cluster port. On its machine 'cryptoserved hsm probe' says how its token is.",
+		Columns: []string{"Node", "Status", "Profile", "Keys", "Sessions in use", "p50 latency", "p99 latency", "Unsupported algorithms"},
+		Empty: "HSM status is unavailable because this node has no cluster listener. Run 'cryptoserved hsm " +
+			"probe' on its host.",
 	}
-	p := &page{Title: "Tokens", Lead: "The master key and the node's own key are in them. Times are those of the last hour.", Sections: []section{{Table: t}}}
+	p := &page{Title: "HSMs", Lead: "Each node's HSM holds the master key and the node key. Latencies cover the " +
+		"last hour.", Sections: []section{{Table: t}}}
 	for i := range c.Members {
 		m := &c.Members[i]
 		switch {
@@ -28,7 +30,7 @@ func hsmPage(v *request) (*page, error) {
 		}
 	}
 	if c.Tokens != "" {
-		p.Sections = append(p.Sections, section{Title: "Who opens the backups", Text: []string{sentence(c.Tokens)}})
+		p.Sections = append(p.Sections, section{Title: "Backup decryption", Text: []string{sentence(c.Tokens)}})
 	}
 	return p, nil
 }

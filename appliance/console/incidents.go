@@ -19,7 +19,7 @@ func incidentOperation(name string, needs rbac.Action, label, title, command str
 	answers := func(v *request) formValues { return formValues{v.r.PostForm} }
 	return &operation{
 		name: name, permission: needs, label: label, title: title, command: command, targetName: about, returnURL: back, planName: string(needs),
-		notice: "What was ended, and what is left to do",
+		notice: "Incident response report",
 		plan: func(v *request, id string) ([]string, error) {
 			plan, err := call(v, id, "", answers(v))
 			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusConflict {
@@ -54,8 +54,8 @@ func planLines(p *wire.IncidentPlan) []string {
 			lines = append(lines, line)
 		}
 	}
-	add("Ends: ", p.Ends)
-	add("Stays: ", p.Stays)
-	add("To do: ", p.ToDo)
+	add("Revoked: ", p.Ends)
+	add("Unchanged: ", p.Stays)
+	add("Next step: ", p.ToDo)
 	return lines
 }

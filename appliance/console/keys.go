@@ -12,8 +12,9 @@ import (
 
 func keysPage(v *request) (*page, error) {
 	t := &table{
-		Columns: []string{"Key", "Context", "Purpose", "Algorithm", "Kept in", "State"},
-		Empty:   "Named keys sign, compute authentication codes, agree on secrets or decrypt what others sent. Contexts need none.",
+		Columns: []string{"Key", "Context", "Purpose", "Algorithm", "Protection", "Status"},
+		Empty: "No named keys found. Named keys are used for signatures, MACs, key agreement and public-key " +
+			"decryption. Encrypting with a context does not require one.",
 	}
 	err := fillTable(v, t, v.api.AllKeys, func(k *wire.Key) []cell {
 		return []cell{
@@ -25,9 +26,9 @@ func keysPage(v *request) (*page, error) {
 
 func formatProtection(p string) string {
 	if p == "hsm" {
-		return "the token"
+		return "HSM"
 	}
-	return "the node, sealed by the token"
+	return "Host (wrapped by the HSM)"
 }
 
 func keyPage(v *request) (*page, error) {
@@ -42,8 +43,8 @@ func keyPage(v *request) (*page, error) {
 	p := &page{
 		Title: k.Name, Parent: &link{Text: "Named keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, "rotate-key", "key-rotation", change),
 		Sections: []section{{Facts: []fact{
-			{"State", stateCell(k.Status)}, {"Context", linkCell(k.Context, "contexts", k.Context)}, {"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
-			{"Kept in", text(formatProtection(k.Protection))}, {"Algorithm approved by FIPS", text(k.FIPS.ApprovedAlgorithm)}, {"Made", timeCell(k.CreatedAt)},
+			{"Status", stateCell(k.Status)}, {"Context", linkCell(k.Context, "contexts", k.Context)}, {"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
+			{"Protection", text(formatProtection(k.Protection))}, {"FIPS-approved algorithm", text(k.FIPS.ApprovedAlgorithm)}, {"Created", timeCell(k.CreatedAt)},
 		}}},
 	}
 	versions, err := versionsSection(v, func(ctx context.Context, p *client.Page) iter.Seq2[wire.Version, error] {
@@ -73,8 +74,8 @@ func versionPage(v *request) (*page, error) {
 	}
 	p := &page{Title: "Key version " + ver.KeyID, Sections: []section{{Facts: []fact{
 		{"State", stateCell(ver.State)}, {"Context", linkCell(ver.Context, "contexts", ver.Context)}, {"Version", countCell(ver.Version)}, {"Algorithm", text(ver.Algorithm)},
-		{"Made", timeCell(ver.CreatedAt)}, {"Protected", countCell(ver.Protected)}, {"Opened", countCell(ver.Processed)}, {"Last opened", timeCell(ver.LastProcessedAt)},
-		{"Reason of its state", text(ver.Reason)}, {"Will be destroyed", timeCell(ver.DestroyAt)},
+		{"Created", timeCell(ver.CreatedAt)}, {"Encrypt/sign operations", countCell(ver.Protected)}, {"Decrypt/verify operations", countCell(ver.Processed)}, {"Last decrypt/verify", timeCell(ver.LastProcessedAt)},
+		{"Reason for state", text(ver.Reason)}, {"Scheduled destruction", timeCell(ver.DestroyAt)},
 	}}}}
 	p.Parent = &link{Text: ver.Context, URL: pageURL("contexts", ver.Context)}
 	if ver.Key != "" {
@@ -84,7 +85,7 @@ func versionPage(v *request) (*page, error) {
 	case ver.DestroyedAt != "":
 	case ver.DestroyAt != "":
 		p.Buttons = v.buttons(ver.KeyID, "keep-version")
-		p.Alert = &alert{Level: "warn", Lines: []string{"This version is destroyed on " + timeCell(ver.DestroyAt).Text + ". What it protected cannot be opened after that."}}
+		p.Alert = &alert{Level: "warn", Lines: []string{"This key version is scheduled for destruction on " + timeCell(ver.DestroyAt).Text + ". Data encrypted with it will then be unrecoverable."}}
 	case ver.State == "suspended":
 		p.Buttons = v.buttons(ver.KeyID, "resume-version", "compromise-version", "destroy-version")
 	default:
@@ -99,8 +100,8 @@ func versionURL(id string) string { return pageURL("versions", id) }
 
 var keyOperations = []*operation{
 	{
-		name: "create-key", permission: rbac.CreateKey, label: "New key", title: "Make a named key", button: "Make it", returnURL: func(string) string { return pageURL("keys") },
-		command: "cryptoserve key create NAME --context CONTEXT --algorithm ALGORITHM", notice: "The key is there.",
+		name: "create-key", permission: rbac.CreateKey, label: "Create key", title: "Create named key", button: "Create key", returnURL: func(string) string { return pageURL("keys") },
+		command: "cryptoserve key create NAME --context CONTEXT --algorithm ALGORITHM", notice: "The key was created.",
 		fields: func(v *request, _ string) ([]field, error) {
 			algorithms, err := v.api.Algorithms(v.ctx)
 			if err != nil {
@@ -114,12 +115,12 @@ var keyOperations = []*operation{
 			}
 			return []field{
 				{Name: "name", Label: "Name", Kind: textField, Required: true},
-				{Name: "context", Label: "Context", Kind: textField, Required: true, Help: "Its grants and policies hold for the key."},
+				{Name: "context", Label: "Context", Kind: textField, Required: true, Help: "The context's grants and policies apply to the key."},
 				{Name: "algorithm", Label: "Algorithm", Kind: selectField, Choices: usable},
-				{Name: "protection", Label: "Kept in", Kind: selectField, Choices: []choice{
-					{Value: "host", Label: formatProtection("host") + ": fast"}, {Value: "hsm", Label: formatProtection("hsm") + ": never outside of it"},
+				{Name: "protection", Label: "Protection", Kind: selectField, Choices: []choice{
+					{Value: "host", Label: formatProtection("host") + ": faster"}, {Value: "hsm", Label: formatProtection("hsm") + ": the key never leaves the HSM"},
 				}},
-				{Name: "description", Label: "What it is for", Kind: textField},
+				{Name: "description", Label: "Description", Kind: textField},
 			}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
@@ -130,18 +131,18 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-key", permission: rbac.RotateKey, label: "Rotate", title: "Give {} a new version", planName: "key.rotate", returnURL: keyURL, command: "cryptoserve key rotate {}",
-		notice: "A new version protects from now on.",
+		name: "rotate-key", permission: rbac.RotateKey, label: "Rotate", title: "Rotate {}", planName: "key.rotate", returnURL: keyURL, command: "cryptoserve key rotate {}",
+		notice: "The key was rotated. New operations use the new version.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.RotateKey(v.ctx, name)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "key-rotation", permission: rbac.SetKeyRotation, label: "Rotate by itself", title: "Rotate {} by itself", returnURL: keyURL, button: "Save",
-		command: "cryptoserve key rotation {} DAYS", notice: "Saved.",
+		name: "key-rotation", permission: rbac.SetKeyRotation, label: "Edit rotation schedule", title: "Edit the rotation schedule of {}", returnURL: keyURL, button: "Save",
+		command: "cryptoserve key rotation {} DAYS", notice: "The rotation schedule was saved.",
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "days", Label: "Age in days at which it is rotated", Kind: numberField, Required: true, Help: "0 is never."}}, nil
+			return []field{{Name: "days", Label: "Rotation period (days)", Kind: numberField, Required: true, Help: "0 disables automatic rotation."}}, nil
 		},
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			days, err := f.number("days")
@@ -153,7 +154,7 @@ var keyOperations = []*operation{
 	},
 	{
 		name: "disable-key", permission: rbac.DisableKey, label: "Disable", title: "Disable {}", planName: "key.disable", returnURL: keyURL, command: "cryptoserve key disable {}",
-		notice: "The key serves nothing until it is enabled.",
+		notice: "The key was disabled. Requests that use it are rejected until you enable it.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.DisableKey(v.ctx, name)
 			return outcome{}, err
@@ -161,15 +162,15 @@ var keyOperations = []*operation{
 	},
 	{
 		name: "enable-key", permission: rbac.EnableKey, label: "Enable", title: "Enable {}", returnURL: keyURL, command: "cryptoserve key enable {}",
-		notice: "The key serves again.",
+		notice: "The key was enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableKey(v.ctx, name)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "key-minimum", permission: rbac.SetMinimumVersion, label: "Close older versions", title: "Close old versions of {}", planName: "key.minimum-version", returnURL: keyURL,
-		command: "cryptoserve key minimum-version {} VERSION", notice: "Older versions serve nothing any more.", fields: minimumField,
+		name: "key-minimum", permission: rbac.SetMinimumVersion, label: "Set minimum version", title: "Set the minimum version of {}", planName: "key.minimum-version", returnURL: keyURL,
+		command: "cryptoserve key minimum-version {} VERSION", notice: "The minimum version was set. Older versions can no longer be used.", fields: minimumField,
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			version, err := f.number("version")
 			if err == nil {
@@ -198,37 +199,39 @@ func versionOperation(name string, needs rbac.Action, takes, label, title, comma
 
 var versionOperations = []*operation{
 	versionOperation("suspend-version", rbac.SuspendVersion, "key.suspend", "Suspend", "Suspend {}", "cryptoserve key suspend {}",
-		"The version serves nothing until it is resumed.", false,
+		"The key version was suspended. It cannot be used until you resume it.", false,
 		func(v *request, id, reason string) error {
 			_, err := v.api.SuspendVersion(v.ctx, id, reason)
 			return err
 		}),
-	versionOperation("resume-version", rbac.ResumeVersion, "", "Resume", "Resume {}", "cryptoserve key resume {}", "The version serves again.", false,
+	versionOperation("resume-version", rbac.ResumeVersion, "", "Resume", "Resume {}", "cryptoserve key resume {}", "The key version was resumed.", false,
 		func(v *request, id, reason string) error {
 			_, err := v.api.ResumeVersion(v.ctx, id, reason)
 			return err
 		}),
 	versionOperation("deactivate-version", rbac.DeactivateVersion, "key.deactivate", "Deactivate", "Deactivate {}", "cryptoserve key deactivate {}",
-		"The version opens what it protected, and protects nothing new.", false,
+		"The key version was deactivated. It can decrypt and verify, but no longer encrypt or sign.", false,
 		func(v *request, id, reason string) error {
 			_, err := v.api.DeactivateVersion(v.ctx, id, reason)
 			return err
 		}),
 	versionOperation("compromise-version", rbac.CompromiseVersion, "key.compromise", "Mark as compromised", "Mark {} as compromised", "cryptoserve key compromise {} --reason TEXT",
-		"The version counts as compromised. Only applications with that right open what it protected.", true,
+		"The key version was marked as compromised. Only applications whose grant allows compromised versions can "+
+			"still decrypt with it.", true,
 		func(v *request, id, reason string) error {
 			_, err := v.api.CompromiseVersion(v.ctx, id, reason)
 			return err
 		}),
-	versionOperation("keep-version", rbac.CancelDestruction, "", "Keep it after all", "Keep {} after all", "cryptoserve key cancel-destroy {}",
-		"The version is kept.", false,
+	versionOperation("keep-version", rbac.CancelDestruction, "", "Cancel destruction", "Cancel the destruction of {}", "cryptoserve key cancel-destroy {}",
+		"The destruction was canceled.", false,
 		func(v *request, id, reason string) error {
 			_, err := v.api.CancelDestruction(v.ctx, id, reason)
 			return err
 		}),
 	{
 		name: "destroy-version", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy {}", planName: "key.destroy", returnURL: versionURL,
-		command: "cryptoserve key destroy {} --reason TEXT", notice: "The version is destroyed when its waiting period is over. Until then it can be kept after all.",
+		command: "cryptoserve key destroy {} --reason TEXT", notice: "The key version is scheduled for " +
+			"destruction. You can cancel until the waiting period ends.",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			changed, err := v.api.DestroyVersion(v.ctx, id, wire.DestroyRequest{Reason: f.text("reason")})

@@ -11,7 +11,7 @@ import (
 // legacyKeysPage lists superseded key versions that applications still use, so that an operator can see the impact of
 // destroying them.
 func legacyKeysPage(v *request) (*page, error) {
-	used := &table{Columns: []string{"Key version", "Context", "State", "Opened", "Last opened"}, Empty: "No program opens data under a key version that another one replaced."}
+	used := &table{Columns: []string{"Key version", "Context", "State", "Decrypt/verify operations", "Last decrypt/verify"}, Empty: "No application uses a superseded key version."}
 	err := fillTable(v, used, v.api.AllKeyUsage, func(ver *wire.Version) []cell {
 		return []cell{
 			linkCell(ver.KeyID, "versions", ver.KeyID), linkCell(ver.Context, "contexts", ver.Context), stateCell(ver.State), countCell(ver.Processed), timeCell(ver.LastProcessedAt),
@@ -21,7 +21,8 @@ func legacyKeysPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p := &page{
-		Title: "Old keys in use", Lead: "Rewrap the data that they protect before you destroy them: “cryptoserve rewrap” does it.", Sections: []section{{Table: used}},
+		Title: "Old keys in use", Lead: "These key versions have been superseded but are still in use. Re-encrypt " +
+			"their data with 'cryptoserve rewrap' before you destroy them.", Sections: []section{{Table: used}},
 	}
 	if err := addLegacyImports(v, p); err != nil {
 		return nil, err
@@ -38,7 +39,7 @@ func addLegacyImports(v *request, p *page) error {
 	if err != nil || len(legacies) == 0 {
 		return err
 	}
-	t := &table{Columns: []string{"Master key", "Imported", "Contexts", "Opened", "Destroy at", ""}}
+	t := &table{Columns: []string{"Master key", "Imported", "Contexts", "Decryptions", "Scheduled destruction", ""}}
 	for _, l := range legacies {
 		opened, contexts := uint64(0), make([]string, 0, len(l.Contexts))
 		for _, c := range l.Contexts {
@@ -60,7 +61,7 @@ func addLegacyImports(v *request, p *page) error {
 
 // addImports adds a section for pending key imports, if there are any.
 func addImports(v *request, p *page) error {
-	t := &table{Columns: []string{"Import", "For", "Begun", "Ends", ""}}
+	t := &table{Columns: []string{"Import", "Protection", "Started", "Expires", ""}}
 	for i, err := range v.api.AllImports(v.ctx, &client.Page{Limit: pageSize}) {
 		if err != nil {
 			return err
@@ -68,7 +69,7 @@ func addImports(v *request, p *page) error {
 		t.Rows = append(t.Rows, []cell{mono(i.ImportID), text(formatProtection(i.Protection)), timeCell(i.CreatedAt), timeCell(i.ExpiresAt), {Buttons: v.buttons(i.ImportID, "drop-import")}})
 	}
 	if len(t.Rows) > 0 {
-		p.Sections = append(p.Sections, section{Title: "Imports that were begun", Table: t})
+		p.Sections = append(p.Sections, section{Title: "Pending key imports", Table: t})
 	}
 	return nil
 }
@@ -91,8 +92,8 @@ var legacyKeyOperations = []*operation{
 	},
 	{
 		name: "keep-legacy", permission: rbac.CancelDestruction, label: "Cancel destruction", returnURL: legacyKeysURL,
-		title: "Keep the imported master key {}", command: "cryptoserve legacy cancel-destroy {}",
-		notice: "The destruction is canceled. The imported keys decrypt again.",
+		title: "Cancel the destruction of imported master key {}", command: "cryptoserve legacy cancel-destroy {}",
+		notice: "The destruction was canceled. The imported keys can decrypt again.",
 		run: func(v *request, number string, _ formValues) (outcome, error) {
 			n, err := strconv.ParseUint(number, 10, 32)
 			if err != nil {
@@ -102,8 +103,8 @@ var legacyKeyOperations = []*operation{
 		},
 	},
 	{
-		name: "drop-import", permission: rbac.DropImport, label: "Take back", title: "Take the import back", returnURL: legacyKeysURL, command: "cryptoserve key import-drop {}",
-		notice: "No key can be brought with it any more.",
+		name: "drop-import", permission: rbac.DropImport, label: "Cancel import", title: "Cancel key import", returnURL: legacyKeysURL, command: "cryptoserve key import-drop {}",
+		notice: "The key import was canceled.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropImport(v.ctx, id)
 		},

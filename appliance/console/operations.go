@@ -69,7 +69,7 @@ func indexByName(list []*operation) map[string]*operation {
 	all := make(map[string]*operation, len(list))
 	for _, a := range list {
 		if all[a.name] != nil {
-			panic("console: two acts are called " + a.name)
+			panic("console: duplicate operation " + a.name)
 		}
 		all[a.name] = a
 	}
@@ -151,7 +151,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	if a.command != "" && !strings.HasPrefix(target, "-") { // the CLI would parse it as a flag
 		p.Sections = append(p.Sections, section{
 			Code: &code{
-				Label: "The same on the command line", Text: strings.ReplaceAll(a.command, "{}", shellQuote(target)),
+				Label: "Equivalent CLI command", Text: strings.ReplaceAll(a.command, "{}", shellQuote(target)),
 			},
 		})
 	}
@@ -251,7 +251,7 @@ func runOperation(v *request) (*page, error) {
 		if done == "" {
 			done = "Done."
 		}
-		out.sections = append(out.sections, section{Buttons: []link{{Text: "Go on", URL: back, Primary: true}}})
+		out.sections = append(out.sections, section{Buttons: []link{{Text: "Continue", URL: back, Primary: true}}})
 		return &page{Title: done, Sections: out.sections}, nil
 	default:
 		http.Redirect(v.w, v.r, withNotice(back, a.name), http.StatusSeeOther)
@@ -261,14 +261,14 @@ func runOperation(v *request) (*page, error) {
 
 // staleFormAlert is shown if the current values of a form have changed since it was rendered.
 var staleFormAlert = &alert{
-	Level: "warn", Lines: []string{"Something has changed since you opened this page. Nothing was done."},
-	Next: "This is how it is now. Read it once more.",
+	Level: "warn", Lines: []string{"These settings changed after you opened the page. No changes were made."},
+	Next: "Review the current values and submit the form again.",
 }
 
 // changedPlanAlert is shown if the effects of an operation have changed since its form was rendered.
 var changedPlanAlert = &alert{
-	Level: "warn", Lines: []string{"Nothing was done yet: this is what it will do now."},
-	Next: "Read it, then press the button again.",
+	Level: "warn", Lines: []string{"The effects of this operation have changed. No changes were made."},
+	Next: "Review the updated effects and submit the form again.",
 }
 
 // checkSubmission returns an alert if the operation must not run yet: its effects have changed since the page was
@@ -297,7 +297,7 @@ func (a *operation) checkSubmission(v *request, target string, submitted formVal
 		return nil, err
 	}
 	if a.needsConfirmation(name) && submitted.text("confirm") != name {
-		return &alert{Level: "warn", Lines: []string{"What you typed is not " + name + ". Nothing was done."}}, nil
+		return &alert{Level: "warn", Lines: []string{"The confirmation text does not match " + name + ". No changes were made."}}, nil
 	}
 	return nil, nil //nolint:nilnil // no objection
 }
@@ -321,13 +321,13 @@ func (v *request) formAlert(err error) *alert {
 
 func pendingApprovalPage(a *wire.Approval) *page {
 	return &page{
-		Title: "Others must agree first",
+		Title: "Approval required",
 		Alert: &alert{Level: "notice", Lines: []string{
-			"Nothing has changed yet. " + plural(a.Required,
-				"approval") + " needed until " + timeCell(a.ExpiresAt).Text + ".",
+			"No changes have been made yet. The request needs " + plural(a.Required,
+				"approval") + " by " + timeCell(a.ExpiresAt).Text + ".",
 		}},
 		Sections: []section{{
-			Buttons: []link{{Text: "Show the request", URL: pageURL("approvals", a.ID), Primary: true}},
+			Buttons: []link{{Text: "View request", URL: pageURL("approvals", a.ID), Primary: true}},
 		}},
 	}
 }

@@ -117,7 +117,7 @@ func pageURL(path ...string) string {
 // stateLevels maps states to the levels that determine their color.
 var stateLevels = map[string]string{
 	"operational": "good", "active": "good", "healthy": "good", "done": "good", "executed": "good", "approved": "good", "leads": "good",
-	"pending": "warn", "waiting": "warn", "degraded": "warn", "suspended": "warn", "running": "warn", "ends soon": "warn",
+	"pending": "warn", "waiting": "warn", "degraded": "warn", "suspended": "warn", "running": "warn", "expires soon": "warn",
 	"failed": "bad", "compromised": "bad", "unreachable": "bad", "unhealthy": "bad", "sealed": "bad",
 	"disabled": "bad", "rejected": "bad", "denied": "bad",
 }

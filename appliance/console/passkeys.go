@@ -35,7 +35,7 @@ func passkeyHiddenFields(next string) []field {
 func parsePasskeyResponse(f formValues) (wire.PasskeyAnswer, *alert) {
 	if f.Get("answer") == "" {
 		return wire.PasskeyAnswer{}, &alert{
-			Level: "bad", Lines: []string{"Your browser did not run this page's script, which asks it for the passkey."}, Next: "Allow scripts of this site, and try again.",
+			Level: "bad", Lines: []string{"Passkeys require JavaScript, which did not run in your browser."}, Next: "Enable JavaScript for this site and try again.",
 		}
 	}
 	return wire.PasskeyAnswer{State: f.Get("state"), Answer: f.Get("answer")}, nil
@@ -108,14 +108,14 @@ func confirmPage(v *request) (*page, error) {
 }
 
 func confirmForm(v *request, next string, why *alert) (*page, error) {
-	p := &page{Title: "Show your passkey too", Alert: why, Lead: "Your role needs a passkey, besides what you have signed in with."}
+	p := &page{Title: "Verify with your passkey", Alert: why, Lead: "Your role requires a passkey in addition to your sign-in method."}
 	if !v.isPasskeyOrigin(v.user.PasskeyAddress) {
 		p.Sections = passkeyOriginSections(v, confirmPath)
 		return p, nil
 	}
 	p.Sections = []section{
 		{Form: &formSpec{URL: confirmPath, Passkey: passkeyModeConfirm, Hidden: passkeyHiddenFields(next), Button: "Use your passkey"}},
-		{Text: []string{"Have you lost it? An administrator can remove it, and you add a new one."}},
+		{Text: []string{"If you lost your passkey, ask an administrator to remove it, then add a new one."}},
 	}
 	return p, nil
 }
@@ -133,11 +133,11 @@ func confirmWithPasskey(v *request) (*page, error) {
 func passkeyOriginSections(v *request, page string) []section {
 	if v.user.PasskeyAddress == "" {
 		return []section{{Text: []string{
-			"Passkeys sign you in without a password. This appliance takes none yet: they need a DNS name that all its nodes share, and a certificate that " +
-				"browsers trust. Whoever runs it names it in sign_in.base_url of the configuration.",
+			"Passkeys are not enabled. They require a DNS name shared by all nodes and a certificate that " +
+				"browsers trust. An operator enables them by setting sign_in.base_url in the configuration file.",
 		}}}
 	}
-	return []section{{Text: []string{"Passkeys work at " + v.user.PasskeyAddress + " only."}, Buttons: []link{{Text: "Go there", URL: v.user.PasskeyAddress + page}}}}
+	return []section{{Text: []string{"Passkeys are valid only at " + v.user.PasskeyAddress + "."}, Buttons: []link{{Text: "Continue at that address", URL: v.user.PasskeyAddress + page}}}}
 }
 
 func addPasskeyPage(v *request) (*page, error) {
@@ -149,26 +149,27 @@ func addPasskeyPage(v *request) (*page, error) {
 }
 
 func addPasskeyForm(v *request, next string, submitted *formValues, why *alert) (*page, error) {
-	p := &page{Title: "Add a passkey", Alert: why, Lead: "It signs you in with your fingerprint, your face or the PIN of your device. No other site can ask for it."}
+	p := &page{Title: "Add a passkey", Alert: why, Lead: "A passkey lets you sign in with your fingerprint, face " +
+		"or device PIN. Other sites cannot use it."}
 	back := pageURL("account")
 	if v.user.PasskeyNeeded != "" {
-		p.Lead, back = "Your role needs a passkey. You can do everything else once you have one.", ""
+		p.Lead, back = "Your role requires a passkey. Add one to continue.", ""
 	}
 	if !v.isPasskeyOrigin(v.user.PasskeyAddress) {
 		p.Sections = passkeyOriginSections(v, addPasskeyPath)
 		return p, nil
 	}
-	fields := []field{{Name: "name", Label: "Name for it", Kind: textField, Required: true, Help: "Such as phone, or key on the ring."}}
+	fields := []field{{Name: "name", Label: "Passkey name", Kind: textField, Required: true, Help: "For example, phone or security key."}}
 	if v.user.User.HasPassword {
 		fields = append(fields, field{
 			Name: "password", Label: "Your password", Kind: passwordField, Required: v.user.Session.Passkey == "", Autocomplete: "current-password",
-			Help: "Not needed if you signed in with a passkey in the last ten minutes.",
+			Help: "Not required if you signed in with a passkey in the last 10 minutes.",
 		})
 	}
 	if submitted != nil {
 		fields = withSubmitted(fields, *submitted)
 	}
-	p.Sections = []section{{Form: &formSpec{URL: addPasskeyPath, Passkey: passkeyModeAdd, Hidden: passkeyHiddenFields(next), Fields: fields, Button: "Add it", CancelURL: back}}}
+	p.Sections = []section{{Form: &formSpec{URL: addPasskeyPath, Passkey: passkeyModeAdd, Hidden: passkeyHiddenFields(next), Fields: fields, Button: "Add passkey", CancelURL: back}}}
 	return p, nil
 }
 
@@ -192,7 +193,7 @@ func passkeySections(v *request) ([]section, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Columns: []string{"Name", "Made", "Last used", ""}, Empty: "None yet. Add one, and one more on another device in case you lose the first."}
+	t := &table{Columns: []string{"Name", "Created", "Last used", ""}, Empty: "No passkeys. Add one on each of two devices, in case you lose one."}
 	for _, k := range passkeys {
 		used := text("never")
 		if k.UsedAt != "" {
@@ -220,12 +221,12 @@ func passkeyName(v *request, id string) (string, error) {
 var passkeyOperations = []*operation{
 	{
 		name: "remove-passkey", permission: rbac.RemovePasskey, label: "Remove", title: "Remove the passkey “{}”", planName: "passkey.remove", targetName: passkeyName, returnURL: accountURL,
-		notice: "The passkey is good for nothing any more.",
+		notice: "The passkey was removed.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			v.console.sessions.Invalidate(v.sessionHash())
 			return outcome{}, v.api.RemovePasskey(v.ctx, id)
 		},
 	},
 	userOperation("remove-passkeys", rbac.RemovePasskeys, "user.passkeys-remove", "Remove passkeys", "Remove all passkeys of {}", "cryptoserve user remove-passkeys {}",
-		"They have no passkeys.", func(v *request, id string) error { return v.api.RemovePasskeys(v.ctx, id) }),
+		"The user's passkeys were removed.", func(v *request, id string) error { return v.api.RemovePasskeys(v.ctx, id) }),
 }

@@ -11,8 +11,9 @@ import (
 
 func policiesPage(v *request) (*page, error) {
 	t := &table{
-		Columns: []string{"Policy", "In force", "If it is not met", "Contexts", "What it is for"},
-		Empty:   "A policy is a rule that operations must meet, such as a strong algorithm for payment data.",
+		Columns: []string{"Policy", "Enabled", "On violation", "Contexts", "Description"},
+		Empty: "No policies found. A policy is a rule that operations must satisfy, such as a minimum algorithm " +
+			"strength for payment data.",
 	}
 	err := fillTable(v, t, v.api.AllPolicies, func(p *wire.Policy) []cell {
 		return []cell{linkCell(p.Name, "policies", p.Name), boolCell(p.Enabled), text(formatEnforcement(p.Enforcement)), listCell(p.Contexts, "all"), text(p.Description)}
@@ -27,7 +28,7 @@ func policiesPage(v *request) (*page, error) {
 }
 
 func formatEnforcement(e string) string {
-	return map[string]string{"enforce": "refuse", "warn": "allow, with a warning", "none": "allow, and record it"}[e]
+	return map[string]string{"enforce": "refuse", "warn": "allow and warn", "none": "allow and audit"}[e]
 }
 
 func policyPage(v *request) (*page, error) {
@@ -39,27 +40,29 @@ func policyPage(v *request) (*page, error) {
 		Title: p.Name, Parent: &link{Text: "Policies", URL: pageURL("policies")}, Lead: p.Description, Buttons: v.buttons(p.Name, "change-policy", "test-policy", "delete-policy"),
 		Sections: []section{
 			{Facts: []fact{
-				{"In force", boolCell(p.Enabled)}, {"If it is not met", text(formatEnforcement(p.Enforcement))}, {"Callers read", text(p.Message)},
-				{"Contexts", listCell(p.Contexts, "all")}, {"Operations", listCell(p.Operations, "all")}, {"Changed", timeCell(p.UpdatedAt)},
+				{"Enabled", boolCell(p.Enabled)}, {"On violation", text(formatEnforcement(p.Enforcement))}, {"Violation message", text(p.Message)},
+				{"Contexts", listCell(p.Contexts, "all")}, {"Operations", listCell(p.Operations, "all")}, {"Updated", timeCell(p.UpdatedAt)},
 			}},
-			{Title: "Rule", Code: &code{Label: "CEL: true lets the operation pass", Text: p.Expression}},
+			{Title: "Rule", Code: &code{Label: "CEL expression; the operation complies if it evaluates to true", Text: p.Expression}},
 		},
 	}, nil
 }
 
 func policyFields(p *wire.Policy) []field {
 	return []field{
-		{Name: "description", Label: "What it is for", Kind: textField, Value: p.Description},
-		{Name: "expression", Label: "Rule in CEL", Kind: textareaField, Required: true, Value: p.Expression, Help: "True lets the operation pass, such as: algorithm.security_bits >= 256"},
-		{Name: "enforcement", Label: "If it is not met", Kind: selectField, Choices: []choice{
+		{Name: "description", Label: "Description", Kind: textField, Value: p.Description},
+		{Name: "expression", Label: "CEL expression", Kind: textareaField, Required: true, Value: p.Expression, Help: "The operation complies if the " +
+			"expression is true. Example: algorithm.security_bits >= 256"},
+		{Name: "enforcement", Label: "On violation", Kind: selectField, Choices: []choice{
 			{Value: "warn", Label: formatEnforcement("warn"), Selected: p.Enforcement == "warn"},
 			{Value: "enforce", Label: formatEnforcement("enforce"), Selected: p.Enforcement == "enforce"},
 			{Value: "none", Label: formatEnforcement("none"), Selected: p.Enforcement == "none"},
 		}},
-		{Name: "message", Label: "What callers read then", Kind: textField, Value: p.Message},
-		{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "None is all."},
-		{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Such as crypto.encrypt, protect or process. None is all."},
-		{Name: "enabled", Label: "In force", Kind: checkboxField, Value: checkboxValue(p.Enabled)},
+		{Name: "message", Label: "Violation message for callers", Kind: textField, Value: p.Message},
+		{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "Comma-separated. Leave empty for all contexts."},
+		{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "For example, crypto.encrypt, " +
+			"protect or process. Leave empty for all operations."},
+		{Name: "enabled", Label: "Enabled", Kind: checkboxField, Value: checkboxValue(p.Enabled)},
 	}
 }
 
@@ -75,8 +78,8 @@ func policyURL(name string) string { return pageURL("policies", name) }
 
 var policyOperations = []*operation{
 	{
-		name: "create-policy", permission: rbac.CreatePolicy, label: "New policy", title: "Make a policy", button: "Make it",
-		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy create NAME", notice: "The policy is there.",
+		name: "create-policy", permission: rbac.CreatePolicy, label: "Create policy", title: "Create policy", button: "Create policy",
+		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy create NAME", notice: "The policy was created.",
 		fields: func(v *request, from string) ([]field, error) {
 			begin, err := defaultPolicy(v, from)
 			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true, Value: begin.Name}}, policyFields(begin)...), err
@@ -87,8 +90,8 @@ var policyOperations = []*operation{
 		},
 	},
 	{
-		name: "change-policy", permission: rbac.ChangePolicy, label: "Change", title: "Change {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
-		notice: "Saved. Every node goes by it.",
+		name: "change-policy", permission: rbac.ChangePolicy, label: "Edit", title: "Edit {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
+		notice: "The policy was saved and applies on all nodes.",
 		fields: func(v *request, name string) ([]field, error) {
 			p, err := v.api.Policy(v.ctx, name)
 			return policyFields(&p), err
@@ -100,28 +103,28 @@ var policyOperations = []*operation{
 	},
 	{
 		name: "delete-policy", permission: rbac.DeletePolicy, label: "Delete", title: "Delete {}", planName: "policy.delete", returnURL: func(string) string { return pageURL("policies") },
-		command: "cryptoserve policy delete {} --yes", notice: "The policy is gone.",
+		command: "cryptoserve policy delete {} --yes", notice: "The policy was deleted.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeletePolicy(v.ctx, name)
 		},
 	},
 	{
-		name: "test-policy", permission: rbac.TestPolicy, label: "Try", title: "What would policies make of an operation?", button: "Try it",
-		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy test --context NAME --operation ACTION", notice: "Nothing was done but this trial",
+		name: "test-policy", permission: rbac.TestPolicy, label: "Test", title: "Test an operation against the policies", button: "Run test",
+		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy test --context NAME --operation ACTION", notice: "Policy test result (dry run)",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "context", Label: "Context", Kind: textField, Required: true},
 				{Name: "operation", Label: "Operation", Kind: textField, Required: true, Value: "crypto.encrypt"},
-				{Name: "application", Label: "Id of an application", Kind: textField, Help: "Without one, grants do not count."},
-				{Name: "algorithm", Label: "Algorithm", Kind: textField, Help: "None is that of the context."},
-				{Name: "expression", Label: "A rule to try that is not saved", Kind: textareaField},
+				{Name: "application", Label: "Application ID", Kind: textField, Help: "If empty, grants are not checked."},
+				{Name: "algorithm", Label: "Algorithm", Kind: textField, Help: "Defaults to the context's algorithm."},
+				{Name: "expression", Label: "Additional CEL expression to test (not saved)", Kind: textareaField},
 			}, nil
 		},
 		run: testPolicy,
 	},
 	{
-		name: "replay-policy", permission: rbac.ReplayPolicy, label: "Try on past calls", after: "test-policy", title: "Which past calls would it have refused?", button: "Try it",
-		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy replay FILE --since 7d", notice: "Nothing was done but this trial",
+		name: "replay-policy", permission: rbac.ReplayPolicy, label: "Replay past requests", after: "test-policy", title: "Replay past requests against a policy", button: "Run replay",
+		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy replay FILE --since 7d", notice: "Policy replay result (dry run)",
 		fields: func(v *request, name string) ([]field, error) {
 			var p wire.Policy
 			var err error
@@ -129,10 +132,10 @@ var policyOperations = []*operation{
 				p, err = v.api.Policy(v.ctx, name)
 			}
 			return []field{
-				{Name: "expression", Label: "The rule", Kind: textareaField, Required: true, Value: p.Expression, Help: "Change it as you like: it is not saved."},
-				{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "Those that it is for; empty is all."},
-				{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Likewise."},
-				{Name: "days", Label: "Calls of so many days", Kind: numberField, Value: "7"},
+				{Name: "expression", Label: "CEL expression", Kind: textareaField, Required: true, Value: p.Expression, Help: "Changes made here are not saved."},
+				{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "Comma-separated. Leave empty for all contexts."},
+				{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Comma-separated. Leave empty for all operations."},
+				{Name: "days", Label: "Period to replay (days)", Kind: numberField, Value: "7"},
 			}, err
 		},
 		run: replayPolicy,
@@ -143,7 +146,7 @@ var policyOperations = []*operation{
 func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	days, err := f.number("days")
 	if err == nil && (days < 1 || days > 3650) {
-		err = &fieldError{"days", "is not between 1 and 3650"}
+		err = &fieldError{"days", "must be between 1 and 3650"}
 	}
 	if err != nil {
 		return outcome{}, err
@@ -155,7 +158,7 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	t := &table{Columns: []string{"Who", "Did", "Context", "Calls", "First", "Last", "Why there is no answer"}, Empty: "None that it would refuse."}
+	t := &table{Columns: []string{"Subject", "Action", "Context", "Requests", "First", "Last", "Evaluation error"}, Empty: "No request would have been denied."}
 	calls := 0
 	for _, u := range r.Unmet {
 		calls += u.Calls
@@ -165,19 +168,19 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 		}
 		t.Rows = append(t.Rows, []cell{who, text(u.Action), text(u.Context), countCell(u.Calls), timeCell(u.First), timeCell(u.Last), text(u.Error)})
 	}
-	verdict := alert{Level: "good", Lines: []string{"It would have refused none of " + plural(r.Judged, "call") + "."}}
+	verdict := alert{Level: "good", Lines: []string{"The policy would have denied none of " + plural(r.Judged, "call") + "."}}
 	if calls > 0 {
-		verdict = alert{Level: "warn", Lines: []string{"It would have refused " + groupDigits(strconv.Itoa(calls)) + " of " + plural(r.Judged, "call") + "."}}
+		verdict = alert{Level: "warn", Lines: []string{"The policy would have denied " + groupDigits(strconv.Itoa(calls)) + " of " + plural(r.Judged, "call") + "."}}
 	}
 	if r.RefusedAlready > 0 {
-		verdict.Lines = append(verdict.Lines, "Saved policies refuse "+plural(r.RefusedAlready, "other call")+" by now, whatever this one says.")
+		verdict.Lines = append(verdict.Lines, "Existing policies already deny "+plural(r.RefusedAlready, "other request")+".")
 	}
 	for _, l := range r.Lacking {
-		verdict.Lines = append(verdict.Lines, plural(l.Calls, "more call")+" cannot be judged: nothing has "+l.Input+" of them any more.")
+		verdict.Lines = append(verdict.Lines, plural(l.Calls, "additional request")+" could not be evaluated because the input "+l.Input+" is no longer available.")
 	}
 	alerts := append([]alert{verdict}, missingLogAlerts(r.Missing)...)
 	if r.Next != "" {
-		alerts = append(alerts, alert{Level: "notice", Lines: []string{"There was time back to " + timeCell(r.SearchedTo).Text + ". The command line looks further."}})
+		alerts = append(alerts, alert{Level: "notice", Lines: []string{"The replay reached its time limit at " + timeCell(r.SearchedTo).Text + ". Use the CLI to replay older requests."}})
 	}
 	return outcome{sections: []section{{Alerts: alerts, Table: t}}}, nil
 }
@@ -189,11 +192,11 @@ func testPolicy(v *request, _ string, f formValues) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	verdict := alert{Level: "good", Lines: []string{"It would be allowed, with " + r.Algorithm + "."}}
+	verdict := alert{Level: "good", Lines: []string{"The operation would be allowed and would use " + r.Algorithm + "."}}
 	if !r.Allowed {
-		verdict = alert{Level: "bad", Lines: []string{"It would be refused. " + sentence(r.Reason)}}
+		verdict = alert{Level: "bad", Lines: []string{"The operation would be denied. " + sentence(r.Reason)}}
 	}
-	t := &table{Columns: []string{"Policy", "Met", "If not", "Why there is no answer"}, Empty: "No policy is in force there."}
+	t := &table{Columns: []string{"Policy", "Satisfied", "On violation", "Evaluation error"}, Empty: "No policy applies to this operation."}
 	for _, d := range r.Decisions {
 		t.Rows = append(t.Rows, []cell{text(d.Policy), boolCell(d.Met), text(formatEnforcement(d.Enforcement)), text(d.Error)})
 	}
@@ -203,12 +206,12 @@ func testPolicy(v *request, _ string, f formValues) (outcome, error) {
 // defaultPoliciesSection lists the built-in policy templates.
 func defaultPoliciesSection(v *request) (section, error) {
 	defaults, err := v.api.PolicyDefaults(v.ctx)
-	t := &table{Columns: []string{"Policy", "What it is for", ""}}
+	t := &table{Columns: []string{"Policy", "Description", ""}}
 	for i := range defaults {
 		d := &defaults[i]
 		t.Rows = append(t.Rows, []cell{text(d.Name), text(d.Description), {Buttons: v.buttons(d.Name, "create-policy")}})
 	}
-	return section{Title: "To begin with", Text: []string{"None of these is in force until somebody makes it."}, Table: t}, err
+	return section{Title: "Templates", Text: []string{"A template has no effect until you create a policy from it."}, Table: t}, err
 }
 
 // defaultPolicy returns the initial form values for a new policy: the named template, or an empty policy.

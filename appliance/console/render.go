@@ -118,8 +118,8 @@ func (c *Console) render(v *request, status int, p *page) {
 		buffers.Put(out)
 	}()
 	if err := c.assets.layout.Execute(out, f); err != nil {
-		c.log.Error("page failed", "path", v.r.URL.Path, "error", err)
-		http.Error(v.w, "The page could not be made. The node's log says why.", http.StatusInternalServerError)
+		c.log.Error("failed to render console page", "path", v.r.URL.Path, "error", err)
+		http.Error(v.w, "The page could not be rendered. See the node's log for details.", http.StatusInternalServerError)
 		return
 	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -23,15 +23,15 @@ type (
 // searchPage finds resources by name prefix, key ID or audit receipt.
 func searchPage(v *request) (*page, error) {
 	wanted := v.query("q")
-	p := &page{Title: "Search", Lead: "Names that begin with “" + wanted + "”."}
+	p := &page{Title: "Search", Lead: "Results for names that start with “" + wanted + "”."}
 	if wanted == "" {
-		p.Lead = "Type the beginning of a name above, or a whole id."
+		p.Lead = "Enter a name prefix, key ID or audit receipt in the search box."
 		return p, nil
 	}
-	t := &table{Columns: []string{"Name", "What it is"}, Empty: "Nothing that you may see has such a name."}
+	t := &table{Columns: []string{"Name", "Type"}, Empty: "No results."}
 	if strings.Count(wanted, "/") == 2 && strings.HasPrefix(wanted, "node_") {
 		t.Rows = append(t.Rows, []cell{{Text: wanted, URL: pageURL("audit",
-			"record") + "?receipt=" + url.QueryEscape(wanted)}, text("receipt of an answer")})
+			"record") + "?receipt=" + url.QueryEscape(wanted)}, text("audit record")})
 	}
 	if strings.HasPrefix(wanted, "key_") {
 		t.Rows = append(t.Rows, []cell{linkCell(wanted, "versions", wanted), text("key version")})

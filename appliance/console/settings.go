@@ -13,23 +13,23 @@ func settingsPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	approvals := &table{Columns: []string{"Act", "People who must agree"}, Empty: "One person alone can do everything that their role allows."}
+	approvals := &table{Columns: []string{"Operation", "Approvals required"}, Empty: "No operations require approval."}
 	for _, r := range s.Approvals {
 		approvals.Rows = append(approvals.Rows, []cell{text(r.Act), countCell(r.Approvers)})
 	}
 	budget := "none"
 	if b := s.DecryptBudget; b != nil {
-		budget = groupDigits(strconv.Itoa(int(b.Records))) + " records, " + sizeCell(int64(b.Bytes)).Text + " in " + plural(int(b.Seconds), "second")
+		budget = groupDigits(strconv.Itoa(int(b.Records))) + " records, " + sizeCell(int64(b.Bytes)).Text + " per " + plural(int(b.Seconds), "second")
 	}
 	return &page{
 		Title: "Limits and approvals", Buttons: v.buttons("", "change-settings"),
 		Sections: []section{
 			{Title: "Limits", Facts: []fact{
-				{"Each network address", text(formatRate(s.AddressRate))}, {"Each application and person", text(formatRate(s.SubjectRate))}, {"Each context", text(formatRate(s.ContextRate))},
-				{"What an application may decrypt in a context", text(budget)}, {"Key versions wait for their destruction", text(plural(waitDaysOrDefault(s.DestroyWaitDays), "day"))},
-				{"Roles that need a passkey", listCell(s.PasskeyRoles, "none")},
+				{"Rate limit per source address", text(formatRate(s.AddressRate))}, {"Rate limit per application or user", text(formatRate(s.SubjectRate))}, {"Rate limit per context", text(formatRate(s.ContextRate))},
+				{"Decryption budget per application and context", text(budget)}, {"Key destruction waiting period", text(plural(waitDaysOrDefault(s.DestroyWaitDays), "day"))},
+				{"Roles that require a passkey", listCell(s.PasskeyRoles, "none")},
 			}},
-			{Title: "Acts that others must approve", Table: approvals},
+			{Title: "Operations that require approval", Table: approvals},
 		},
 	}, nil
 }
@@ -46,15 +46,15 @@ func formatRate(r wire.Rate) string {
 	if r.PerSecond == 0 {
 		return "no limit"
 	}
-	return groupDigits(strconv.Itoa(int(r.PerSecond))) + " calls a second, " + groupDigits(strconv.Itoa(int(r.Burst))) + " at once"
+	return groupDigits(strconv.Itoa(int(r.PerSecond))) + " requests/s, burst " + groupDigits(strconv.Itoa(int(r.Burst))) + " at once"
 }
 
 // approvable lists the operations that can be configured to require approval.
 var approvable = []string{"key.destroy", "tenant.delete", "settings.change"}
 
 var settingsOperations = []*operation{{
-	name: "change-settings", permission: rbac.ChangeSettings, label: "Change", title: "Change limits and approvals", button: "Save", planName: "settings.change",
-	command: "cryptoserve settings set FILE", returnURL: func(string) string { return pageURL("settings") }, notice: "Saved. Every node goes by it.",
+	name: "change-settings", permission: rbac.ChangeSettings, label: "Edit", title: "Edit limits and approvals", button: "Save", planName: "settings.change",
+	command: "cryptoserve settings set FILE", returnURL: func(string) string { return pageURL("settings") }, notice: "The settings were saved and apply on all nodes.",
 	fields: func(v *request, _ string) ([]field, error) {
 		s, err := v.api.Settings(v.ctx)
 		if err != nil {
@@ -64,9 +64,9 @@ var settingsOperations = []*operation{{
 			return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(value)}
 		}
 		fields := []field{
-			number("subject", "Calls a second of each application and person", int(s.SubjectRate.PerSecond)), number("subject-burst", "and at once", int(s.SubjectRate.Burst)),
-			number("context", "Calls a second in each context", int(s.ContextRate.PerSecond)), number("context-burst", "and at once", int(s.ContextRate.Burst)),
-			number("wait", "Days that key versions wait for their destruction", waitDaysOrDefault(s.DestroyWaitDays)),
+			number("subject", "Rate limit per application or user (requests/s)", int(s.SubjectRate.PerSecond)), number("subject-burst", "Burst per application or user", int(s.SubjectRate.Burst)),
+			number("context", "Rate limit per context (requests/s)", int(s.ContextRate.PerSecond)), number("context-burst", "Burst per context", int(s.ContextRate.Burst)),
+			number("wait", "Key destruction waiting period (days)", waitDaysOrDefault(s.DestroyWaitDays)),
 		}
 		for _, name := range approvable {
 			needed := 0
@@ -75,13 +75,15 @@ var settingsOperations = []*operation{{
 					needed = r.Approvers
 				}
 			}
-			fields = append(fields, number("approvers-"+name, "People who must agree to "+name, needed))
+			fields = append(fields, number("approvers-"+name, "Approvals required for "+name, needed))
 		}
-		fields[len(fields)-1].Help = "As many as for any other act, or one person could take the rules away and act alone."
+		fields[len(fields)-1].Help = "Require at least as many as for any other operation. Otherwise one user " +
+			"could remove the approval rules."
 		if v.user.PasskeyAddress != "" {
 			fields = append(fields, field{
-				Name: passkeyRoles, Label: "Roles that need a passkey", Kind: multiSelectField, Choices: choices(s.PasskeyRoles, roleNames(directory.Roles)...),
-				Help: "Their people can do nothing without one, from now on. Sign in with a passkey yourself first.",
+				Name: passkeyRoles, Label: "Roles that require a passkey", Kind: multiSelectField, Choices: choices(s.PasskeyRoles, roleNames(directory.Roles)...),
+				Help: "Takes effect immediately: users with these roles cannot work without a passkey. Sign in " +
+					"with a passkey before you enable this.",
 			})
 		}
 		return append(fields, reasonField(false)), nil
@@ -139,7 +141,7 @@ func algorithmsPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Columns: []string{"Algorithm", "For", "Security", "Quantum-safe", "Approved by FIPS", "Protects here", "Source"}}
+	t := &table{Columns: []string{"Algorithm", "Class", "Security strength", "Quantum-safe", "FIPS-approved", "Allowed for new data", "Standard"}}
 	for _, a := range algorithms {
 		t.Rows = append(t.Rows, []cell{
 			text(a.Name), text(a.Class), text(strconv.Itoa(a.SecurityBits) + " bits"), boolCell(a.QuantumSafe), text(a.ApprovedAlgorithm), boolCell(a.Protect), text(a.Source),
@@ -147,7 +149,7 @@ func algorithmsPage(v *request) (*page, error) {
 	}
 	return &page{Title: "Algorithms and FIPS", Sections: []section{
 		{Title: "FIPS 140", Facts: []fact{
-			{"Mode", text(fips.Mode)}, {"Go Cryptographic Module", text(fips.Module)}, {"Validated", boolCell(fips.ValidatedModule)}, {"Token", text(fips.Token)},
+			{"Mode", text(fips.Mode)}, {"Go Cryptographic Module", text(fips.Module)}, {"Validated", boolCell(fips.ValidatedModule)}, {"HSM", text(fips.Token)},
 		}},
 		{Title: "Algorithms", Table: t},
 	}}, nil

@@ -167,24 +167,26 @@ func (s *setupWizard) codePage(v *request) (*page, error) {
 		return s.codeForm(nil), nil
 	}
 	return s.codeForm(&alert{
-		Level: "warn", Lines: []string{"Nothing was done: the setup code that you gave no longer holds."},
-		Next: "The node has a new one after each start, and after a day.",
+		Level: "warn", Lines: []string{"Your setup code is no longer valid. No changes were made."},
+		Next: "The node generates a new code at every start and after 24 hours.",
 	}), nil
 }
 
 func (s *setupWizard) codeForm(why *alert) *page {
 	return &page{
-		Title: "Set up this node", Lead: "It waits for its first run.", Alert: why, Wide: true,
+		Title: "Set up this node", Lead: "This node has not been set up yet. Enter its setup code to begin.", Alert: why, Wide: true,
 		Sections: []section{
-			{Form: &formSpec{URL: setupPath + "/code", Button: "Begin", Fields: []field{{
+			{Form: &formSpec{URL: setupPath + "/code", Button: "Continue", Fields: []field{{
 				Name: "code", Label: "Setup code", Kind: textField, Required: true,
-				Help: "It stands in setup.json in the data directory of the node, /var/lib/cryptoserve as a rule. Root may read it there.",
+				Help: "Read the code as root from setup.json in the node's data directory (by default " +
+					"/var/lib/cryptoserve).",
 			}}}},
 			{
-				Title: "Is this your node?",
+				Title: "Verify the node's certificate",
 				Text: []string{
-					"Nobody has signed its certificate yet, so your browser warns of it. Before you type the code, look at the certificate in the browser: " +
-						"its SHA-256 fingerprint must be the one that the node has written into its journal, too.",
+					"The node uses a self-signed certificate until it is set up, so your browser shows a warning. " +
+						"Before you enter the code, check that the certificate's SHA-256 fingerprint in your " +
+						"browser matches the one in the node's log.",
 				},
 				Facts: []fact{{"Certificate fingerprint", mono(s.fingerprint)}},
 			},
@@ -198,7 +200,7 @@ func (s *setupWizard) submitCode(v *request) (*page, error) {
 	_, err := s.api.WithToken(client.StaticToken(code)).SetupPlace(v.ctx)
 	if isInvalidSetupCode(err) || errors.Is(err, client.ErrNoToken) {
 		return s.renderRejection(v, http.StatusUnauthorized, s.codeForm(&alert{
-			Level: "bad", Lines: []string{"This is not the setup code of this node."}, Next: "Copy what stands after \"code\" in its setup.json.",
+			Level: "bad", Lines: []string{"The setup code is incorrect."}, Next: "Copy the value of \"code\" from the node's setup.json.",
 		}))
 	}
 	if err != nil {

@@ -30,7 +30,7 @@ type checkedAnswers struct {
 func (s *setupWizard) questionsPage(v *request, b *setupSession) (*page, error) {
 	p := questionsForm(b, s.inProgressAlert(b))
 	if b.provisioned != nil && !s.replaced(b) {
-		p.Buttons = []link{{Text: "Go on where you were", URL: setupPath + "/papers", Primary: true}}
+		p.Buttons = []link{{Text: "Resume setup", URL: setupPath + "/papers", Primary: true}}
 	}
 	return p, nil
 }
@@ -44,22 +44,25 @@ func (s *setupWizard) inProgressAlert(b *setupSession) *alert {
 		return nil
 	case b.provisioned != nil && s.latest.Cluster == b.provisioned.Cluster:
 		return &alert{
-			Level: "notice", Lines: []string{"The node is made, and waits until you have written down what it shows."},
-			Next: "Other answers make it anew, and what you have written down is worthless then.",
+			Level: "notice", Lines: []string{"The node is provisioned and is waiting for you to record its secrets."},
+			Next: "Submitting different settings provisions the node again and invalidates any passwords and " +
+				"shares that you have recorded.",
 		}
 	default:
 		return &alert{
-			Level: "warn", Lines: []string{"The node was made in another browser, and was not started yet."},
-			Next: "Go on there. If that is not possible, answer here: the node is made anew, and what the other browser showed is worthless.",
+			Level: "warn", Lines: []string{"The node was provisioned from another browser and has not been started."},
+			Next: "Continue in that browser if you can. Continuing here provisions the node again and invalidates " +
+				"the secrets shown there.",
 		}
 	}
 }
 
 func questionsForm(b *setupSession, why *alert) *page {
 	return &page{
-		Title: "Set up this node", Lead: "It becomes the first one of a cluster. Every answer is tried before anything is made.", Alert: why,
-		Buttons:  []link{{Text: "It joins a cluster instead", URL: setupPath + "/join"}},
-		Sections: []section{{Form: &formSpec{URL: setupPath, Button: "Check the answers", Fields: questionFields(interview.Questions(b.host), b.answers)}}},
+		Title: "Set up this node", Lead: "Set up the first node of a new cluster. All settings are validated " +
+			"before any changes are made.", Alert: why,
+		Buttons:  []link{{Text: "Join an existing cluster", URL: setupPath + "/join"}},
+		Sections: []section{{Form: &formSpec{URL: setupPath, Button: "Validate settings", Fields: questionFields(interview.Questions(b.host), b.answers)}}},
 	}
 }
 
@@ -75,8 +78,9 @@ func questionFields(questions []interview.Question, submitted url.Values) []fiel
 	}
 	if interview.QuestionFor(questions, interview.Custodians) != nil {
 		fields = append(fields, field{
-			Name: ceremonyField, Label: "Text of a ceremony.pem", Kind: textareaField,
-			Help: "Only if custodians have their shares already, of a ceremony on a machine without a network. It counts instead of the choice above.",
+			Name: ceremonyField, Label: "Contents of ceremony.pem", Kind: textareaField,
+			Help: "Only if the custodians already received their shares in an offline key ceremony. Overrides the " +
+				"custodians setting above.",
 		})
 	}
 	if submitted != nil {
@@ -148,19 +152,19 @@ func reviewForm(b *setupSession, why *alert) *page {
 	in := &b.checked.in
 	custodians := in.Custodians
 	if strings.Contains(custodians, "\n") {
-		custodians = "those of the ceremony.pem"
+		custodians = "from ceremony.pem"
 	}
 	facts := []fact{{"Owners", listCell(in.Owners, "none")}, {"Custodians", text(custodians)}}
 	for _, q := range interview.Settings(b.host) {
 		facts = append(facts, fact{q.Name, text(cmp.Or(formValues{b.answers}.text(q.Field), q.Default))})
 	}
 	return &page{
-		Title: "Make this node?", Parent: &link{Text: "Change the answers", URL: setupPath}, Alert: why,
-		Lead: "The node can take every answer. Making it takes some seconds, with some HSMs minutes.",
+		Title: "Review settings", Parent: &link{Text: "Edit settings", URL: setupPath}, Alert: why,
+		Lead: "All settings are valid. Provisioning takes a few seconds, or several minutes with some HSMs.",
 		Sections: []section{
-			{Title: "Good to know", Text: noteLines(b.checked.notes)},
-			{Title: "Your answers", Facts: facts, Form: &formSpec{
-				URL: setupPath + "/make", Hidden: []field{{Name: "plan", Value: b.checked.plan}}, Button: "Make the node",
+			{Title: "Notes", Text: noteLines(b.checked.notes)},
+			{Title: "Settings", Facts: facts, Form: &formSpec{
+				URL: setupPath + "/make", Hidden: []field{{Name: "plan", Value: b.checked.plan}}, Button: "Provision node",
 			}},
 		},
 	}
@@ -181,7 +185,8 @@ func (s *setupWizard) provision(v *request, b *setupSession) (*page, error) {
 	}
 	if b.checked.plan != v.r.PostForm.Get("plan") {
 		return s.renderRejection(v, http.StatusConflict, reviewForm(b, &alert{
-			Level: "warn", Lines: []string{"Nothing was made: the answers were changed since, perhaps in another window. These count now."},
+			Level: "warn", Lines: []string{"The settings have changed, possibly in another window, so the node " +
+				"was not provisioned. Review the current settings below."},
 		}))
 	}
 	// Continue if the browser disconnects, so that the result is available when it reconnects.
@@ -190,7 +195,7 @@ func (s *setupWizard) provision(v *request, b *setupSession) (*page, error) {
 		s.setProvisioned(b, nil)
 	}
 	if why := answersAlert(interview.Questions(b.host), err); why != nil {
-		why.Next = "Nothing is kept of this. Change the answers, or try again."
+		why.Next = "All changes were rolled back. Edit the settings or try again."
 		return s.renderRejection(v, http.StatusBadRequest, reviewForm(b, why))
 	}
 	if err != nil {

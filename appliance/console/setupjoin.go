@@ -18,16 +18,18 @@ func (s *setupWizard) joinPage(_ *request, b *setupSession) (*page, error) {
 func joinForm(b *setupSession, why *alert) *page {
 	fields := []field{{
 		Name: "invitation", Label: "Invitation", Kind: textareaField, Required: true,
-		Help: "An operator of the cluster gets one under Nodes in the console, or with 'cryptoserve cluster invite'. It is good for one node.",
+		Help: "A cluster operator creates an invitation on the Nodes page or with 'cryptoserve cluster invite'. " +
+			"Each invitation admits one node.",
 	}}
 	if b.answers != nil {
 		fields = withSubmitted(fields, formValues{b.answers})
 	}
 	return &page{
-		Title: "Join a cluster", Lead: "This node gets the keys of a cluster that there is, once an operator has let it in.", Alert: why,
-		Buttons: []link{{Text: "It is the first node instead", URL: setupPath}},
+		Title: "Join a cluster", Lead: "Add this node to an existing cluster. It receives the cluster keys after " +
+			"an operator approves the request.", Alert: why,
+		Buttons: []link{{Text: "Create a new cluster", URL: setupPath}},
 		Sections: []section{{Form: &formSpec{
-			URL: setupPath + "/join", Button: "Ask to join", Fields: append(fields, questionFields(interview.Settings(b.host), b.answers)...),
+			URL: setupPath + "/join", Button: "Request to join", Fields: append(fields, questionFields(interview.Settings(b.host), b.answers)...),
 		}}},
 	}
 }
@@ -64,25 +66,27 @@ func (s *setupWizard) joiningPage(v *request, b *setupSession) (*page, error) {
 	if now.State == wire.JoinJoined {
 		return s.redirectToSignIn(v)
 	}
-	p := &page{Title: "This node asks to join", Lead: "This page looks again by itself, and ends at the sign-in."}
+	p := &page{Title: "Waiting for approval", Lead: "This page refreshes automatically and opens the sign-in " +
+		"page when the node has joined."}
 	if v.query("still") == "" {
 		v.w.Header().Set("Refresh", joinRefreshSeconds)
-		p.Buttons = []link{{Text: "Keep the page still", URL: setupPath + "/joining?still=yes"}}
+		p.Buttons = []link{{Text: "Pause automatic refresh", URL: setupPath + "/joining?still=yes"}}
 	} else {
-		p.Lead, p.Buttons = "", []link{{Text: "Look again", URL: setupPath + "/joining"}}
+		p.Lead, p.Buttons = "", []link{{Text: "Refresh", URL: setupPath + "/joining"}}
 	}
 	if now.Fingerprint == "" {
-		p.Sections = []section{{Text: []string{"It has not reached the cluster yet."}}}
+		p.Sections = []section{{Text: []string{"The node has not reached the cluster yet."}}}
 		return p, nil
 	}
 	p.Sections = []section{{
-		Title: "An operator lets it in", Text: []string{
-			"In the console of the cluster they open Nodes, and compare these digits with what they see there. Read them out on the telephone, or " +
-				"in any way that the network between the two machines cannot change.",
-			"The node has a certificate of the cluster then, so your browser may warn once more.",
+		Title: "Ask an operator to approve the request", Text: []string{
+			"The operator opens the Nodes page in the cluster's console and verifies this fingerprint. Share it " +
+				"out of band, for example by phone, so that an attacker on the network cannot alter it.",
+			"After joining, the node uses a certificate issued by the cluster, so your browser may show another " +
+				"warning.",
 		},
-		Facts: []fact{{"Fingerprint", mono(formatFingerprint(now.Fingerprint))}, {"Join", mono(now.Join)}},
-		Code:  &code{Label: "On the command line", Text: "cryptoserve cluster approve " + now.Join + " '" + formatFingerprint(now.Fingerprint) + "'"},
+		Facts: []fact{{"Fingerprint", mono(formatFingerprint(now.Fingerprint))}, {"Join request ID", mono(now.Join)}},
+		Code:  &code{Label: "Equivalent CLI command", Text: "cryptoserve cluster approve " + now.Join + " '" + formatFingerprint(now.Fingerprint) + "'"},
 	}}
 	return p, nil
 }

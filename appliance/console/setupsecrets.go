@@ -34,43 +34,45 @@ func (s *setupWizard) secretsPage(v *request, b *setupSession) (*page, error) {
 func (s *setupWizard) secretsForm(b *setupSession, why *alert) *page {
 	if why == nil && s.replaced(b) {
 		why = &alert{
-			Level: "bad", Lines: []string{"The node was made anew in another browser. What stands here is worthless: destroy what you have printed."},
-			Next: "Go on there.",
+			Level: "bad", Lines: []string{"The node was provisioned again from another browser. The secrets on " +
+				"this page are no longer valid; destroy any printed copies."},
+			Next: "Continue in the other browser.",
 		}
 	}
 	r := b.provisioned
-	passwords := section{Title: "First passwords", Text: []string{"Each owner signs in with theirs, and changes it then."}}
+	passwords := section{Title: "Initial passwords", Text: []string{"Each owner signs in with their initial password and then changes it."}}
 	for _, o := range r.Owners {
 		passwords.Facts = append(passwords.Facts, fact{o.Name, mono(o.Password)})
 	}
 	p := &page{
-		Title: "Write this down", Parent: &link{Text: "The answers", URL: setupPath}, Alert: why,
-		Lead: "The node is made and not started yet. What stands here is shown until you start it, and never again. If the node restarts before, " +
-			"begin again, and destroy what you have printed.",
+		Title: "Record the secrets", Parent: &link{Text: "Settings", URL: setupPath}, Alert: why,
+		Lead: "The node is provisioned but not started. These secrets cannot be shown again after you start it. " +
+			"If the node restarts first, repeat the setup and destroy any printed copies.",
 		Sections: []section{passwords},
 	}
 	if len(r.Shares) > 0 {
-		shares := &table{Columns: []string{"Paper", "State"}}
+		shares := &table{Columns: []string{"Share", "Status"}}
 		for i := range r.Shares {
 			is := stateCell("waiting")
-			if is.Text = "not opened yet"; r.opened[i] {
+			if is.Text = "not viewed"; r.opened[i] {
 				is = stateCell("done")
 				is.Text = "opened"
 			}
 			shares.Rows = append(shares.Rows, []cell{{Text: shareTitle(r, i), URL: setupPath + "/papers/" + strconv.Itoa(i+1)}, is})
 		}
-		p.Sections = append(p.Sections, section{Title: "Papers for the custodians", Table: shares, Text: []string{
-			"Open each with its custodian alone, who prints it or writes it down. Whoever has enough of them and a backup can read everything.",
+		p.Sections = append(p.Sections, section{Title: "Custodian shares", Table: shares, Text: []string{
+			"Open each share with only its custodian present, who prints it or writes it down. Anyone with the " +
+				"threshold number of shares and a backup can decrypt all data.",
 		}})
 	}
 	if r.Invitation != "" {
 		p.Sections = append(p.Sections, section{
-			Title: "Invitation for the next node", Text: []string{"One node can join with it, until " + timeCell(r.InvitationEnds).Text + "."},
+			Title: "Invitation for the next node", Text: []string{"This invitation admits one node and expires " + timeCell(r.InvitationEnds).Text + "."},
 			Code: &code{Label: "Invitation", Text: r.Invitation},
 		})
 	}
-	p.Sections = append(p.Sections, section{Form: &formSpec{URL: setupPath + "/papers", Button: "Go on", Fields: []field{
-		{Name: "kept", Label: "All of this is written down or printed, and checked", Kind: checkboxField, Required: true},
+	p.Sections = append(p.Sections, section{Form: &formSpec{URL: setupPath + "/papers", Button: "Continue", Fields: []field{
+		{Name: "kept", Label: "I have recorded and checked all passwords and shares", Kind: checkboxField, Required: true},
 	}}})
 	return p
 }
@@ -96,9 +98,9 @@ func (s *setupWizard) sharePage(v *request, b *setupSession) (*page, error) {
 	}
 	b.provisioned.opened[n-1] = true
 	return &page{
-		Title: shareTitle(b.provisioned, n-1), Parent: &link{Text: "All papers", URL: setupPath + "/papers"},
-		Lead:     "For one custodian alone: print this page, or write it down, and compare each group of digits.",
-		Sections: []section{{Code: &code{Label: "Keep it in an envelope, away from the others.", Text: b.provisioned.Shares[n-1]}}},
+		Title: shareTitle(b.provisioned, n-1), Parent: &link{Text: "All shares", URL: setupPath + "/papers"},
+		Lead:     "For one custodian only. Print this page, or copy it by hand and check each group of digits.",
+		Sections: []section{{Code: &code{Label: "Store this share in an envelope, separately from the other shares.", Text: b.provisioned.Shares[n-1]}}},
 	}, nil
 }
 
@@ -111,11 +113,11 @@ func (s *setupWizard) confirmSecrets(v *request, b *setupSession) (*page, error)
 	switch {
 	case missing >= 0:
 		return s.renderRejection(v, http.StatusBadRequest, s.secretsForm(b, &alert{
-			Level: "bad", Lines: []string{shareTitle(b.provisioned, missing) + " was not opened yet, so nobody has it."},
+			Level: "bad", Lines: []string{shareTitle(b.provisioned, missing) + " has not been viewed. Give it to its custodian before you continue."},
 		}))
 	case !(formValues{v.r.PostForm}).checked("kept"):
 		return s.renderRejection(v, http.StatusBadRequest, s.secretsForm(b, &alert{
-			Level: "bad", Lines: []string{"Say that all of this is written down: it cannot be shown again."},
+			Level: "bad", Lines: []string{"Confirm that you have recorded all secrets. They cannot be shown again."},
 		}))
 	}
 	b.provisioned.confirmed = true
@@ -133,33 +135,37 @@ func (s *setupWizard) recordPage(v *request, b *setupSession) (*page, error) {
 		owners = append(owners, o.Name)
 	}
 	p := &page{
-		Title: "Record of the first run", Parent: &link{Text: "What was to be written down", URL: setupPath + "/papers"},
-		Lead: "Print it and put it away. Nothing in it is secret.",
+		Title: "Setup record", Parent: &link{Text: "Secrets", URL: setupPath + "/papers"},
+		Lead: "Print this page for your records. It contains no secrets.",
 		Sections: []section{
 			{Facts: []fact{
-				{"Node", text(r.Name + ", " + r.Node)}, {"Cluster", text(r.Cluster)}, {"Made", timeCell(r.MadeAt)}, {"Address", text(r.Server)},
-				{"Check value of the master key", mono(r.MasterKCV)}, {"FIPS", text(r.FIPS)}, {"Owners", listCell(owners, "none")},
+				{"Node", text(r.Name + ", " + r.Node)}, {"Cluster", text(r.Cluster)}, {"Created", timeCell(r.MadeAt)}, {"Address", text(r.Server)},
+				{"Master key check value", mono(r.MasterKCV)}, {"FIPS", text(r.FIPS)}, {"Owners", listCell(owners, "none")},
 				{"Custodians", text(r.Custodians)}, {"Backups", listCell(r.Backups, "none")},
 			}},
-			{Title: "Good to know", Text: noteLines(r.Notes)},
+			{Title: "Notes", Text: noteLines(r.Notes)},
 			{
-				Title: "Certificate that programs and browsers trust", Facts: []fact{{"SHA-256 fingerprint", mono(certificateFingerprint(r.CA))}},
-				Code: &code{Label: "Save it as ca.pem", Text: r.CA},
+				Title: "CA certificate for clients and browsers", Facts: []fact{{"SHA-256 fingerprint", mono(certificateFingerprint(r.CA))}},
+				Code: &code{Label: "Save as ca.pem", Text: r.CA},
 			},
 		},
 	}
-	p.Sections = append(p.Sections, section{Title: "Your answers", Code: &code{Label: "As 'cryptoserve init --file' reads them", Text: r.answers}})
+	p.Sections = append(p.Sections, section{Title: "Settings", Code: &code{Label: "Input for 'cryptoserve init --file'", Text: r.answers}})
 	if r.Invitation != "" {
-		p.Sections = append(p.Sections, section{Title: "The next node", Text: []string{
-			"Start it, and open its address in a browser as you did here. Choose that it joins a cluster, and give it the invitation.",
-			"It shows digits. Another owner compares them with those under Nodes in the console of this node, and lets it in.",
+		p.Sections = append(p.Sections, section{Title: "Add the next node", Text: []string{
+			"Start the next node and open its address in a browser. Select “Join an existing cluster” and enter " +
+				"the invitation.",
+			"The new node displays a fingerprint. Another owner verifies it on the Nodes page of this console and " +
+				"approves the request.",
 		}})
 	}
 	p.Sections = append(p.Sections, section{
 		Title: "Start the node", Text: []string{
-			"It has a certificate of its cluster from now on, so your browser warns once more unless it has the one above. Then " + r.Owners[0].Name +
-				" can sign in.",
-			"Move force-new.credential out of its data directory and off the machine. Without that file a lost majority can be answered by a restore alone.",
+			"The node switches to a certificate issued by the cluster CA, so your browser shows another warning " +
+				"unless it trusts the CA above. " + r.Owners[0].Name +
+				" can then sign in.",
+			"Move force-new.credential from the data directory to a safe place off the host. Without this file, " +
+				"the only way to recover from quorum loss is to restore a backup.",
 		},
 		Form: &formSpec{URL: setupPath + "/record", Button: "Start the node"},
 	})
@@ -190,8 +196,9 @@ func (s *setupWizard) startNode(v *request, b *setupSession) (*page, error) {
 	err := v.api.ConfirmRecord(context.WithoutCancel(v.ctx), b.provisioned.FirstRunRecord)
 	if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusConflict {
 		return s.renderRejection(v, apiErr.Status, &page{
-			Title: "The node was not started", Parent: &link{Text: "The answers", URL: setupPath},
-			Alert: &alert{Level: "bad", Lines: v.errorLines(apiErr), Next: "Destroy what you have printed, unless you go on in the browser that made the node last."},
+			Title: "The node was not started", Parent: &link{Text: "Settings", URL: setupPath},
+			Alert: &alert{Level: "bad", Lines: v.errorLines(apiErr), Next: "Continue in the browser that " +
+				"provisioned the node most recently. Destroy any secrets printed from an earlier attempt."},
 		})
 	}
 	if err != nil {

@@ -26,9 +26,9 @@ func signInPage(v *request) (*page, error) {
 
 func signInForm(v *request, next string, submitted *formValues, why *alert) (*page, error) {
 	fields := []field{
-		{Name: "username", Label: "Name", Kind: textField, Required: true, Autocomplete: "username"},
+		{Name: "username", Label: "Username", Kind: textField, Required: true, Autocomplete: "username"},
 		{Name: "password", Label: "Password", Kind: passwordField, Required: true, Autocomplete: "current-password"},
-		{Name: "tenant", Label: "Tenant", Kind: textField, Help: "Only if there are several.", Autocomplete: "organization"},
+		{Name: "tenant", Label: "Tenant", Kind: textField, Help: "Required only if the appliance has multiple tenants.", Autocomplete: "organization"},
 	}
 	if submitted != nil {
 		fields = withSubmitted(fields, *submitted)
@@ -46,7 +46,7 @@ func signInForm(v *request, next string, submitted *formValues, why *alert) (*pa
 			Text: "Sign in with " + provider.DisplayName, URL: provider.LoginPath + "?redirect=" + url.QueryEscape(next),
 		}}})
 	}
-	p.Sections = append(p.Sections, section{Buttons: []link{{Text: "I have an invitation", URL: pageURL("invitation")}}})
+	p.Sections = append(p.Sections, section{Buttons: []link{{Text: "Accept an invitation", URL: pageURL("invitation")}}})
 	return p, nil
 }
 
@@ -82,23 +82,23 @@ func invitationPage(v *request) (*page, error) { return invitationForm(v.query("
 
 func invitationForm(invitation string, submitted *formValues, why *alert) (*page, error) {
 	fields := []field{
-		{Name: "code", Label: "Code of the invitation", Kind: textField, Required: true, Value: invitation},
-		{Name: "name", Label: "Name that you will sign in with", Kind: textField, Required: true, Autocomplete: "username"},
-		{Name: "password", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
-		{Name: "again", Label: "New password again", Kind: passwordField, Required: true, Autocomplete: "new-password"},
+		{Name: "code", Label: "Invitation code", Kind: textField, Required: true, Value: invitation},
+		{Name: "name", Label: "Username", Kind: textField, Required: true, Autocomplete: "username"},
+		{Name: "password", Label: "Password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
+		{Name: "again", Label: "Confirm password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
 	}
 	if submitted != nil {
 		fields = withSubmitted(fields, *submitted)
 	}
 	return &page{Title: "Accept an invitation", Alert: why, Sections: []section{{Form: &formSpec{
-		URL: pageURL("invitation"), Fields: fields, Button: "Become a user", CancelURL: signInPath,
+		URL: pageURL("invitation"), Fields: fields, Button: "Create account", CancelURL: signInPath,
 	}}}}, nil
 }
 
 func acceptInvitation(v *request) (*page, error) {
 	submitted := formValues{v.r.PostForm}
 	if submitted.Get("password") != submitted.Get("again") {
-		return invitationForm("", &submitted, &alert{Level: "bad", Lines: []string{"The two passwords differ."}})
+		return invitationForm("", &submitted, &alert{Level: "bad", Lines: []string{"The passwords do not match."}})
 	}
 	_, err := v.api.AcceptInvitation(v.ctx, wire.AcceptInvitationRequest{
 		Code: submitted.text("code"), Name: submitted.text("name"), Password: submitted.Get("password"),

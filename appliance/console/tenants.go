@@ -6,7 +6,7 @@ import (
 )
 
 func tenantsPage(v *request) (*page, error) {
-	t := &table{Columns: []string{"Tenant", "State", "Made", "Deleted on", ""}}
+	t := &table{Columns: []string{"Tenant", "Status", "Created", "Scheduled deletion", ""}}
 	err := fillTable(v, t, v.api.AllTenants, func(one *wire.Tenant) []cell {
 		var links []link
 		switch {
@@ -20,7 +20,8 @@ func tenantsPage(v *request) (*page, error) {
 		return []cell{text(one.Name), stateCell(one.Status), timeCell(one.CreatedAt), timeCell(one.DeleteAt), {Buttons: links}}
 	})
 	return &page{
-		Title: "Tenants", Lead: "Each has its own people, applications, contexts and keys. Operators see none of them.",
+		Title: "Tenants", Lead: "Each tenant has its own users, applications, contexts and keys, which cluster " +
+			"operators cannot see.",
 		Buttons: v.buttons("", "create-tenant"), Sections: []section{{Filter: v.nameFilter("tenants"), Table: t}},
 	}, err
 }
@@ -29,17 +30,17 @@ func tenantsURL(string) string { return pageURL("tenants") }
 
 func invitationSections(t *wire.InvitedTenant) []section {
 	return []section{{
-		Text: []string{"Give this code to the first owner. It is good once, until " + timeCell(t.InvitationExpiresAt).Text + ", and is not shown again."},
-		Code: &code{Label: "Invitation of the first owner", Text: t.InvitationCode},
+		Text: []string{"Send this code to the tenant's first owner. It is single-use, expires " + timeCell(t.InvitationExpiresAt).Text + " and is shown only once."},
+		Code: &code{Label: "Invitation code", Text: t.InvitationCode},
 	}}
 }
 
-var ownerFields = []field{{Name: "email", Label: "Address of the first owner", Kind: "email"}}
+var ownerFields = []field{{Name: "email", Label: "Email address of the first owner", Kind: "email"}}
 
 var tenantOperations = []*operation{
 	{
-		name: "create-tenant", permission: rbac.CreateTenant, label: "New tenant", title: "Make a tenant", button: "Make it", returnURL: tenantsURL,
-		command: "cryptoserve tenant create NAME", notice: "The tenant is there",
+		name: "create-tenant", permission: rbac.CreateTenant, label: "Create tenant", title: "Create tenant", button: "Create tenant", returnURL: tenantsURL,
+		command: "cryptoserve tenant create NAME", notice: "Tenant created",
 		fields: func(*request, string) ([]field, error) {
 			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true}}, ownerFields...), nil
 		},
@@ -52,8 +53,8 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "invite-owner", permission: rbac.CreateTenant, label: "Invite the owner again", title: "Invite the first owner of {} again", returnURL: tenantsURL, button: "Invite",
-		command: "cryptoserve tenant invite {}", notice: "The invitation is there",
+		name: "invite-owner", permission: rbac.CreateTenant, label: "Reinvite owner", title: "Reinvite the first owner of {}", returnURL: tenantsURL, button: "Invite",
+		command: "cryptoserve tenant invite {}", notice: "Invitation created",
 		fields: func(*request, string) ([]field, error) { return ownerFields, nil },
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			made, err := v.api.InviteOwner(v.ctx, name, wire.InviteOwnerRequest{OwnerEmail: f.text("email")})
@@ -65,7 +66,8 @@ var tenantOperations = []*operation{
 	},
 	{
 		name: "disable-tenant", permission: rbac.DisableTenant, label: "Disable", title: "Disable {}", planName: "tenant.disable", returnURL: tenantsURL,
-		command: "cryptoserve tenant disable {}", notice: "Nobody of the tenant is served until it is enabled.",
+		command: "cryptoserve tenant disable {}", notice: "The tenant was disabled. Its users and applications " +
+			"are denied access until you enable it.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.DisableTenant(v.ctx, name)
 			return outcome{}, err
@@ -73,7 +75,7 @@ var tenantOperations = []*operation{
 	},
 	{
 		name: "enable-tenant", permission: rbac.EnableTenant, label: "Enable", title: "Enable {}", returnURL: tenantsURL, command: "cryptoserve tenant enable {}",
-		notice: "The tenant is served again.",
+		notice: "The tenant was enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableTenant(v.ctx, name)
 			return outcome{}, err
@@ -81,7 +83,8 @@ var tenantOperations = []*operation{
 	},
 	{
 		name: "delete-tenant", permission: rbac.DeleteTenant, label: "Delete", title: "Delete {}", planName: "tenant.delete", returnURL: tenantsURL,
-		command: "cryptoserve tenant delete {} --yes", notice: "The tenant is disabled now, and deleted when its waiting period is over.",
+		command: "cryptoserve tenant delete {} --yes", notice: "The tenant was disabled and will be deleted after " +
+			"the waiting period.",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(false)}, nil },
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			changed, err := v.api.DeleteTenant(v.ctx, name, wire.DeleteTenantRequest{Reason: f.text("reason")})
@@ -89,8 +92,8 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "keep-tenant", permission: rbac.RestoreTenant, label: "Keep it after all", title: "Keep {} after all", returnURL: tenantsURL,
-		command: "cryptoserve tenant restore {}", notice: "The tenant is not deleted. Enable it to have it served again.",
+		name: "keep-tenant", permission: rbac.RestoreTenant, label: "Cancel deletion", title: "Cancel the deletion of {}", returnURL: tenantsURL,
+		command: "cryptoserve tenant restore {}", notice: "The deletion was canceled. Enable the tenant to restore access.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.RestoreTenant(v.ctx, name)
 			return outcome{}, err

@@ -12,7 +12,7 @@ import (
 // address and count against the resource quota of its connection.
 type localTransport struct{ api http.Handler }
 
-var errResponseAborted = errors.New("the API broke the answer off")
+var errResponseAborted = errors.New("the API aborted the response")
 
 func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	v := requestFrom(r.Context())

@@ -31,7 +31,7 @@ func usagePage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Columns: []string{"Who", "Operation", "Calls", "Items of batches", "Refused"}, Empty: "Nobody had the appliance do anything with data in this month."}
+	t := &table{Columns: []string{"Subject", "Operation", "Requests", "Batch items", "Rejected"}, Empty: "No cryptographic operations were recorded in this month."}
 	for i := range found.Usage {
 		u := &found.Usage[i]
 		who := subjectCell(v, map[string]string{u.Subject: u.Name}, u.Subject)
@@ -42,7 +42,7 @@ func usagePage(v *request) (*page, error) {
 	}
 	fields := []field{{Name: "month", Label: "Month", Kind: selectField, Choices: monthChoices(now, month)}}
 	if v.can(rbac.CreateTenant) {
-		fields = append(fields, field{Name: "tenants", Label: "All tenants, each as a whole", Kind: checkboxField, Value: v.query("tenants")})
+		fields = append(fields, field{Name: "tenants", Label: "Show totals for all tenants", Kind: checkboxField, Value: v.query("tenants")})
 	}
 	here, of := url.Values{"month": {month}}, "your tenant"
 	if tenants {
@@ -55,15 +55,15 @@ func usagePage(v *request) (*page, error) {
 		t.NextURL = pageURL("usage") + "?" + here.Encode()
 	}
 	p := &page{
-		Title: "Usage in " + month, Lead: "Operations with data of " + of + ", counted from the audit logs of all nodes. Months are those of UTC.",
-		Buttons: []link{{Text: "Save as CSV", URL: toFile, Primary: true}},
+		Title: "Usage in " + month, Lead: "Cryptographic operations of " + of + ", counted from the audit logs of all nodes. Months are in UTC.",
+		Buttons: []link{{Text: "Download CSV", URL: toFile, Primary: true}},
 		Sections: []section{
-			{Form: &formSpec{Get: true, Button: "Show", Fields: fields}},
+			{Form: &formSpec{Get: true, Button: "Apply", Fields: fields}},
 			{Table: t, Alerts: missingLogAlerts(found.Missing)},
 		},
 	}
 	if since, err := time.Parse(time.RFC3339, found.Since); err == nil && month <= since.UTC().Format("2006-01") {
-		p.Sections[1].Alerts = append(p.Sections[1].Alerts, alert{Level: "notice", Lines: []string{"Counted from " + timeCell(found.Since).Text + " on: the logs reach back no further."}})
+		p.Sections[1].Alerts = append(p.Sections[1].Alerts, alert{Level: "notice", Lines: []string{"Counts start at " + timeCell(found.Since).Text + " because no earlier audit records are available."}})
 	}
 	return p, nil
 }
@@ -93,8 +93,8 @@ func usageFile(v *request) (*page, error) {
 		return nil, err
 	}
 	if found.Next != "" {
-		return &page{Title: "Too much for a page", Parent: &link{Text: "Usage", URL: pageURL("usage")}, Alert: &alert{
-			Level: "warn", Lines: []string{"This month has more than " + formatNumber(maxExportRows) + " rows."}, Next: "Use the command line, which has no limit.",
+		return &page{Title: "Export too large", Parent: &link{Text: "Usage", URL: pageURL("usage")}, Alert: &alert{
+			Level: "warn", Lines: []string{"This month has more than " + formatNumber(maxExportRows) + " rows."}, Next: "Use the CLI, which has no row limit.",
 		}, Sections: []section{{Code: &code{Label: "Command", Text: command}}}}, nil
 	}
 	name := "usage-" + month

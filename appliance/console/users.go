@@ -8,16 +8,16 @@ import (
 )
 
 func usersPage(v *request) (*page, error) {
-	t := &table{Columns: []string{"Name", "Roles", "State", "Signs in with", "Made"}, Empty: "Nobody has such a name."}
+	t := &table{Columns: []string{"Name", "Roles", "Status", "Sign-in methods", "Created"}, Empty: "No users found."}
 	err := fillTable(v, t, v.api.AllUsers, func(u *wire.User) []cell {
-		return []cell{linkCell(u.Name, "users", u.ID), listCell(u.Roles, "none"), stateCell(u.Status), listCell(signInMethods(u), "nothing yet"), timeCell(u.CreatedAt)}
+		return []cell{linkCell(u.Name, "users", u.ID), listCell(u.Roles, "none"), stateCell(u.Status), listCell(signInMethods(u), "none"), timeCell(u.CreatedAt)}
 	})
 	if err != nil {
 		return nil, err
 	}
-	p := &page{Title: "People", Buttons: v.buttons("", "invite-user"), Sections: []section{{Filter: v.nameFilter("people"), Table: t}}}
+	p := &page{Title: "Users", Buttons: v.buttons("", "invite-user"), Sections: []section{{Filter: v.nameFilter("people"), Table: t}}}
 	if v.can(rbac.ListInvitations) {
-		open := &table{Columns: []string{"For", "Roles", "Ends", ""}, Empty: "No invitation is open."}
+		open := &table{Columns: []string{"Email", "Roles", "Expires", ""}, Empty: "No pending invitations."}
 		invitations, err := v.api.Invitations(v.ctx)
 		if err != nil {
 			return nil, err
@@ -25,11 +25,11 @@ func usersPage(v *request) (*page, error) {
 		for _, i := range invitations {
 			email := i.Email
 			if email == "" {
-				email = "whoever has the code"
+				email = "anyone with the code"
 			}
 			open.Rows = append(open.Rows, []cell{text(email), listCell(i.Roles, "none"), timeCell(i.ExpiresAt), {Buttons: v.buttons(i.ID, "uninvite-user")}})
 		}
-		p.Sections = append(p.Sections, section{Title: "Open invitations", Table: open})
+		p.Sections = append(p.Sections, section{Title: "Pending invitations", Table: open})
 	}
 	return p, nil
 }
@@ -39,7 +39,7 @@ func signInMethods(u *wire.User) (ways []string) {
 		ways = append(ways, u.Issuer)
 	}
 	if u.HasPassword {
-		ways = append(ways, "a password")
+		ways = append(ways, "password")
 	}
 	if u.Passkeys > 0 {
 		ways = append(ways, plural(u.Passkeys, "passkey"))
@@ -57,14 +57,14 @@ func userPage(v *request) (*page, error) {
 		change = "enable-user"
 	}
 	p := &page{
-		Title: u.Name, Parent: &link{Text: "People", URL: pageURL("users")}, Lead: u.DisplayName,
+		Title: u.Name, Parent: &link{Text: "Users", URL: pageURL("users")}, Lead: u.DisplayName,
 		Sections: []section{{Facts: []fact{
-			{"State", stateCell(u.Status)}, {"Roles", listCell(u.Roles, "none")}, {"Signs in with", listCell(signInMethods(&u), "nothing yet")}, {"Address", text(u.Email)}, {"Made", timeCell(u.CreatedAt)}, {"Id", mono(u.ID)},
+			{"Status", stateCell(u.Status)}, {"Roles", listCell(u.Roles, "none")}, {"Sign-in methods", listCell(signInMethods(&u), "none")}, {"Email", text(u.Email)}, {"Created", timeCell(u.CreatedAt)}, {"ID", mono(u.ID)},
 		}}},
 	}
 	switch {
 	case u.ID == v.user.User.ID:
-		p.Buttons = []link{{Text: "Your account", URL: pageURL("account")}}
+		p.Buttons = []link{{Text: "Manage your account", URL: pageURL("account")}}
 	case v.canManage(u.Roles):
 		acts := []string{"user-roles", change, "reset-password", "end-user-sessions", "contain-person", "delete-user"}
 		if u.Passkeys > 0 {
@@ -80,11 +80,11 @@ func rolesPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Columns: []string{"Role", "May"}}
+	t := &table{Columns: []string{"Role", "Allowed actions"}}
 	for _, r := range roles {
 		t.Rows = append(t.Rows, []cell{text(r.Role), listCell(r.Actions, "nothing")})
 	}
-	return &page{Title: "Roles", Lead: "What each role allows, by the names of the audit log.", Sections: []section{{Table: t}}}, nil
+	return &page{Title: "Roles", Lead: "The actions that each role allows. The audit log uses the same action names.", Sections: []section{{Table: t}}}, nil
 }
 
 func userURL(id string) string { return pageURL("users", id) }
@@ -117,34 +117,35 @@ func userOperation(name string, needs rbac.Action, takes, label, title, command,
 
 var userOperations = []*operation{
 	{
-		name: "invite-user", permission: rbac.CreateInvitation, label: "Invite somebody", title: "Invite somebody", button: "Invite",
-		command: "cryptoserve invitation create --role ROLE", returnURL: func(string) string { return pageURL("users") }, notice: "The invitation is there",
+		name: "invite-user", permission: rbac.CreateInvitation, label: "Invite user", title: "Invite a user", button: "Create invitation",
+		command: "cryptoserve invitation create --role ROLE", returnURL: func(string) string { return pageURL("users") }, notice: "Invitation created",
 		fields: func(v *request, _ string) ([]field, error) {
 			roles, err := roleChoices(v, nil)
 			return []field{
-				{Name: "email", Label: "Their address", Kind: "email", Help: "Then only somebody with this address at your identity provider can accept it there."},
+				{Name: "email", Label: "Email", Kind: "email", Help: "If set, accepting the invitation " +
+					"through single sign-on requires an account with this email address."},
 				{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roles},
 			}, err
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			made, err := v.api.CreateInvitation(v.ctx, wire.CreateInvitationRequest{Email: f.text("email"), Roles: f.Values["roles"]})
 			return outcome{sections: []section{{
-				Text: []string{"Give them this code. It is good once, until " + timeCell(made.ExpiresAt).Text + ", and is not shown again. They use it at " +
-					pageURL("invitation") + " of this console."},
-				Code: &code{Label: "Invitation", Text: made.Code},
+				Text: []string{"Send this code to the user. It is single-use, expires " + timeCell(made.ExpiresAt).Text + " and is shown only once. The user enters it at " +
+					pageURL("invitation") + "."},
+				Code: &code{Label: "Invitation code", Text: made.Code},
 			}}}, err
 		},
 	},
 	{
-		name: "uninvite-user", permission: rbac.DropInvitation, label: "Take back", title: "Take the invitation back", command: "cryptoserve invitation drop {}",
-		returnURL: func(string) string { return pageURL("users") }, notice: "The invitation is good for nothing any more.",
+		name: "uninvite-user", permission: rbac.DropInvitation, label: "Revoke", title: "Revoke invitation", command: "cryptoserve invitation drop {}",
+		returnURL: func(string) string { return pageURL("users") }, notice: "The invitation was revoked.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropInvitation(v.ctx, id)
 		},
 	},
 	{
-		name: "user-roles", permission: rbac.ChangeRoles, label: "Roles", title: "Roles of {}", button: "Save", targetName: userName, returnURL: userURL,
-		command: "cryptoserve user roles {} ROLE...", notice: "Saved. Every node goes by it.",
+		name: "user-roles", permission: rbac.ChangeRoles, label: "Edit roles", title: "Edit the roles of {}", button: "Save", targetName: userName, returnURL: userURL,
+		command: "cryptoserve user roles {} ROLE...", notice: "The roles were saved and apply on all nodes.",
 		fields: func(v *request, id string) ([]field, error) {
 			u, err := v.api.User(v.ctx, id)
 			if err != nil {
@@ -159,32 +160,32 @@ var userOperations = []*operation{
 		},
 	},
 	{
-		name: "reset-password", permission: rbac.ResetPassword, label: "New password", title: "Set the password of {}", planName: "user.password-reset", targetName: userName, returnURL: userURL,
-		command: "cryptoserve user reset-password {}", notice: "The password is set, and their sessions have ended.",
+		name: "reset-password", permission: rbac.ResetPassword, label: "Reset password", title: "Reset the password of {}", planName: "user.password-reset", targetName: userName, returnURL: userURL,
+		command: "cryptoserve user reset-password {}", notice: "The password was reset and the user's sessions were revoked.",
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "password", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "12 characters at least. They change it when they sign in."}}, nil
+			return []field{{Name: "password", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters. The user changes it after signing in."}}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			return outcome{}, v.api.ResetPassword(v.ctx, id, wire.PasswordRequest{Password: f.Get("password")})
 		},
 	},
-	userOperation("end-user-sessions", rbac.EndUserSessions, "user.sessions-end", "End their sessions", "End all sessions of {}", "cryptoserve user end-sessions {}",
-		"They are signed out everywhere.", func(v *request, id string) error { return v.api.EndUserSessions(v.ctx, id) }),
-	userOperation("disable-user", rbac.DisableUser, "user.disable", "Disable", "Disable {}", "cryptoserve user disable {}", "They cannot sign in until they are enabled.",
+	userOperation("end-user-sessions", rbac.EndUserSessions, "user.sessions-end", "Revoke sessions", "Revoke all sessions of {}", "cryptoserve user end-sessions {}",
+		"The user's sessions were revoked.", func(v *request, id string) error { return v.api.EndUserSessions(v.ctx, id) }),
+	userOperation("disable-user", rbac.DisableUser, "user.disable", "Disable", "Disable {}", "cryptoserve user disable {}", "The user was disabled and cannot sign in.",
 		func(v *request, id string) error { _, err := v.api.DisableUser(v.ctx, id); return err }),
-	userOperation("enable-user", rbac.EnableUser, "", "Enable", "Enable {}", "cryptoserve user enable {}", "They can sign in again.",
+	userOperation("enable-user", rbac.EnableUser, "", "Enable", "Enable {}", "cryptoserve user enable {}", "The user was enabled.",
 		func(v *request, id string) error { _, err := v.api.EnableUser(v.ctx, id); return err }),
 	{
 		name: "delete-user", permission: rbac.DeleteUser, label: "Delete", title: "Delete {}", planName: "user.delete", targetName: userName, command: "cryptoserve user delete {} --yes",
-		returnURL: func(string) string { return pageURL("users") }, notice: "They are no user any more.",
+		returnURL: func(string) string { return pageURL("users") }, notice: "The user was deleted.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteUser(v.ctx, id)
 		},
 	},
-	incidentOperation("contain-person", rbac.ContainUser, "They lost a device, or have left", "Contain what {} could sign in with", "cryptoserve incident person {}",
+	incidentOperation("contain-person", rbac.ContainUser, "Report lost device or offboard", "Revoke the credentials of {}", "cryptoserve incident person {}",
 		userName, userURL, []field{
-			{Name: "left", Label: "They have left: disable them", Kind: checkboxField},
-			{Name: "applications", Label: "End the tokens of the applications that they made", Kind: checkboxField},
+			{Name: "left", Label: "Offboard: also disable the user", Kind: checkboxField},
+			{Name: "applications", Label: "Revoke the tokens of applications that the user created", Kind: checkboxField},
 		},
 		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
 			return v.api.ContainPerson(v.ctx, wire.PersonIncident{User: id, Left: f.checked("left"), RevokeApplications: f.checked("applications"), Plan: plan})

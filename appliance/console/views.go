@@ -23,12 +23,12 @@ func (v *view) handler() handler { return v.show }
 // views returns all read-only pages in navigation order.
 func views() []view {
 	return []view{
-		{path: "{$}", group: "Overview", name: "How things are", permission: rbac.ReadOverview, show: overviewPage},
+		{path: "{$}", group: "Overview", name: "Dashboard", permission: rbac.ReadOverview, show: overviewPage},
 		{path: "approvals", group: "Overview", name: "Approvals", permission: rbac.ListApprovals, show: approvalsPage},
 		{path: "nodes", group: "Cluster", name: "Nodes", permission: rbac.ReadCluster, show: nodesPage},
 		{path: "backups", group: "Cluster", name: "Backups", permission: rbac.ListBackups, show: backupsPage},
 		{path: "certificates", group: "Cluster", name: "Certificates", permission: rbac.ReadCluster, show: certificatesPage},
-		{path: "tokens", group: "Cluster", name: "Tokens", permission: rbac.ReadCluster, show: hsmPage},
+		{path: "tokens", group: "Cluster", name: "HSMs", permission: rbac.ReadCluster, show: hsmPage},
 		{path: "master-keys", group: "Cluster", name: "Master keys", permission: rbac.ReadMasterKeys, show: masterKeysPage},
 		{path: "tenants", group: "Cluster", name: "Tenants", permission: rbac.ListTenants, show: tenantsPage},
 		{path: "contexts", group: "Keys", name: "Contexts", permission: rbac.ListContexts, show: contextsPage},
@@ -36,15 +36,15 @@ func views() []view {
 		{path: "old-keys", group: "Keys", name: "Old keys in use", permission: rbac.KeyUsage, show: legacyKeysPage},
 		{path: "policies", group: "Keys", name: "Policies", permission: rbac.ListPolicies, show: policiesPage},
 		{path: "applications", group: "Access", name: "Applications", permission: rbac.ListApplications, show: applicationsPage},
-		{path: "users", group: "Access", name: "People", permission: rbac.ListUsers, show: usersPage},
+		{path: "users", group: "Access", name: "Users", permission: rbac.ListUsers, show: usersPage},
 		{path: "roles", group: "Access", name: "Roles", permission: rbac.ListRoles, show: rolesPage},
 		{path: "audit", group: "Audit", name: "Audit log", permission: rbac.SearchAudit, show: auditPage},
-		{path: "holds", group: "Audit", name: "Holds", permission: rbac.ListAuditHolds, show: holdsPage},
+		{path: "holds", group: "Audit", name: "Legal holds", permission: rbac.ListAuditHolds, show: holdsPage},
 		{path: "usage", group: "Audit", name: "Usage", permission: rbac.SearchAudit, show: usagePage},
 		{path: "settings", group: "Settings", name: "Limits and approvals", permission: rbac.ReadSettings, show: settingsPage},
 		{path: "algorithms", group: "Settings", name: "Algorithms and FIPS", permission: rbac.ListAlgorithms, show: algorithmsPage},
-		{path: "api", group: "Settings", name: "API", permission: rbac.WhoAmI, show: apiIndexPage},
-		{path: "account", group: "Settings", name: "Your account", permission: rbac.WhoAmI, show: accountPage},
+		{path: "api", group: "Settings", name: "API reference", permission: rbac.WhoAmI, show: apiIndexPage},
+		{path: "account", group: "Settings", name: "Account", permission: rbac.WhoAmI, show: accountPage},
 		{path: "approvals/{id}", show: approvalPage},
 		{path: "nodes/{id}", show: nodePage},
 		{path: "contexts/{name}", show: contextPage},
@@ -116,5 +116,5 @@ func fillTable[T any](v *request, t *table, all func(context.Context, *client.Pa
 
 // nameFilter returns the name prefix filter for a list of the given resource type.
 func (v *request) nameFilter(what string) *filter {
-	return &filter{Label: "Names of " + what + " that begin with", Value: v.query("find")}
+	return &filter{Label: "Filter " + what + " by name prefix", Value: v.query("find")}
 }
