@@ -55,7 +55,7 @@ var accountOperations = []*operation{
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			if f.Get("new") != f.Get("again") {
-				return outcome{}, &fieldError{"the new passwords", "differ"}
+				return outcome{}, &fieldError{"the new passwords", "do not match"}
 			}
 			return outcome{}, v.api.ChangePassword(v.ctx, wire.ChangePasswordRequest{Current: f.Get("current"), New: f.Get("new")})
 		},
@@ -92,7 +92,7 @@ var accountOperations = []*operation{
 			}, nil
 		},
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "decision", Label: "Decision", Kind: selectField, Choices: []choice{{Value: "deny", Label: "refuse"}, {Value: "approve", Label: "approve"}}}}, nil
+			return []field{{Name: "decision", Label: "Decision", Kind: selectField, Choices: []choice{{Value: "deny", Label: "deny"}, {Value: "approve", Label: "approve"}}}}, nil
 		},
 		run: func(v *request, code string, f formValues) (outcome, error) {
 			_, err := v.api.DecideDevice(v.ctx, wire.DecideDeviceRequest{UserCode: code, Approve: f.text("decision") == "approve"})

@@ -2,46 +2,53 @@ package console
 
 import (
 	"math"
+	"strconv"
 	"time"
 
 	"cryptoserve/api/wire"
 )
 
-// chart shows a number over the last hour, with a bar for each minute. Summary says the same to those who do not see it.
+// chart is a bar chart of the last hour with one bar per minute.
 type chart struct {
-	Title, Summary string
-	Bars           []bar
+	Title, Unit  string
+	Latest, Peak string   // formatted values; Latest is that of the last full minute
+	Ticks        []string // y-axis labels, from top to bottom
+	Bars         []bar
 }
 
-// bar is one minute. Charts are chartHeight high and twice as wide as an hour has minutes.
+// bar is one minute of a chart, in SVG coordinates. Title is its tooltip.
 type bar struct {
 	X, Y, Height int
 	Title        string
 }
 
+// The plot area is 2*chartMinutes units wide and chartHeight units high, as the viewBox in page.html declares.
 const (
 	chartMinutes = 60
-	chartHeight  = 40
+	chartHeight  = 100
 )
 
-// series is a number of each minute.
+const (
+	unitRate    = "requests/s"
+	unitLatency = "ms"
+)
+
+// series extracts one metric from the cluster's per-minute activity.
 type series struct {
-	title  string
-	value  func(m *wire.Minute) int64
-	format func(n int64) string
-	sums   bool // the hour is told by the sum, else by the highest
+	title, unit string
+	value       func(m *wire.Minute) float64
 }
 
 var activitySeries = []series{
-	{"Calls with data", func(m *wire.Minute) int64 { return int64(m.Answered) }, formatNumber, true},
-	{"Refused calls", func(m *wire.Minute) int64 { return int64(m.Refused) }, formatNumber, true},
-	{"99 of 100 answers within", func(m *wire.Minute) int64 { return m.WithinUS }, formatMicroseconds, false},
-	{"99 of 100 calls of the token within", func(m *wire.Minute) int64 { return m.TokenWithinUS }, formatMicroseconds, false},
+	{"Request rate", unitRate, func(m *wire.Minute) float64 { return float64(m.Answered) / 60 }},
+	{"Error rate", unitRate, func(m *wire.Minute) float64 { return float64(m.Refused) / 60 }},
+	{"p99 request latency", unitLatency, func(m *wire.Minute) float64 { return float64(m.WithinUS) / 1000 }},
+	{"p99 HSM latency", unitLatency, func(m *wire.Minute) float64 { return float64(m.TokenWithinUS) / 1000 }},
 }
 
-// activitySection has a chart for each series, up to now.
+// activitySection charts each series for the hour that ends at now.
 func activitySection(minutes []wire.Minute, now time.Time) section {
-	p := section{Title: "The last hour"}
+	p := section{Title: "Cryptographic operations, last hour"}
 	first := now.Truncate(time.Minute).Add(-(chartMinutes - 1) * time.Minute)
 	for _, s := range activitySeries {
 		p.Charts = append(p.Charts, s.chart(minutes, first))
@@ -49,26 +56,59 @@ func activitySection(minutes []wire.Minute, now time.Time) section {
 	return p
 }
 
+// chart plots the chartMinutes minutes that start at first.
 func (s *series) chart(minutes []wire.Minute, first time.Time) chart {
-	c := chart{Title: s.title}
-	var highest, sum int64
-	for i := range minutes {
-		highest, sum = max(highest, s.value(&minutes[i])), sum+s.value(&minutes[i])
-	}
+	var values [chartMinutes]float64
+	var peak float64
 	for i := range minutes {
 		at, err := time.Parse(time.RFC3339, minutes[i].At)
-		n := s.value(&minutes[i])
-		slot := int(at.Sub(first) / time.Minute)
-		if err != nil || n == 0 || slot < 0 || slot >= chartMinutes {
+		if slot := int(at.Sub(first) / time.Minute); err == nil && !at.Before(first) && slot < chartMinutes {
+			values[slot] = s.value(&minutes[i])
+			peak = max(peak, values[slot])
+		}
+	}
+	top := axisLimit(peak)
+	c := chart{
+		Title: s.title, Unit: s.unit, Latest: s.format(values[chartMinutes-2]), Peak: s.format(peak),
+		Ticks: []string{formatMeasurement(top), formatMeasurement(top / 2), "0"},
+	}
+	for slot, value := range values {
+		if value == 0 {
 			continue
 		}
-		height := int(math.Ceil(chartHeight * float64(n) / float64(highest)))
-		c.Bars = append(c.Bars, bar{X: 2 * slot, Y: chartHeight - height, Height: height, Title: at.UTC().Format("15:04") + " UTC: " + s.format(n)})
-	}
-	if s.sums {
-		c.Summary = s.format(sum)
-	} else {
-		c.Summary = s.format(highest)
+		height := min(chartHeight, int(math.Ceil(chartHeight*value/top)))
+		at := first.Add(time.Duration(slot) * time.Minute).UTC().Format("15:04 MST")
+		c.Bars = append(c.Bars, bar{X: 2 * slot, Y: chartHeight - height, Height: height, Title: at + ": " + s.format(value)})
 	}
 	return c
+}
+
+// format adds the unit to a value. The API reports a latency of 0 for a minute without requests.
+func (s *series) format(value float64) string {
+	if value == 0 && s.unit == unitLatency {
+		return "no data"
+	}
+	return formatMeasurement(value) + " " + s.unit
+}
+
+// axisLimit rounds peak up to 1, 2 or 5 times a power of ten. An empty chart has a limit of 1.
+func axisLimit(peak float64) float64 {
+	if peak <= 0 {
+		return 1
+	}
+	magnitude := math.Pow(10, math.Floor(math.Log10(peak)))
+	for _, step := range []float64{1, 2, 5} {
+		if peak <= step*magnitude {
+			return step * magnitude
+		}
+	}
+	return 10 * magnitude
+}
+
+// formatMeasurement rounds a value to three significant digits, or to an integer if it is 100 or more.
+func formatMeasurement(value float64) string {
+	if value >= 100 {
+		return formatNumber(int64(math.Round(value)))
+	}
+	return strconv.FormatFloat(value, 'g', 3, 64)
 }

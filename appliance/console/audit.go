@@ -2,75 +2,69 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
 
-// auditFields are the parameters by which records are found; they stand in the address as in that of the API.
-var auditFields = []struct{ name, label string }{
-	{"subject", "Who (id)"}, {"action", "Action"}, {"context", "Context"}, {"key_id", "Key version"}, {"result", "Result"}, {"code", "Problem"},
-	{"request_id", "Request"}, {"from", "From"}, {"to", "Before"}, {"receipt", "Receipt"},
-}
-
 func auditPage(v *request) (*page, error) {
-	q := wire.AuditQuery{
-		From: v.query("from"), To: v.query("to"), RequestID: v.query("request_id"), Receipt: v.query("receipt"), Subject: v.query("subject"),
-		Action: v.query("action"), Context: v.query("context"), KeyID: v.query("key_id"), Result: v.query("result"), Code: v.query("code"),
-		Changes: v.query("changes") != "", Missed: v.query("missed") != "", Limit: pageSize, After: v.query("after"),
-	}
-	found, err := v.api.SearchAudit(v.ctx, q)
+	now, f := time.Now().UTC(), parseAuditFilter(v.r.URL.Query())
+	q := f.query(now)
+	q.After = v.query("after")
+	search := func(q wire.AuditQuery) (wire.AuditResponse, error) { return v.api.SearchAudit(v.ctx, q) }
+	found, hidden, err := searchAuditPage(search, q, f.hidesReads())
 	if err != nil {
+		if why := v.formAlert(err); why != nil && isBadRequest(err) { // keep the form so that the filter can be corrected
+			v.console.render(v, http.StatusBadRequest, &page{Title: "Audit log", Alert: why, Sections: []section{{Form: f.form(nil, nil)}}})
+			return nil, nil //nolint:nilnil // the response has been written
+		}
 		return nil, err
 	}
 	names, err := v.subjectNames()
 	if err != nil {
 		return nil, err
 	}
-	ask := &formSpec{Get: true, Button: "Find"}
-	address := url.Values{}
-	for _, f := range auditFields {
-		value := v.query(f.name)
-		ask.Fields = append(ask.Fields, field{Name: f.name, Label: f.label, Kind: textField, Value: value})
-		if value != "" {
-			address.Set(f.name, value)
-		}
-	}
-	for _, f := range []field{{Name: "changes", Label: "Only what changed something"}, {Name: "missed", Label: "Only changes by others since your last session began"}} {
-		f.Kind, f.Value = checkboxField, v.query(f.Name)
-		ask.Fields = append(ask.Fields, f)
-		if f.Value != "" {
-			address.Set(f.Name, f.Value)
-		}
-	}
-	t := &table{Columns: []string{"When", "Who", "Did", "On", "Result", "From"}, Empty: "No record matches."}
+	t := &table{Columns: []string{"Time", "Subject", "Action", "Resource", "Result", "Source address"}, Empty: "No matching records."}
 	for i := range found.Records {
 		r := &found.Records[i]
 		t.Rows = append(t.Rows, append(auditRow(v, names, r), resultCell(r), text(r.Source)))
 	}
 	if found.Next != "" {
-		address.Set("after", found.Next)
-		t.NextURL = pageURL("audit") + "?" + address.Encode()
+		t.NextURL, t.Empty = f.url("after", found.Next), "No matching records on this page."
 	}
-	p := &page{Title: "Audit log", Lead: "Who did what, on all nodes, the newest first. This search is in the log too.", Sections: []section{{Form: ask}, {Table: t}, evidenceSection(time.Now().UTC())}}
-	p.Sections[1].Alerts = missingLogAlerts(found.Missing)
+	if hidden > 0 {
+		t.Note = plural(hidden, "routine read") + " hidden (successful list and read requests by users)."
+	}
+	results := section{Table: t, Alerts: missingLogAlerts(found.Missing)}
 	if found.SearchedTo != "" {
-		p.Sections[1].Alerts = append(p.Sections[1].Alerts, alert{Level: "notice", Lines: []string{
-			"Searched back to " + timeCell(found.SearchedTo).Text + ". The next page goes on from there.",
+		results.Alerts = append(results.Alerts, alert{Level: "notice", Lines: []string{
+			"The search reached its time limit at " + timeCell(found.SearchedTo).Text + ". The next page continues from there.",
 		}})
 	}
-	return p, nil
+	return &page{
+		Title: "Audit log", Lead: "Records from all nodes, newest first. Searches are also audited.",
+		Sections: []section{{Form: f.form(names, found.Records)}, results, evidenceSection(now)},
+	}, nil
+}
+
+func isBadRequest(err error) bool {
+	apiErr, ok := errors.AsType[*client.Error](err)
+	return ok && apiErr.Status == http.StatusBadRequest
 }
 
 // auditRow returns the table row of an audit record, with a link to it.
 func auditRow(v *request, names map[string]string, r *wire.AuditRecord) []cell {
-	record := pageURL("audit", "record") + "?receipt=" + url.QueryEscape(r.Receipt())
-	return []cell{{Text: timeCell(r.Time).Text, Time: r.Time, URL: record}, subjectCell(v, names, r.Subject), text(r.Action), text(r.About())}
+	when := preciseTimeCell(r.Time)
+	when.URL = pageURL("audit", "record") + "?receipt=" + url.QueryEscape(r.Receipt())
+	return []cell{when, subjectCell(v, names, r.Subject), text(r.Action), text(r.About())}
 }
 
 func missingLogAlerts(missing []wire.AuditMissing) (alerts []alert) {
@@ -122,7 +116,7 @@ func recordPage(v *request) (*page, error) {
 	}
 	r := &found.Records[0]
 	facts := []fact{
-		{"Time", timeCell(r.Time)}, {"Subject", subjectCell(v, names, r.Subject)}, {"Subject type", text(r.Kind)}, {"Source address", text(r.Source)}, {"Action", text(r.Action)}, {"Result", resultCell(r)},
+		{"Time", preciseTimeCell(r.Time)}, {"Subject", subjectCell(v, names, r.Subject)}, {"Subject type", text(r.Kind)}, {"Source address", text(r.Source)}, {"Action", text(r.Action)}, {"Result", resultCell(r)},
 	}
 	for _, f := range []struct{ name, value string }{
 		{"User agent", r.UserAgent}, {"Resource", r.Resource}, {"Context", r.Context}, {"Key version", r.KeyID}, {"Algorithm", r.Algorithm}, {"Cause", r.Cause}, {"Policy violations", r.Policies}, {"Request ID", r.RequestID},

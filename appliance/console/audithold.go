@@ -15,7 +15,7 @@ func holdsPage(v *request) (*page, error) {
 		return nil, err
 	}
 	err = fillTable(v, t, v.api.AllAuditHolds, func(h *wire.AuditHold) []cell {
-		end := text("open")
+		end := text("no end date")
 		if h.To != "" {
 			end = timeCell(h.To)
 		}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -24,7 +25,7 @@ func backupsPage(v *request) (*page, error) {
 	if s := b.Schedule; s != nil {
 		schedule = []fact{
 			{"Frequency", text(formatInterval(s.EveryMinutes) + ", to target " + s.Target)}, {"Restore rehearsal", text(formatInterval(s.RehearseMinutes))},
-			{"Retention", text("the newest " + plural(int(s.Keep), "one") + ", " + plural(int(s.Days), "day") + ", " + plural(int(s.Weeks), "week") + ", " + plural(int(s.Months), "month"))},
+			{"Retention", text(fmt.Sprintf("%d latest, %d daily, %d weekly, %d monthly", s.Keep, s.Days, s.Weeks, s.Months))},
 		}
 	}
 	stored := &table{Columns: []string{"Backup", "Created", "Target", "Size", "Last rehearsal", ""}, Empty: "No backups found. Create a backup and set up a schedule."}
@@ -151,7 +152,7 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 		{Name: "target", Label: "Target", Kind: textField, Value: s.Target},
 		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "Rehearsals use the latest backup. 0 disables them."),
 		number("keep", "Latest backups to keep", s.Keep, ""), number("days", "Daily backups to keep", s.Days, ""),
-		number("weeks", "weeks", s.Weeks, ""), number("months", "months", s.Months, ""),
+		number("weeks", "Weekly backups to keep", s.Weeks, ""), number("months", "Monthly backups to keep", s.Months, ""),
 	}, nil
 }
 
@@ -173,8 +174,8 @@ func setSchedule(v *request, _ string, f formValues) (outcome, error) {
 		if err != nil {
 			return outcome{}, err
 		}
-		if uint32(value) != *n.into/n.times { //nolint:gosec // a form has no larger number
-			*n.into = uint32(value) * n.times //nolint:gosec // a form has no larger number
+		if uint32(value) != *n.into/n.times { //nolint:gosec // formValues.number checks the range
+			*n.into = uint32(value) * n.times //nolint:gosec // formValues.number checks the range
 		}
 	}
 	_, err = v.api.SetBackupSchedule(v.ctx, s)

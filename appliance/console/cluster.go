@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -10,29 +11,88 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// membersTable has a row for each node that was not removed.
-func membersTable(c *wire.Cluster) *table {
-	t := &table{Columns: []string{"Node", "State", "Part", "Behind", "Disk write", "Clock", "Program"}, Empty: "This node serves, and there is no other."}
-	newest := uint64(0)
+// activeMembers returns the members that have not been removed, sorted by name.
+func activeMembers(c *wire.Cluster) []*wire.ClusterMember {
+	var members []*wire.ClusterMember
 	for i := range c.Members {
-		if now := c.Members[i].Now; now != nil {
-			newest = max(newest, now.LastIndex)
+		if m := &c.Members[i]; m.Now != nil {
+			members = append(members, m)
 		}
 	}
-	for i := range c.Members {
-		m := &c.Members[i]
-		if m.Now == nil {
-			continue
-		}
+	slices.SortStableFunc(members, func(a, b *wire.ClusterMember) int { return compareNames(a.Name, b.Name) })
+	return members
+}
+
+// membersTable lists the active members. Lag is the number of Raft log entries that a node has not applied yet.
+func membersTable(c *wire.Cluster) *table {
+	t := &table{
+		Columns: []string{"Name", "Status", "Role", "Lag", "Log write latency", "Clock skew", "Version"},
+		Empty:   "This is a standalone node.",
+	}
+	members, newest := activeMembers(c), uint64(0)
+	for _, m := range members {
+		newest = max(newest, m.Now.LastIndex)
+	}
+	for _, m := range members {
 		row := []cell{linkCell(m.Name, "nodes", m.ID), memberHealth(m.Now), text(raftRole(m.Now)), text("–"), text("–"), text("–"), text(m.Program)}
 		if m.Now.Reachable {
-			row[3] = countCell(newest - min(newest, m.Now.Applied))
+			row[3] = text(formatLag(newest - min(newest, m.Now.Applied)))
 			row[4] = text(strconv.FormatFloat(float64(m.Now.LogWriteUS)/1000, 'f', 1, 64) + " ms")
 			row[5] = text(strconv.FormatInt(m.Now.SkewMS, 10) + " ms")
+		}
+		if m.Installed != "" && m.Installed != m.Program {
+			row[6].Note = m.Installed + " is installed"
 		}
 		t.Rows = append(t.Rows, row)
 	}
 	return t
+}
+
+func formatLag(entries uint64) string {
+	if entries == 1 {
+		return "1 entry"
+	}
+	return countCell(entries).Text + " entries"
+}
+
+// canLead reports whether leadership can be transferred to m.
+func canLead(m *wire.ClusterMember) bool { return m.Now.Healthy && m.Now.Voter && !m.Now.Leader }
+
+// clusterActions returns the cluster-wide operations that apply in the cluster's current state.
+func clusterActions(c *wire.Cluster) []string {
+	members, names := activeMembers(c), []string{"invite-node"}
+	if slices.ContainsFunc(members, canLead) {
+		names = append(names, "transfer")
+	}
+	if len(members) > 1 {
+		names = append(names, "compare-nodes")
+	}
+	if hasFinding(c.Notices, "access-recovered") {
+		names = append(names, "contain-recovery")
+	}
+	return append(names, "seal-all", "shutdown")
+}
+
+// nodeActions returns the operations that apply to the active member m.
+func nodeActions(c *wire.Cluster, m *wire.ClusterMember) (names []string) {
+	if canLead(m) {
+		names = append(names, "lead")
+	}
+	if m.Now.Reachable && m.Installed != "" && m.Installed != m.Program {
+		names = append(names, "upgrade-node")
+	}
+	if m.Now.Reachable {
+		names = append(names, "seal-node")
+	}
+	if len(activeMembers(c)) > 1 {
+		names = append(names, "remove-node", "contain-node")
+	}
+	return names
+}
+
+// canFinalize reports whether every member supports a newer cluster protocol version than the one in use.
+func canFinalize(c *wire.Cluster) bool {
+	return !slices.ContainsFunc(activeMembers(c), func(m *wire.ClusterMember) bool { return m.CommandVersion <= c.CommandVersion })
 }
 
 func memberHealth(now *wire.MemberState) cell {
@@ -49,11 +109,13 @@ func memberHealth(now *wire.MemberState) cell {
 func raftRole(now *wire.MemberState) string {
 	switch {
 	case now.Leader:
-		return "leads"
+		return "Leader"
+	case now.Voter && now.Reachable:
+		return "Follower"
 	case now.Voter:
-		return "votes"
+		return "Voter"
 	case now.Reachable:
-		return "catches up"
+		return "Non-voter"
 	default:
 		return "–"
 	}
@@ -66,22 +128,28 @@ func nodesPage(v *request) (*page, error) {
 	}
 	p := &page{
 		Title: "Nodes", Alert: &alert{Level: "good", Lines: []string{sentence(c.FaultTolerance)}},
-		Buttons: v.buttons("", "invite-node", "transfer", "seal-all", "shutdown"),
+		Buttons: v.buttons("", clusterActions(&c)...),
 	}
-	if c.CanFail <= 0 && c.Voters > 1 {
+	if c.Voters <= 1 {
+		p.Alert.Level = "notice"
+	} else if c.CanFail <= 0 {
 		p.Alert.Level = "warn"
 	}
 	if c.Healthy < c.Majority {
 		p.Alert.Level = "bad"
 	}
 	p.Sections = []section{{Title: "Members", Table: membersTable(&c)}}
-	for i := range c.Members {
-		if m := &c.Members[i]; m.Now != nil && m.Now.Reason != "" {
+	for _, m := range activeMembers(&c) {
+		if m.Now.Reason != "" {
 			p.Sections[0].Alerts = append(p.Sections[0].Alerts, alert{Level: "warn", Lines: []string{m.Name + ": " + m.Now.Reason}})
 		}
 	}
 	if c.Upgrade != "" {
-		p.Sections = append(p.Sections, section{Title: "Upgrade", Text: []string{c.Upgrade}, Buttons: v.buttons("", "finalise")})
+		upgrade := section{Title: "Upgrade", Text: []string{c.Upgrade}}
+		if canFinalize(&c) {
+			upgrade.Buttons = v.buttons("", "finalise")
+		}
+		p.Sections = append(p.Sections, upgrade)
 	}
 	if v.can(rbac.ListJoins) {
 		joins, err := joinSections(v)
@@ -150,7 +218,7 @@ func nodePage(v *request) (*page, error) {
 			{"Version", text(m.Program)}, {"Joined", timeCell(m.JoinedAt)}, {"Key fingerprint", mono(formatFingerprint(m.KeyFingerprint))},
 		}
 		if m.Now != nil {
-			p.Buttons = v.buttons(m.ID, "lead", "seal-node", "remove-node", "contain-node")
+			p.Buttons = v.buttons(m.ID, nodeActions(&c, m)...)
 			facts = append(facts, fact{"Health", memberHealth(m.Now)}, fact{"Role", text(raftRole(m.Now))})
 			if m.Now.Reason != "" {
 				p.Alert = &alert{Level: "warn", Lines: []string{sentence(m.Now.Reason)}}
@@ -170,26 +238,36 @@ func nodePage(v *request) (*page, error) {
 // expiryWarning is how long before its expiry a certificate is highlighted.
 const expiryWarning = 30 * 24 * time.Hour
 
+// certificateTypes maps wire.NodeCertificate.Use to a display name.
+var certificateTypes = map[string]string{
+	"cluster-ca": "Cluster CA", "former-cluster-ca": "Previous cluster CA", "api-ca": "API CA", "cluster": "Peer certificate", "api": "API certificate",
+}
+
+// caExpiresSoon reports whether a certificate is a CA within expiryWarning of its expiry. Node certificates are exempt
+// because they are renewed automatically.
+func caExpiresSoon(use string, expiry, now time.Time) bool {
+	return strings.HasSuffix(use, "-ca") && expiry.Sub(now) < expiryWarning
+}
+
+// certificatesTable lists the certificates of the node with the given ID, or of all nodes if it is empty.
 func certificatesTable(c *wire.Cluster, node string) *table {
 	names := map[string]string{}
 	for i := range c.Members {
 		names[c.Members[i].ID] = c.Members[i].Name
-	}
-	uses := map[string]string{
-		"cluster-ca": "Cluster CA", "former-cluster-ca": "Previous cluster CA", "api-ca": "API CA", "cluster": "Peer certificate", "api": "API certificate",
 	}
 	t := &table{Columns: []string{"Node", "Type", "Valid from", "Expires", ""}, Empty: "No node reported its certificates."}
 	for _, cert := range c.Certificates {
 		if node != "" && cert.Node != node {
 			continue
 		}
-		row := []cell{text(names[cert.Node]), text(uses[cert.Use]), timeCell(cert.NotBefore), timeCell(cert.NotAfter), {}}
+		row := []cell{text(names[cert.Node]), text(certificateTypes[cert.Use]), timeCell(cert.NotBefore), timeCell(cert.NotAfter), {}}
 		end, err := time.Parse(time.RFC3339, cert.NotAfter)
-		if err == nil && strings.HasSuffix(cert.Use, "-ca") && time.Until(end) < expiryWarning {
+		if err == nil && caExpiresSoon(cert.Use, end, time.Now()) {
 			row[4] = stateCell("expires soon")
 		}
 		t.Rows = append(t.Rows, row)
 	}
+	slices.SortStableFunc(t.Rows, func(a, b []cell) int { return compareNames(a[0].Text, b[0].Text) })
 	return t
 }
 
@@ -208,6 +286,9 @@ func certificatesPage(v *request) (*page, error) {
 		},
 	}, nil
 }
+
+// canRetire reports whether a master key is a candidate for retirement: not the first, not active and not yet retired.
+func canRetire(g *wire.MasterKey) bool { return g.Generation > 1 && !g.Protects && g.RetiredAt == "" }
 
 func masterKeysPage(v *request) (*page, error) {
 	keys, err := v.api.MasterKeys(v.ctx)
@@ -237,8 +318,11 @@ func masterKeysPage(v *request) (*page, error) {
 		}
 		t.Rows = append(t.Rows, []cell{
 			text(name), text(cmp.Or(g.Tenant, g.TenantID, "cluster")), mono(formatFingerprint(g.KCV)), timeCell(g.BeganAt), countCell(g.KeyVersions),
-			listCell(holders, "none"), listCell(g.Removed, "none"),
+			listCell(sorted(holders), "none"), listCell(g.Removed, "none"),
 		})
+	}
+	if slices.ContainsFunc(keys.Generations, func(g wire.MasterKey) bool { return canRetire(&g) }) {
+		acts = append(acts, "retire-master-key")
 	}
 	p := &page{
 		Title: "Master keys", Lead: "Master keys never leave the HSMs. Every other key is derived from or wrapped " +

@@ -107,7 +107,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "confirm-clock", permission: rbac.ConfirmClock, after: "transfer", label: "Confirm clock",
+		name: "confirm-clock", permission: rbac.ConfirmClock, label: "Confirm clock",
 		title: "Confirm that the clock is correct", planName: "cluster.confirm-clock", returnURL: nodesURL,
 		command: "cryptoserve cluster confirm-clock", notice: "The clock is now trusted.",
 		run: func(v *request, _ string, _ formValues) (outcome, error) { return outcome{}, v.api.ConfirmClock(v.ctx) },
@@ -167,7 +167,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "upgrade-node", permission: rbac.UpgradeNode, after: "seal-node", label: "Upgrade", title: "Restart {} into the installed version",
+		name: "upgrade-node", permission: rbac.UpgradeNode, label: "Upgrade", title: "Restart {} into the installed version",
 		button: "Restart node", targetName: nodeName, planName: "node.upgrade", returnURL: nodesURL, command: "cryptoserve upgrade {}", notice: "The node is restarting.",
 		plan: func(v *request, id string) ([]string, error) {
 			c, err := v.api.Cluster(v.ctx)
@@ -193,7 +193,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "contain-recovery", permission: rbac.ContainRecovered, after: "seal-all", label: "Revoke recovered access",
+		name: "contain-recovery", permission: rbac.ContainRecovered, label: "Revoke recovered access",
 		title: "Revoke access gained through an unauthorized recovery", button: "Revoke access", planName: "incident.recovery", returnURL: nodesURL,
 		command: "cryptoserve incident recovery NAME", notice: "Incident response report",
 		plan: func(v *request, _ string) ([]string, error) {
@@ -290,7 +290,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "retire-master-key", permission: rbac.RetireMasterKey, after: "rotate-master-key", label: "Retire master key", title: "Retire a previous master key",
+		name: "retire-master-key", permission: rbac.RetireMasterKey, label: "Retire master key", title: "Retire a previous master key",
 		button: "Retire master key", planName: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", notice: "The nodes are deleting the master key from their HSMs.",
 		returnURL: func(string) string { return pageURL("master-keys") },
 		plan: func(v *request, _ string) ([]string, error) {
@@ -301,7 +301,7 @@ var clusterOperations = []*operation{
 			lines := []string{"Every node permanently deletes the key from its HSM. The first and the active " +
 				"master keys cannot be retired."}
 			for i := range keys.Generations {
-				if g := &keys.Generations[i]; g.Generation > 1 && !g.Protects && g.RetiredAt == "" {
+				if g := &keys.Generations[i]; canRetire(g) {
 					lines = append(lines, neededBy(g))
 				}
 			}
@@ -378,7 +378,7 @@ func sealOutcome(nodes []wire.SealedNode) outcome {
 
 // compareDigestsOperation checks that all nodes have the same state digest.
 var compareDigestsOperation = &operation{
-	name: "compare-nodes", permission: rbac.ReadDigest, after: "transfer", label: "Check consistency", title: "Compare state digests across nodes", button: "Compare digests",
+	name: "compare-nodes", permission: rbac.ReadDigest, label: "Check consistency", title: "Compare state digests across nodes", button: "Compare digests",
 	returnURL: nodesURL, command: "cryptoserve cluster digest", notice: "State digests",
 	run: func(v *request, _ string, _ formValues) (outcome, error) {
 		d, err := v.api.ClusterDigest(v.ctx)

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -174,7 +173,7 @@ func (c *Console) authenticated(h handler) http.HandlerFunc {
 			return
 		}
 		if first := v.passkeyRedirect(); first != "" {
-			http.Redirect(w, r, first, http.StatusSeeOther) // #nosec G710 -- a page of the console, which looks at what follows "next"
+			http.Redirect(w, r, first, http.StatusSeeOther) // #nosec G710 -- a page of the console, which validates "next"
 			return
 		}
 		c.serve(v, h)
@@ -239,7 +238,8 @@ func (c *Console) renderError(v *request, err error) {
 	}
 }
 
-// errorLines describes an API error for the user.
+// errorLines describes an API error for the user. It suggests requesting a role only if the user lacks the page's
+// permission: other denials, such as those under dual control, name their own remedy.
 func (v *request) errorLines(apiErr *client.Error) []string {
 	lines := []string{sentence(apiErr.Detail)}
 	if apiErr.Detail == "" {
@@ -249,7 +249,7 @@ func (v *request) errorLines(apiErr *client.Error) []string {
 		lines = append(lines, sentence(f.Field+": "+f.Detail))
 	}
 	switch {
-	case apiErr.Status == http.StatusForbidden && v.user != nil && !strings.Contains(apiErr.Detail, "Who can"):
+	case apiErr.Status == http.StatusForbidden && v.permission != "" && !v.can(v.permission):
 		lines = append(lines, "Your permissions are listed on the Account page. Ask a tenant owner if you need "+
 			"another role.")
 	case apiErr.Retryable:

@@ -59,9 +59,7 @@ func contextPage(v *request) (*page, error) {
 		p.Alert = &alert{Level: "warn", Lines: c.Warnings}
 	}
 	if d := c.Derived; d != nil {
-		why := section{Title: "Why this algorithm", Text: []string{d.Detail.Summary}}
-		why.Table = factorsTable(d)
-		p.Sections = append(p.Sections, why)
+		p.Sections = append(p.Sections, recommendationSection(c.Algorithm, d))
 	}
 	versions, err := versionsSection(v, func(ctx context.Context, p *client.Page) iter.Seq2[wire.Version, error] {
 		return v.api.AllContextVersions(ctx, c.Name, p)
@@ -73,6 +71,20 @@ func contextPage(v *request) (*page, error) {
 		Title: "Example", Code: &code{Label: "CLI", Text: "echo hello | cryptoserve encrypt --context " + shellQuote(c.Name)},
 	})
 	return p, nil
+}
+
+// recommendationSection compares the algorithm in use with the one that the context's data classification recommends.
+func recommendationSection(inUse string, d *wire.Derived) section {
+	s := section{Title: "Algorithm recommendation", Table: factorsTable(d)}
+	if d.Algorithm == inUse {
+		s.Text = []string{"This context uses " + inUse + ", the algorithm recommended for its data classification."}
+		return s
+	}
+	s.Alerts = []alert{{
+		Level: "notice", Lines: []string{"Recommended: " + d.Algorithm + " (not in use)"},
+		Next: "This context encrypts with " + inUse + ". The recommendation is based on the data classification below.",
+	}}
+	return s
 }
 
 // factorsTable lists how each attribute of the data classification affected the recommendation.
@@ -133,7 +145,7 @@ func rotationFields(days int, after uint64) []field {
 // layerFields are the data classification fields from which the recommended algorithm is derived.
 var layerFields = []field{
 	{Name: "sensitivity", Label: "Sensitivity", Kind: selectField, Choices: []choice{
-		{Value: "", Label: "not specified"}, {Value: "low", Label: "low: disclosure causes no harm"}, {Value: "medium", Label: "embarrassing"},
+		{Value: "", Label: "not specified"}, {Value: "low", Label: "low: disclosure causes no harm"}, {Value: "medium", Label: "medium: disclosure is embarrassing"},
 		{Value: "high", Label: "high: disclosure harms individuals or the organization"}, {Value: "critical", Label: "critical: disclosure is catastrophic"},
 	}},
 	{Name: "kinds", Label: "Data types", Kind: multiSelectField, Choices: []choice{
@@ -247,7 +259,7 @@ func createContext(v *request, _ string, f formValues) (outcome, error) {
 	}
 	in := wire.CreateContextRequest{
 		Layers: layers,
-		Name:   f.text("name"), Description: f.text("description"), SelfService: f.checked("self"), RotateAfter: uint32(after), //nolint:gosec // a form has no larger number
+		Name:   f.text("name"), Description: f.text("description"), SelfService: f.checked("self"), RotateAfter: uint32(after), //nolint:gosec // formValues.number checks the range
 	}
 	if days > 0 {
 		in.RotationDays = &days
@@ -265,7 +277,7 @@ func parseLayers(f formValues) (*wire.Layers, error) {
 	kinds := f.Values["kinds"]
 	sensitivity := f.text("sensitivity")
 	if sensitivity == "" && len(kinds) == 0 && years == 0 {
-		return nil, nil //nolint:nilnil // nothing was said
+		return nil, nil //nolint:nilnil // no classification
 	}
 	layers := &wire.Layers{DataIdentity: wire.DataIdentity{Category: string(classify.GeneralData), Sensitivity: sensitivity}}
 	if sensitivity == "" {
@@ -281,7 +293,7 @@ func parseLayers(f formValues) (*wire.Layers, error) {
 			layers.DataIdentity.PCI, layers.DataIdentity.Category = true, string(classify.Financial)
 		}
 	}
-	layers.ThreatModel.ProtectionLifetimeDays = uint32(years * daysPerYear) //nolint:gosec // a form has no larger number
+	layers.ThreatModel.ProtectionLifetimeDays = uint32(years * daysPerYear) //nolint:gosec // formValues.number checks the range
 	return layers, nil
 }
 
@@ -305,7 +317,7 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 	}
 	in := wire.ChangeContextRequest{
 		Revision: c.Revision, Description: f.text("description"), AlgorithmPolicy: &c.AlgorithmPolicy, Layers: c.Layers,
-		RotationDays: &days, RotateAfter: uint32(after), SelfService: f.checked("self"), Consistency: "lease", //nolint:gosec // a form has no larger number
+		RotationDays: &days, RotateAfter: uint32(after), SelfService: f.checked("self"), Consistency: "lease", //nolint:gosec // formValues.number checks the range
 		ClientKeySeconds: lent,
 	}
 	if f.checked("strict") {

@@ -8,13 +8,17 @@ import (
 
 // elementsPage is the style guide: it renders an example of every UI component.
 func elementsPage(*request) (*page, error) {
-	all := []choice{{Value: "a", Label: "one"}, {Value: "b", Label: "another", Selected: true}}
+	all := []choice{{Value: "a", Label: "First option"}, {Value: "b", Label: "Second option", Selected: true}}
 	now := time.Now().UTC()
 	return &page{
 		Title: "UI components", Parent: &link{Text: "Parent page", URL: basePath + "/"}, Lead: "All pages are built from these " +
 			"components. DESIGN.md describes when to use each.",
 		Alert:   &alert{Level: "good", Lines: []string{"The operation succeeded."}},
 		Buttons: []link{{Text: "Primary action", URL: "#", Primary: true}, {Text: "Secondary action", URL: "#"}, {Text: "Destructive action", URL: "#", Danger: true}},
+		Tiles: []tile{
+			{Name: "Tile", Value: "Healthy", Detail: "Supporting detail", Level: "good"}, {Name: "Tile", Value: "Degraded", Detail: "Supporting detail", Level: "warn"},
+			{Name: "Tile", Value: "No quorum", Detail: "Supporting detail", Level: "bad"}, tile{Name: "Tile"}.unknown("Why the value is missing"),
+		},
 		Sections: []section{
 			{Title: "Alerts", Alerts: []alert{
 				{Level: "bad", Lines: []string{"A failure that requires immediate action."}, Next: "The recommended next step."},
@@ -22,7 +26,7 @@ func elementsPage(*request) (*page, error) {
 				{Level: "notice", Lines: []string{"An informational message."}},
 			}},
 			{Title: "Properties", Facts: []fact{
-				{"Text", text("words")}, {"Status", stateCell("active")}, {"Time", timeCell("2026-12-23T19:48:00Z")}, {"ID", mono("key_user-pii_0123456789abcdef")}, {"Number", countCell(1234567)},
+				{"Text", text("Plain text")}, {"Status", stateCell("active")}, {"Time", timeCell("2026-12-23T19:48:00Z")}, {"ID", mono("key_user-pii_0123456789abcdef")}, {"Number", countCell(1234567)},
 			}},
 			activitySection([]wire.Minute{{At: now.Add(-20 * time.Minute).Format(time.RFC3339), Answered: 1200, Refused: 2, WithinUS: 2500, TokenWithinUS: 500}}, now),
 			{

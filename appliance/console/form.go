@@ -17,6 +17,10 @@ type formSpec struct {
 	Button    string
 	Danger    bool
 	CancelURL string // target of the Cancel button
+	ResetURL  string // target of the link that clears a filter form
+	// Advanced fields are in a collapsible group, which is initially expanded if AdvancedOpen is set.
+	Advanced     []field
+	AdvancedOpen bool
 	// Passkey is the WebAuthn ceremony that console.js runs before it submits the form (see passkeys.go), or empty for
 	// none.
 	Passkey   string

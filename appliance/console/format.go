@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // groupDigits inserts a thousands separator into a decimal integer.
@@ -14,7 +16,7 @@ func groupDigits(digits string) string {
 		sign, digits = "-", digits[1:]
 	}
 	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "\u202f" + digits[i:]
+		digits = digits[:i] + "," + digits[i:]
 	}
 	return sign + digits
 }
@@ -54,11 +56,25 @@ func withoutSpaces(s string) string { return strings.Join(strings.Fields(s), "")
 
 func formatNumber(n int64) string { return groupDigits(fmt.Sprint(n)) }
 
-func formatMicroseconds(us int64) string {
-	if us == 0 {
-		return "none"
+// formatDuration rounds a duration down to whole minutes, hours or days.
+func formatDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d < time.Minute:
+		return "<1 minute"
+	case d < time.Hour:
+		return plural(int(d/time.Minute), "minute")
+	case d < 2*day:
+		return plural(int(d/time.Hour), "hour")
+	default:
+		return plural(int(d/day), "day")
 	}
-	return strconv.FormatFloat(float64(us)/1000, 'f', -1, 64) + " ms"
+}
+
+// compareNames orders names alphabetically and trailing numbers by value, so that node-2 precedes node-10.
+func compareNames(a, b string) int {
+	const digits = "0123456789"
+	return cmp.Or(cmp.Compare(strings.TrimRight(a, digits), strings.TrimRight(b, digits)), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 }
 
 // sentence capitalizes an API message and ends it with a period.

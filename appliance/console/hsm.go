@@ -13,21 +13,18 @@ func hsmPage(v *request) (*page, error) {
 		return nil, err
 	}
 	t := &table{
-		Columns: []string{"Node", "Status", "Profile", "Keys", "Sessions in use", "p50 latency", "p99 latency", "Unsupported algorithms"},
+		Columns: []string{"Node", "Status", "Profile", "Key support", "Sessions in use", "p50 latency", "p99 latency", "Unsupported algorithms"},
 		Empty: "HSM status is unavailable because this node has no cluster listener. Run 'cryptoserved hsm " +
 			"probe' on its host.",
 	}
 	p := &page{Title: "HSMs", Lead: "Each node's HSM holds the master key and the node key. Latencies cover the " +
 		"last hour.", Sections: []section{{Table: t}}}
-	for i := range c.Members {
-		m := &c.Members[i]
-		switch {
-		case m.Now == nil: // removed
-		case m.Token == nil:
-			t.Rows = append(t.Rows, []cell{linkCell(m.Name, "nodes", m.ID), stateCell("unreachable")})
-		default:
-			t.Rows = append(t.Rows, hsmRow(m))
+	for _, m := range activeMembers(&c) {
+		if m.Token == nil {
+			t.Rows = append(t.Rows, []cell{linkCell(m.Name, "nodes", m.ID), stateCell("unknown")})
+			continue
 		}
+		t.Rows = append(t.Rows, hsmRow(m))
 	}
 	if c.Tokens != "" {
 		p.Sections = append(p.Sections, section{Title: "Backup decryption", Text: []string{sentence(c.Tokens)}})
@@ -42,7 +39,7 @@ func hsmRow(m *wire.ClusterMember) []cell {
 	}
 	took := func(microseconds int64) cell {
 		if microseconds == 0 {
-			return text("no calls")
+			return text("no data")
 		}
 		return text(strconv.FormatFloat(float64(microseconds)/1000, 'f', -1, 64) + " ms")
 	}

@@ -54,7 +54,7 @@ func planLines(p *wire.IncidentPlan) []string {
 			lines = append(lines, line)
 		}
 	}
-	add("Revoked: ", p.Ends)
+	add("Revoke: ", p.Ends)
 	add("Unchanged: ", p.Stays)
 	add("Next step: ", p.ToDo)
 	return lines

@@ -111,6 +111,7 @@ func operationPage(v *request) (*page, error) {
 	if a == nil {
 		return nil, errNotFound
 	}
+	v.permission = a.permission
 	return a.page(v, v.pathValue("target"), nil, nil)
 }
 
@@ -221,6 +222,7 @@ func runOperation(v *request) (*page, error) {
 	if a == nil {
 		return nil, errNotFound
 	}
+	v.permission = a.permission
 	target := v.pathValue("target")
 	submitted := formValues{v.r.PostForm}
 	if why, err := a.checkSubmission(v, target, submitted); why != nil || err != nil {
@@ -255,7 +257,7 @@ func runOperation(v *request) (*page, error) {
 		return &page{Title: done, Sections: out.sections}, nil
 	default:
 		http.Redirect(v.w, v.r, withNotice(back, a.name), http.StatusSeeOther)
-		return nil, nil //nolint:nilnil // the answer is written
+		return nil, nil //nolint:nilnil // the response has been written
 	}
 }
 
@@ -299,7 +301,7 @@ func (a *operation) checkSubmission(v *request, target string, submitted formVal
 	if a.needsConfirmation(name) && submitted.text("confirm") != name {
 		return &alert{Level: "warn", Lines: []string{"The confirmation text does not match " + name + ". No changes were made."}}, nil
 	}
-	return nil, nil //nolint:nilnil // no objection
+	return nil, nil //nolint:nilnil // the operation may run
 }
 
 // formAlert returns the alert to show above a form that can be resubmitted, or nil if the user must sign in or the node

@@ -11,19 +11,20 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// alertLevel is the level of an alert by the urgency of a reason.
-func alertLevel(urgency string) string {
+// severityCell returns the badge for a finding's urgency.
+func severityCell(urgency string) cell {
 	switch urgency {
 	case "page":
-		return "bad"
+		return cell{Text: "critical", State: "bad"}
 	case "ticket":
-		return "warn"
+		return cell{Text: "warning", State: "warn"}
 	default:
-		return "notice"
+		return cell{Text: "info", State: "notice"}
 	}
 }
 
-// remedies are what a person can do here about a finding, or the page that tells more. Some need the machine of a node.
+// remedies returns links to the operation that resolves a finding or to the page with its details. Findings that must be
+// resolved on a node's host have none.
 func (v *request) remedies(code string) []link {
 	page := func(name, path string) []link {
 		if !v.can(rbac.ReadCluster) {
@@ -47,7 +48,7 @@ func (v *request) remedies(code string) []link {
 	case "clock-untrusted":
 		return v.buttons("", "confirm-clock")
 	case "hsm-unavailable":
-		return page("Tokens", "tokens")
+		return page("HSMs", "tokens")
 	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "restart-needed", "records-put-back":
 		return page("Nodes", "nodes")
 	default:
@@ -56,34 +57,35 @@ func (v *request) remedies(code string) []link {
 }
 
 const (
-	// maxMissedChanges is how many changes the first page shows, and missedChangesTimeout how long it waits for them: it has more to say.
-	maxMissedChanges     = 8
-	missedChangesTimeout = 2 * time.Second
+	// maxMissedChanges is the number of recent changes on the dashboard.
+	maxMissedChanges = 8
+	// optionalCallTimeout limits API calls that the dashboard can do without.
+	optionalCallTimeout = 2 * time.Second
 )
 
-// missedChangesSection shows what others changed since the person was last here. The page does without it when the audit log does not answer.
+// missedChangesSection lists the changes that others made since the user's previous session began.
 func missedChangesSection(v *request) []section {
-	ctx, cancel := context.WithTimeout(v.ctx, missedChangesTimeout)
+	ctx, cancel := context.WithTimeout(v.ctx, optionalCallTimeout)
 	defer cancel()
 	found, err := v.api.SearchAudit(ctx, wire.AuditQuery{Missed: true, Limit: maxMissedChanges})
 	if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusForbidden {
-		return nil // a right that was just taken away
+		return nil // the permission was just revoked
 	}
-	all := link{Text: "All in the audit log", URL: pageURL("audit") + "?missed=yes"}
-	p := section{Title: "Since you were last here"}
+	all := link{Text: "View all in the audit log", URL: pageURL("audit") + "?missed=yes"}
+	p := section{Title: "Changes since your last session"}
 	names := map[string]string{}
 	if err == nil {
 		names, err = v.subjectNames()
 	}
 	if err != nil {
-		p.Alerts, p.Buttons = []alert{{Level: "notice", Lines: []string{"The audit logs did not answer in time."}}}, []link{all}
+		p.Alerts, p.Buttons = []alert{{Level: "notice", Lines: []string{"The audit log search failed or timed out."}}}, []link{all}
 		return []section{p}
 	}
 	if found.Since == "" {
-		return nil // the first session
+		return nil // this is the user's first session
 	}
 	p.Alerts = missingLogAlerts(found.Missing)
-	p.Table = &table{Columns: []string{"When", "Who", "Did", "On"}, Empty: "Nobody else changed anything since " + timeCell(found.Since).Text + "."}
+	p.Table = &table{Columns: []string{"Time", "Subject", "Action", "Resource"}, Empty: "No changes by other users since " + timeCell(found.Since).Text + "."}
 	for i := range found.Records {
 		p.Table.Rows = append(p.Table.Rows, auditRow(v, names, &found.Records[i]))
 	}
@@ -93,47 +95,74 @@ func missedChangesSection(v *request) []section {
 	return []section{p}
 }
 
-// overviewPage answers whether one may go home.
+// overviewPage is the dashboard: status tiles, then findings, pending decisions, activity, nodes and recent changes. It
+// still renders if the cluster status or the backup list is unavailable.
 func overviewPage(v *request) (*page, error) {
 	o, err := v.api.Overview(v.ctx)
 	if err != nil {
 		return nil, err
 	}
-	p := &page{Title: "How things are", Alert: &alert{Level: "good", Lines: []string{o.Summary}}}
+	now := time.Now()
+	p := &page{Title: "Dashboard", Tiles: []tile{nodeTile(&o)}}
+	var cluster *wire.Cluster
+	if v.can(rbac.ReadCluster) {
+		if c, err := v.api.Cluster(v.ctx); err == nil {
+			cluster = &c
+		}
+		p.Tiles = []tile{healthTile(&o, cluster), toleranceTile(cluster), hsmTile(&o, cluster)}
+	}
+	if v.can(rbac.ListBackups) {
+		p.Tiles = append(p.Tiles, backupTile(listBackups(v), now))
+	}
+	if v.can(rbac.ReadCluster) {
+		p.Tiles = append(p.Tiles, certificateTile(&o, cluster, now))
+	}
 	if len(o.Reasons) > 0 {
-		trouble := section{Title: "Good to know"}
-		if worst := alertLevel(o.Reasons[0].Urgency); worst != "notice" {
-			p.Alert.Level, trouble.Title = worst, "Needs a person, the worst first"
-		}
-		first := o.Reasons[0]
-		if first.Detail == o.Summary { // it is said already
-			p.Alert.Next, p.Alert.Buttons, o.Reasons, trouble.Title = first.NextStep, v.remedies(first.Code), o.Reasons[1:], "Also"
-		}
-		for _, r := range o.Reasons {
-			trouble.Alerts = append(trouble.Alerts, alert{Level: alertLevel(r.Urgency), Lines: []string{r.Detail}, Next: r.NextStep, Buttons: v.remedies(r.Code)})
-		}
-		if len(trouble.Alerts) > 0 {
-			p.Sections = append(p.Sections, trouble)
-		}
+		p.Sections = append(p.Sections, findingsSection(v, o.Reasons))
 	}
-	waiting := &table{Columns: []string{"What", "Until", ""}, Empty: "Nothing waits for you."}
-	for _, w := range o.Waiting {
-		where := linkCell(w.What, "approvals", w.ID)
-		if w.Kind == "join" {
-			where = cell{Text: "The node " + w.What + " asks to join", URL: pageURL("nodes")}
-		}
-		waiting.Rows = append(waiting.Rows, []cell{where, timeCell(w.Due), {Buttons: []link{{Text: "Look at it", URL: where.URL, Primary: true}}}})
+	if len(o.Waiting) > 0 || cluster == nil {
+		p.Sections = append(p.Sections, pendingSection(o.Waiting))
 	}
-	p.Sections = append(p.Sections, section{Title: "Waits for you", Table: waiting})
+	if cluster != nil {
+		p.Sections = append(p.Sections, activitySection(cluster.Activity, now), section{Title: "Nodes", Table: membersTable(cluster)})
+	}
 	if v.can(rbac.SearchAudit) {
 		p.Sections = append(p.Sections, missedChangesSection(v)...)
 	}
-	if v.can(rbac.ReadCluster) {
-		cluster, err := v.api.Cluster(v.ctx)
-		if err != nil {
-			return nil, err
-		}
-		p.Sections = append(p.Sections, section{Title: "Nodes", Table: membersTable(&cluster)}, activitySection(cluster.Activity, time.Now()))
-	}
 	return p, nil
+}
+
+// listBackups returns nil if the backups cannot be listed within optionalCallTimeout.
+func listBackups(v *request) *wire.Backups {
+	ctx, cancel := context.WithTimeout(v.ctx, optionalCallTimeout)
+	defer cancel()
+	b, err := v.api.Backups(ctx)
+	if err != nil {
+		return nil
+	}
+	return &b
+}
+
+// findingsSection has one row per finding, in the API's order of decreasing urgency.
+func findingsSection(v *request, findings []wire.Reason) section {
+	t := &table{Columns: []string{"Severity", "Finding", ""}, Compact: true}
+	for _, r := range findings {
+		t.Rows = append(t.Rows, []cell{
+			severityCell(r.Urgency), {Text: sentence(r.Detail), Note: sentence(r.NextStep)}, {Buttons: v.remedies(r.Code)},
+		})
+	}
+	return section{Title: "Warnings", Table: t}
+}
+
+// pendingSection lists the approval and join requests that the user can decide.
+func pendingSection(waiting []wire.Waiting) section {
+	t := &table{Columns: []string{"Request", "Expires", ""}, Empty: "No requests are waiting for your approval."}
+	for _, w := range waiting {
+		request := linkCell(w.What, "approvals", w.ID)
+		if w.Kind == "join" {
+			request = linkCell("Join request from "+w.What, "nodes")
+		}
+		t.Rows = append(t.Rows, []cell{request, timeCell(w.Due), {Buttons: []link{{Text: "Review", URL: request.URL, Primary: true}}}})
+	}
+	return section{Title: "Pending approvals", Table: t}
 }

@@ -15,6 +15,7 @@ type page struct {
 	Lead     string // one-sentence introduction
 	Alert    *alert
 	Buttons  []link
+	Tiles    []tile
 	Sections []section
 	Wide     bool  // use the wide layout when signed out
 	File     *file // if set, sent instead of the page
@@ -59,6 +60,8 @@ type table struct {
 	Columns []string
 	Rows    [][]cell
 	Empty   string
+	Note    string // shown below the table
+	Compact bool   // hide the column headers visually
 	NextURL string // URL of the next page of results
 }
 
@@ -81,6 +84,8 @@ type cell struct {
 	URL     string // link target
 	Time    string // RFC 3339 timestamp
 	State   string // badge level: good, notice, warn, bad or quiet
+	Seconds bool   // display Time with seconds
+	Note    string // secondary text on a line of its own
 	Mono    bool
 	Buttons []link
 }
@@ -103,6 +108,15 @@ func timeCell(at string) cell {
 	return cell{Text: t.UTC().Format("2006-01-02 15:04") + " UTC", Time: at}
 }
 
+// preciseTimeCell is like timeCell but includes seconds.
+func preciseTimeCell(at string) cell {
+	t, err := time.Parse(time.RFC3339, at)
+	if err != nil {
+		return cell{Text: "–"}
+	}
+	return cell{Text: t.UTC().Format(time.DateTime) + " UTC", Time: at, Seconds: true}
+}
+
 // linkCell returns a cell that links to a console page.
 func linkCell(name string, path ...string) cell { return cell{Text: name, URL: pageURL(path...)} }
 
@@ -116,7 +130,7 @@ func pageURL(path ...string) string {
 
 // stateLevels maps states to the levels that determine their color.
 var stateLevels = map[string]string{
-	"operational": "good", "active": "good", "healthy": "good", "done": "good", "executed": "good", "approved": "good", "leads": "good",
+	"operational": "good", "active": "good", "healthy": "good", "done": "good", "executed": "good", "approved": "good",
 	"pending": "warn", "waiting": "warn", "degraded": "warn", "suspended": "warn", "running": "warn", "expires soon": "warn",
 	"failed": "bad", "compromised": "bad", "unreachable": "bad", "unhealthy": "bad", "sealed": "bad",
 	"disabled": "bad", "rejected": "bad", "denied": "bad",

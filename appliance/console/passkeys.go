@@ -80,7 +80,7 @@ func (v *request) finishCeremony(submitted formValues, next string, do func(wire
 		return retryForm(v, err, again)
 	}
 	http.Redirect(v.w, v.r, next, http.StatusSeeOther)
-	return nil, nil //nolint:nilnil // the answer is written
+	return nil, nil //nolint:nilnil // the response has been written
 }
 
 // passkeyRedirect returns the page that a user whose role requires a passkey must visit first, or the empty string.

@@ -28,7 +28,7 @@ func policiesPage(v *request) (*page, error) {
 }
 
 func formatEnforcement(e string) string {
-	return map[string]string{"enforce": "refuse", "warn": "allow and warn", "none": "allow and audit"}[e]
+	return map[string]string{"enforce": "deny", "warn": "allow and warn", "none": "allow and audit"}[e]
 }
 
 func policyPage(v *request) (*page, error) {

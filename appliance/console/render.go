@@ -102,7 +102,7 @@ func (c *Console) render(v *request, status int, p *page) {
 	if p.File != nil {
 		v.w.Header().Set("Content-Type", p.File.Type)
 		v.w.Header().Set("Content-Disposition", `attachment; filename="`+p.File.Name+`"`)
-		_, _ = v.w.Write(p.File.Body) // #nosec G705 -- a browser saves it and shows nothing of it; it may have gone
+		_, _ = v.w.Write(p.File.Body) // #nosec G705 -- sent as an attachment; the client may have disconnected
 		return
 	}
 	f := layoutData{
@@ -143,6 +143,6 @@ func setTheme(v *request) (*page, error) {
 		Name: themeCookie, Value: v.r.PostForm.Get("theme"), Path: basePath, MaxAge: year, Secure: true, HttpOnly: true,
 		SameSite: http.SameSiteLaxMode,
 	})
-	http.Redirect(v.w, v.r, safeRedirect(v.r.PostForm.Get("back")), http.StatusSeeOther) //nolint:gosec // safeRedirect keeps people here
-	return nil, nil                                                                      //nolint:nilnil // the answer is written
+	http.Redirect(v.w, v.r, safeRedirect(v.r.PostForm.Get("back")), http.StatusSeeOther) //nolint:gosec // safeRedirect allows only console URLs
+	return nil, nil                                                                      //nolint:nilnil // the response has been written
 }

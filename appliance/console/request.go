@@ -22,8 +22,10 @@ type request struct {
 	r       *http.Request
 	console *Console
 	api     *client.Client
-	ctx     context.Context //nolint:containedctx // of r, with the visit itself in it for inside
+	ctx     context.Context //nolint:containedctx // r's context, which carries this request for localTransport
 	user    *wire.WhoAmIResponse
+	// permission is the action that the requested view or operation requires, if any.
+	permission rbac.Action
 }
 
 type requestKey struct{}

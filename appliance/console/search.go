@@ -77,7 +77,7 @@ var searches = []struct {
 		return searchByPrefix(v, prefix, v.api.AllApplications,
 			func(a *wireApplication) cell { return linkCell(a.Name, "applications", a.ID) })
 	}},
-	{"person", rbac.ListUsers, func(v *request, prefix string) ([]cell, error) {
+	{"user", rbac.ListUsers, func(v *request, prefix string) ([]cell, error) {
 		return searchByPrefix(v, prefix, v.api.AllUsers,
 			func(u *wireUser) cell { return linkCell(u.Name, "users", u.ID) })
 	}},

@@ -116,8 +116,8 @@ func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 			return outcome{}, err
 		}
 	}
-	s.SubjectRate = wire.Rate{PerSecond: uint32(numbers["subject"]), Burst: uint32(numbers["subject-burst"])} //nolint:gosec // a form has no larger number
-	s.ContextRate = wire.Rate{PerSecond: uint32(numbers["context"]), Burst: uint32(numbers["context-burst"])} //nolint:gosec // a form has no larger number
+	s.SubjectRate = wire.Rate{PerSecond: uint32(numbers["subject"]), Burst: uint32(numbers["subject-burst"])} //nolint:gosec // formValues.number checks the range
+	s.ContextRate = wire.Rate{PerSecond: uint32(numbers["context"]), Burst: uint32(numbers["context-burst"])} //nolint:gosec // formValues.number checks the range
 	s.DestroyWaitDays = numbers["wait"]
 	s.Approvals = []wire.ApprovalRule{}
 	for _, name := range approvable {

@@ -152,14 +152,14 @@ func (s *setupWizard) redirectToCode(v *request) (*page, error) {
 // redirect redirects to another page of the wizard.
 func (*setupWizard) redirect(v *request, to string) (*page, error) {
 	http.Redirect(v.w, v.r, setupPath+to, http.StatusSeeOther)
-	return nil, nil //nolint:nilnil // the answer is written
+	return nil, nil //nolint:nilnil // the response has been written
 }
 
 // renderRejection renders a page that explains why a submission was rejected.
 func (s *setupWizard) renderRejection(v *request, status int, p *page) (*page, error) {
 	p.Wide = true
 	s.render(v, status, p)
-	return nil, nil //nolint:nilnil // the answer is written
+	return nil, nil //nolint:nilnil // the response has been written
 }
 
 func (s *setupWizard) codePage(v *request) (*page, error) {

@@ -56,7 +56,7 @@ func (s *setupWizard) secretsForm(b *setupSession, why *alert) *page {
 			is := stateCell("waiting")
 			if is.Text = "not viewed"; r.opened[i] {
 				is = stateCell("done")
-				is.Text = "opened"
+				is.Text = "viewed"
 			}
 			shares.Rows = append(shares.Rows, []cell{{Text: shareTitle(r, i), URL: setupPath + "/papers/" + strconv.Itoa(i+1)}, is})
 		}
@@ -212,5 +212,5 @@ func (*setupWizard) redirectToSignIn(v *request) (*page, error) {
 	clearSetupCookie(v.w)
 	v.w.Header().Set("Connection", "close") // the next connection reaches the provisioned node
 	http.Redirect(v.w, v.r, signInPath, http.StatusSeeOther)
-	return nil, nil //nolint:nilnil // the answer is written
+	return nil, nil //nolint:nilnil // the response has been written
 }

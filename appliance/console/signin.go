@@ -38,7 +38,7 @@ func signInForm(v *request, next string, submitted *formValues, why *alert) (*pa
 	}}}}
 	ways, err := v.api.SignInWays(v.ctx)
 	if err != nil { // still offer password sign-in
-		return p, nil //nolint:nilerr // see above
+		return p, nil //nolint:nilerr // password sign-in does not depend on this call
 	}
 	p.Sections = append(p.Sections, passkeySignIn(v, ways.PasskeyAddress, next)...)
 	for _, provider := range ways.Providers {
@@ -60,7 +60,7 @@ func signIn(v *request) (*page, error) {
 		return retryForm(v, err, func(why *alert) (*page, error) { return signInForm(v, next, &submitted, why) })
 	}
 	http.Redirect(v.w, v.r, next, http.StatusSeeOther)
-	return nil, nil //nolint:nilnil // the answer is written
+	return nil, nil //nolint:nilnil // the response has been written
 }
 
 // retryForm redisplays a form with the API's error message. Unlike renderError, it does not redirect on status 401,
@@ -75,7 +75,7 @@ func retryForm(v *request, err error, show func(*alert) (*page, error)) (*page, 
 		return nil, err
 	}
 	v.console.render(v, apiErr.Status, p)
-	return nil, nil //nolint:nilnil // the answer is written
+	return nil, nil //nolint:nilnil // the response has been written
 }
 
 func invitationPage(v *request) (*page, error) { return invitationForm(v.query("code"), nil, nil) }
@@ -107,7 +107,7 @@ func acceptInvitation(v *request) (*page, error) {
 		return retryForm(v, err, func(why *alert) (*page, error) { return invitationForm("", &submitted, why) })
 	}
 	http.Redirect(v.w, v.r, basePath+"/", http.StatusSeeOther)
-	return nil, nil //nolint:nilnil // the answer is written
+	return nil, nil //nolint:nilnil // the response has been written
 }
 
 func signOut(v *request) (*page, error) {
@@ -116,5 +116,5 @@ func signOut(v *request) (*page, error) {
 		return nil, err
 	}
 	http.Redirect(v.w, v.r, signInPath, http.StatusSeeOther)
-	return nil, nil //nolint:nilnil // the answer is written
+	return nil, nil //nolint:nilnil // the response has been written
 }

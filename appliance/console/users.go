@@ -15,7 +15,7 @@ func usersPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &page{Title: "Users", Buttons: v.buttons("", "invite-user"), Sections: []section{{Filter: v.nameFilter("people"), Table: t}}}
+	p := &page{Title: "Users", Buttons: v.buttons("", "invite-user"), Sections: []section{{Filter: v.nameFilter("users"), Table: t}}}
 	if v.can(rbac.ListInvitations) {
 		open := &table{Columns: []string{"Email", "Roles", "Expires", ""}, Empty: "No pending invitations."}
 		invitations, err := v.api.Invitations(v.ctx)
@@ -82,7 +82,7 @@ func rolesPage(v *request) (*page, error) {
 	}
 	t := &table{Columns: []string{"Role", "Allowed actions"}}
 	for _, r := range roles {
-		t.Rows = append(t.Rows, []cell{text(r.Role), listCell(r.Actions, "nothing")})
+		t.Rows = append(t.Rows, []cell{text(r.Role), listCell(r.Actions, "none")})
 	}
 	return &page{Title: "Roles", Lead: "The actions that each role allows. The audit log uses the same action names.", Sections: []section{{Table: t}}}, nil
 }

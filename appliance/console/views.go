@@ -18,7 +18,12 @@ type view struct {
 	show        handler
 }
 
-func (v *view) handler() handler { return v.show }
+func (v *view) handler() handler {
+	return func(r *request) (*page, error) {
+		r.permission = v.permission
+		return v.show(r)
+	}
+}
 
 // views returns all read-only pages in navigation order.
 func views() []view {
@@ -45,18 +50,18 @@ func views() []view {
 		{path: "algorithms", group: "Settings", name: "Algorithms and FIPS", permission: rbac.ListAlgorithms, show: algorithmsPage},
 		{path: "api", group: "Settings", name: "API reference", permission: rbac.WhoAmI, show: apiIndexPage},
 		{path: "account", group: "Settings", name: "Account", permission: rbac.WhoAmI, show: accountPage},
-		{path: "approvals/{id}", show: approvalPage},
-		{path: "nodes/{id}", show: nodePage},
-		{path: "contexts/{name}", show: contextPage},
-		{path: "keys/{name}", show: keyPage},
-		{path: "versions/{id}", show: versionPage},
-		{path: "policies/{name}", show: policyPage},
-		{path: "applications/{id}", show: applicationPage},
-		{path: "users/{id}", show: userPage},
-		{path: "audit/record", show: recordPage},
+		{path: "approvals/{id}", permission: rbac.ReadApproval, show: approvalPage},
+		{path: "nodes/{id}", permission: rbac.ReadCluster, show: nodePage},
+		{path: "contexts/{name}", permission: rbac.ListContexts, show: contextPage},
+		{path: "keys/{name}", permission: rbac.ReadKey, show: keyPage},
+		{path: "versions/{id}", permission: rbac.ListVersions, show: versionPage},
+		{path: "policies/{name}", permission: rbac.ReadPolicy, show: policyPage},
+		{path: "applications/{id}", permission: rbac.ReadApplication, show: applicationPage},
+		{path: "users/{id}", permission: rbac.ReadUser, show: userPage},
+		{path: "audit/record", permission: rbac.SearchAudit, show: recordPage},
 		{path: "audit/proof", show: proofFile},
 		{path: "audit/policy", show: policyFile},
-		{path: "usage/{month}", show: usageFile},
+		{path: "usage/{month}", permission: rbac.SearchAudit, show: usageFile},
 		{path: "api/{id}", show: apiOperationPage},
 		{path: "search", show: searchPage},
 		{path: "elements", show: elementsPage},

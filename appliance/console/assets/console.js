@@ -1,17 +1,19 @@
-// What makes pages quicker to use. Each of them works without it, but for passkeys: only a script can ask the browser for one.
+// Progressive enhancements. Every page works without this script, except for passkeys, which need the WebAuthn API.
 
 const policy = window.trustedTypes?.createPolicy("console", { createHTML: (text) => text });
 
-// Times in the time zone of whoever looks, with UTC at hand.
+// localTimes converts timestamps to the browser's time zone and keeps UTC as the tooltip.
+const timeOptions = { year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZoneName: "short" };
 function localTimes(root) {
-  const format = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+  const minutes = new Intl.DateTimeFormat(undefined, timeOptions);
+  const seconds = new Intl.DateTimeFormat(undefined, { ...timeOptions, second: "2-digit" });
   for (const time of root.querySelectorAll("time[datetime]")) {
     time.title = time.textContent;
-    time.textContent = format.format(new Date(time.dateTime));
+    time.textContent = ("seconds" in time.dataset ? seconds : minutes).format(new Date(time.dateTime));
   }
 }
 
-// A button that copies what stands in a box.
+// copyButtons adds a Copy button to each code block.
 function copyButtons(root) {
   for (const figure of root.querySelectorAll("figure.code")) {
     const button = document.createElement("button");
@@ -27,18 +29,18 @@ function copyButtons(root) {
   }
 }
 
-// A form for a passkey: the API begins, the browser answers, and the form is sent with both.
+// A passkey form starts a WebAuthn ceremony through the API, then submits the ceremony state and the authenticator's response.
 const ceremonies = {
   show: () => ["auth/passkey/begin", {}],
   confirm: () => ["auth/passkey/begin", { confirm: true }],
   add: (form) => ["passkeys/begin", { password: form.elements.password?.value || undefined }],
 };
 async function askForPasskey(form) {
-  const [path, question] = ceremonies[form.dataset.passkey](form);
-  const begun = await fetch("/api/v1/" + path, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(question) });
-  if (begun.status === 429) throw new Error(`Too many tries. Try again in ${begun.headers.get("Retry-After")} seconds.`);
-  const ceremony = await begun.json();
-  if (!begun.ok) throw new Error([ceremony.detail ?? ceremony.title, ...(ceremony.errors ?? []).map((f) => `${f.field} ${f.detail}`)].join(": "));
+  const [path, body] = ceremonies[form.dataset.passkey](form);
+  const response = await fetch("/api/v1/" + path, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
+  if (response.status === 429) throw new Error(`Too many attempts. Try again in ${response.headers.get("Retry-After")} seconds.`);
+  const ceremony = await response.json();
+  if (!response.ok) throw new Error([ceremony.detail ?? ceremony.title, ...(ceremony.errors ?? []).map((f) => `${f.field} ${f.detail}`)].join(": "));
   const options = JSON.parse(ceremony.options);
   const answer = options.user
     ? await navigator.credentials.create({ publicKey: PublicKeyCredential.parseCreationOptionsFromJSON(options) })
@@ -48,21 +50,21 @@ async function askForPasskey(form) {
   if (form.elements.password) form.elements.password.value = "";
   form.submit();
 }
-const refusals = {
-  InvalidStateError: "This device has a passkey of yours already.",
-  NotAllowedError: "The browser gave no passkey: it was cancelled, or there is none here, or it does not trust this site's certificate.",
+const passkeyErrors = {
+  InvalidStateError: "This device already has a passkey for your account.",
+  NotAllowedError: "The browser did not provide a passkey. The prompt was canceled, this device has no passkey, or the site's certificate is not trusted.",
 };
 function passkeyForms(root) {
   for (const form of root.querySelectorAll("form[data-passkey]")) {
     form.addEventListener("submit", async (event) => {
       event.preventDefault();
-      const said = form.querySelector("output") ?? form.appendChild(document.createElement("output"));
-      said.className = "alert bad";
-      said.textContent = "";
+      const output = form.querySelector("output") ?? form.appendChild(document.createElement("output"));
+      output.className = "alert bad";
+      output.textContent = "";
       try {
         await askForPasskey(form);
       } catch (error) {
-        said.textContent = refusals[error.name] ?? error.message;
+        output.textContent = passkeyErrors[error.name] ?? error.message;
       }
     });
   }
@@ -74,7 +76,7 @@ function enhance(root) {
   copyButtons(root);
 }
 
-// The first page keeps itself up to date while somebody looks at it. A page that went stale says so.
+// The dashboard refreshes while it is visible. It is dimmed if a refresh fails.
 const refreshEvery = 15000;
 async function refresh() {
   const main = document.querySelector("main");
@@ -92,8 +94,8 @@ async function refresh() {
   }
 }
 
-// Keys: / searches, g and a letter goes to a page, j and k go through the links of a table. None of them changes anything.
-const places = { o: "", n: "nodes", b: "backups", c: "contexts", k: "keys", a: "applications", p: "users", w: "approvals", s: "settings" };
+// Keyboard shortcuts only navigate: / focuses the search box, g and a letter opens a page, and j and k move between table rows.
+const places = { d: "", o: "", n: "nodes", b: "backups", c: "contexts", k: "keys", a: "applications", u: "users", p: "users", w: "approvals", s: "settings" };
 let going = false;
 function key(event) {
   if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest("input, textarea, select")) return;

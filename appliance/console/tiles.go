@@ -1,0 +1,186 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/api/wire"
+)
+
+// tile is one headline value on the dashboard.
+type tile struct {
+	Name, Value, Detail string
+	Level               string // good, warn, bad or quiet
+	URL                 string // page with details; may be empty
+}
+
+// unknown marks a tile whose value could not be determined.
+func (t tile) unknown(reason string) tile { return t.with("quiet", "Unknown", reason) }
+
+func (t tile) with(level, value, detail string) tile {
+	t.Level, t.Value, t.Detail = level, value, detail
+	return t
+}
+
+const noClusterStatus = "Cluster status is unavailable"
+
+func hasFinding(findings []wire.Reason, code string) bool {
+	return slices.ContainsFunc(findings, func(r wire.Reason) bool { return r.Code == code })
+}
+
+// nodeTile shows the state of the responding node, for users who may not read the cluster status.
+func nodeTile(o *wire.Overview) tile {
+	state := cmp.Or(o.State, "unknown")
+	return tile{Name: "Node status"}.with(stateCell(state).State, strings.TrimSuffix(sentence(state), "."), "The node that serves this page")
+}
+
+// healthTile summarizes the health of all members. In this and the following functions, c is nil if the cluster status
+// could not be read.
+func healthTile(o *wire.Overview, c *wire.Cluster) tile {
+	t := tile{Name: "Cluster health", URL: pageURL("nodes")}
+	if c == nil || c.Voters == 0 {
+		return t.unknown(noClusterStatus)
+	}
+	members, healthy := activeMembers(c), 0
+	for _, m := range members {
+		if m.Now.Healthy {
+			healthy++
+		}
+	}
+	detail := fmt.Sprintf("%d of %s healthy", healthy, plural(len(members), "node"))
+	switch {
+	case c.Healthy < c.Majority:
+		return t.with("bad", "No quorum", detail)
+	case healthy < len(members):
+		return t.with("warn", "Degraded", detail)
+	case o.State != "operational":
+		return t.with("warn", "Degraded", "This node is "+o.State)
+	default:
+		return t.with("good", "Healthy", detail)
+	}
+}
+
+// toleranceTile shows how many more voters can fail before the cluster loses quorum.
+func toleranceTile(c *wire.Cluster) tile {
+	t := tile{Name: "Failure tolerance", URL: pageURL("nodes")}
+	if c == nil || c.Voters == 0 {
+		return t.unknown(noClusterStatus)
+	}
+	value, detail := plural(max(c.CanFail, 0), "node"), fmt.Sprintf("Quorum is %d of %s", c.Majority, plural(c.Voters, "voter"))
+	switch {
+	case c.CanFail < 0:
+		return t.with("bad", value, detail)
+	case c.Voters == 1:
+		return t.with("quiet", value, "Single-node cluster")
+	case c.CanFail == 0:
+		return t.with("warn", value, detail)
+	default:
+		return t.with("good", value, detail)
+	}
+}
+
+// hsmTile reports the HSMs as available only if every member has confirmed that its HSM responds.
+func hsmTile(o *wire.Overview, c *wire.Cluster) tile {
+	t := tile{Name: "HSM status", URL: pageURL("tokens")}
+	var total, up, down int
+	if c != nil {
+		for _, m := range activeMembers(c) {
+			total++
+			switch {
+			case m.Token == nil:
+			case m.Token.Answers:
+				up++
+			default:
+				down++
+			}
+		}
+	}
+	detail := fmt.Sprintf("Responding on %d of %s", up, plural(total, "node"))
+	switch {
+	case down > 0:
+		return t.with("bad", "Unavailable", fmt.Sprintf("Not responding on %d of %s", down, plural(total, "node")))
+	case hasFinding(o.Reasons, "hsm-unavailable"):
+		return t.with("bad", "Unavailable", "Not responding on this node")
+	case up == 0:
+		return t.unknown("No node reported its HSM")
+	case up < total:
+		return t.unknown(detail + "; no report from the rest")
+	default:
+		return t.with("good", "Available", detail)
+	}
+}
+
+// backupTile shows the age of the newest restorable backup. b is nil if the backups could not be listed.
+func backupTile(b *wire.Backups, now time.Time) tile {
+	t := tile{Name: "Last backup", URL: pageURL("backups")}
+	if b == nil {
+		return t.unknown("Backups could not be listed")
+	}
+	var newest *wire.Backup
+	var created time.Time
+	for i := range b.Backups {
+		backup := &b.Backups[i]
+		stamp := backup.StoredAt
+		if backup.Manifest != nil { // copying a file can change StoredAt
+			stamp = backup.Manifest.CreatedAt
+		}
+		if at, err := time.Parse(time.RFC3339, stamp); err == nil && backup.Problem == "" && at.After(created) {
+			newest, created = backup, at
+		}
+	}
+	if newest == nil {
+		if slices.ContainsFunc(b.Targets, func(t wire.BackupTarget) bool { return t.Problem != "" }) {
+			return t.unknown("A backup target is unreadable")
+		}
+		return t.with("warn", "None", "No restorable backup found")
+	}
+	age := formatDuration(now.Sub(created)) + " ago"
+	switch {
+	case created.After(now.Add(time.Minute)):
+		return t.unknown("The newest backup is dated in the future")
+	case newest.RehearsalFailed != "":
+		return t.with("bad", age, "Its restore rehearsal failed")
+	case b.Problem != "":
+		return t.with("warn", age, "Backups need attention")
+	case b.Schedule == nil || b.Schedule.EveryMinutes == 0:
+		return t.with("quiet", age, "No backup schedule")
+	default:
+		return t.with("good", age, "Scheduled "+formatInterval(b.Schedule.EveryMinutes))
+	}
+}
+
+// certificateTile shows the earliest expiry among the certificates that the nodes reported. A previous cluster CA is
+// expected to expire and is ignored.
+func certificateTile(o *wire.Overview, c *wire.Cluster, now time.Time) tile {
+	t := tile{Name: "Next certificate expiry", URL: pageURL("certificates")}
+	if c == nil {
+		return t.unknown(noClusterStatus)
+	}
+	var use string
+	var expiry time.Time
+	reported := map[string]bool{}
+	for _, cert := range c.Certificates {
+		reported[cert.Node] = true
+		at, err := time.Parse(time.RFC3339, cert.NotAfter)
+		if err == nil && cert.Use != "former-cluster-ca" && (expiry.IsZero() || at.Before(expiry)) {
+			use, expiry = cert.Use, at
+		}
+	}
+	if expiry.IsZero() {
+		return t.unknown("No node reported its certificates")
+	}
+	value, detail := "in "+formatDuration(expiry.Sub(now)), certificateTypes[use]+", "+expiry.UTC().Format(time.DateOnly)
+	switch total := len(activeMembers(c)); {
+	case !expiry.After(now):
+		return t.with("bad", "Expired", detail)
+	case hasFinding(o.Reasons, "certificate-ends"), caExpiresSoon(use, expiry, now):
+		return t.with("warn", value, detail)
+	case len(reported) < total:
+		return t.with("quiet", value, fmt.Sprintf("%s; only %d of %d nodes reported", detail, len(reported), total))
+	default:
+		return t.with("good", value, detail)
+	}
+}
