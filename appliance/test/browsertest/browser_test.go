@@ -91,6 +91,14 @@ func (b *browser) requireText(text string) {
 	}
 }
 
+// requireTitle fails the test unless the page has the given heading.
+func (b *browser) requireTitle(title string) {
+	b.t.Helper()
+	if got, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](`document.querySelector("h1").innerText`)); err != nil || got != title {
+		b.t.Fatalf("the heading is %q (%v), want %q:\n%s", got, err, title, b.pageText())
+	}
+}
+
 // navigate does something that leads to another page, and waits until that is there.
 func (b *browser) navigate(what string, step chromedp.Action[chromedp.Void]) {
 	b.t.Helper()

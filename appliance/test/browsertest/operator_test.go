@@ -34,14 +34,14 @@ func (b *browser) acceptInvitation(code, name string) {
 	b.fillIn("name", name)
 	b.fillIn("password", password)
 	b.fillIn("again", password)
-	b.click("Become a user")
+	b.click("Create account")
 }
 
 // becomeUser makes a user of a person, who begins with the first page.
 func becomeUser(s *site, b *browser, name, roles string) {
 	s.t.Helper()
 	b.acceptInvitation(invite(s, roles), name)
-	b.requireText("How things are")
+	b.requireTitle("Dashboard")
 }
 
 // TestOperatorsDay goes through what an operator does in a browser, with a colleague who has to agree.
@@ -57,12 +57,12 @@ func TestOperatorsDay(t *testing.T) {
 	olga.addPasskey("phone")
 	olga.click("Sign out")
 	olga.click("Sign in with a passkey")
-	olga.requireText("How things are")
+	olga.requireTitle("Dashboard")
 
 	// Adam invites a fourth node, and she lets it in: it takes two people.
 	adam.open("/console/nodes")
-	adam.click("Invite a node")
-	adam.click("Invite a node")
+	adam.click("Invite node")
+	adam.click("Invite node")
 	code := regexp.MustCompile(`cryptoserve join (\S+)`).FindStringSubmatch(adam.pageText())
 	if code == nil {
 		t.Fatalf("there is no code: %s", adam.pageText())
@@ -71,11 +71,11 @@ func TestOperatorsDay(t *testing.T) {
 		"--cluster", s.address(7), "--name", "node-4", "--join", code[1])
 	fingerprint := s.run(fourth, "fingerprint ")
 	olga.open("/console/nodes")
-	olga.click("Compare and approve")
+	olga.click("Review")
 	olga.requireText("node-4")
 	olga.fillIn("fingerprint", fingerprint)
-	olga.click("Let it join")
-	olga.requireText("The node may join")
+	olga.click("Approve")
+	olga.requireText("join request was approved")
 	for begun := time.Now(); !strings.Contains(olga.pageText(), "node-4\thealthy"); {
 		if time.Since(begun) > stepTimeout {
 			t.Fatal("node-4 does not come")
@@ -89,17 +89,17 @@ func TestOperatorsDay(t *testing.T) {
 
 	// She makes a context by questions, and an application for it.
 	olga.open("/console/contexts")
-	olga.click("New context")
+	olga.click("Create context")
 	olga.fillIn("name", "cards")
 	olga.fillIn("sensitivity", "high")
 	olga.check("kinds", "pci")
-	olga.click("Make it")
-	olga.requireText("Why this algorithm")
+	olga.click("Create context")
+	olga.requireText("Algorithm recommendation")
 	olga.open("/console/applications")
-	olga.click("New application")
+	olga.click("Create application")
 	olga.fillIn("name", "till")
 	olga.fillIn("contexts", "cards")
-	olga.click("Make it")
+	olga.click("Create application")
 	token := regexp.MustCompile(`Access token[^\n]*\n+(?:Copy\n+)?(\S+)`).FindStringSubmatch(olga.pageText())
 	if token == nil {
 		t.Fatalf("there is no token: %s", olga.pageText())
@@ -112,15 +112,15 @@ func TestOperatorsDay(t *testing.T) {
 
 	// From now on somebody else must agree before a key is destroyed. She rotates, and asks for the end of the old version.
 	olga.open("/console/settings")
-	olga.click("Change")
+	olga.click("Edit")
 	olga.fillIn("approvers-key.destroy", "1")
 	olga.fillIn("approvers-settings.change", "1")
 	olga.click("Save")
-	olga.requireText("Saved. Every node goes by it.")
+	olga.requireText("settings were saved")
 	olga.open("/console/contexts/cards")
 	olga.click("Rotate")
 	olga.click("Rotate")
-	olga.requireText("A new key version protects")
+	olga.requireText("key was rotated")
 	s.runCLI(till, sealed, "decrypt", "--context", "cards")
 	olga.navigate("open the old version", chromedp.Click(`//tr[td[normalize-space()="1"]]//a[starts-with(@href,"/console/versions/")]`))
 	olga.click("Destroy")
@@ -128,15 +128,15 @@ func TestOperatorsDay(t *testing.T) {
 	olga.fillIn("reason", "all of it was moved")
 	olga.fillIn("confirm", version)
 	olga.click("Destroy")
-	olga.requireText("Others must agree first")
+	olga.requireText("Approval required")
 
 	// Adam finds the request on his first page, and agrees.
 	adam.open("/console/")
-	adam.click("Look at it")
+	adam.click("Review")
 	adam.requireText("all of it was moved")
-	adam.click("Decide")
+	adam.click("Submit decision")
 	adam.fillIn("decision", "approve")
-	adam.click("Decide")
+	adam.click("Submit decision")
 	adam.requireText("approved")
 
 	// She finds the records of it: what she asked for, and who agreed.

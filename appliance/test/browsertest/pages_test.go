@@ -86,7 +86,7 @@ func TestPages(t *testing.T) {
 	t.Logf("%d kinds of pages", len(seen))
 }
 
-// capturePage opens a page, has it looked at, and keeps pictures of it. An act has one: they are all made alike.
+// capturePage opens a page, has it looked at, and saves screenshots in both themes. Operation pages share one layout and get fewer checks.
 func capturePage(b *browser, axe, name, path string) {
 	b.t.Helper()
 	if name == "" {
@@ -99,7 +99,7 @@ func capturePage(b *browser, axe, name, path string) {
 	act := strings.HasPrefix(name, "do-")
 	for _, colours := range []string{"light", "dark"} {
 		for _, at := range []screen{desk, phone} {
-			if act && (colours == "dark") != (at == phone) { // light on a desk, dark on a phone
+			if act && colours == "light" && at == phone {
 				continue
 			}
 			b.setScreen(at, colours)

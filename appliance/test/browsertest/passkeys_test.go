@@ -31,7 +31,7 @@ func (b *browser) addPasskey(name string) {
 	b.t.Helper()
 	b.fillIn("name", name)
 	b.fillIn("password", password)
-	b.click("Add it")
+	b.click("Add passkey")
 }
 
 // TestPasskeys: one signs in alone, and is what a password lacks once the owners say so.
@@ -47,7 +47,7 @@ func TestPasskeys(t *testing.T) {
 	becomeUser(s, olga, "olga", "owner")
 	capturePage(olga, string(axe), "passkey-add", "/console/passkey/add")
 	olga.open("/console/account")
-	olga.requireText("None yet")
+	olga.requireText("No passkeys")
 	olga.click("Add a passkey")
 	olga.addPasskey("phone")
 	olga.requireText("phone")
@@ -55,39 +55,39 @@ func TestPasskeys(t *testing.T) {
 	capturePage(olga, string(axe), "passkey-account", "/console/account")
 	olga.click("Add a passkey")
 	olga.fillIn("name", "phone again")
-	olga.do("press Add it", chromedp.Click(`//button[normalize-space()="Add it"]`), chromedp.WaitVisible(chromedp.CSS("output:not(:empty)")))
-	olga.requireText("This device has a passkey of yours already.")
+	olga.do("press Add passkey", chromedp.Click(`//button[normalize-space()="Add passkey"]`), chromedp.WaitVisible(chromedp.CSS("output:not(:empty)")))
+	olga.requireText("already has a passkey")
 
 	olga.click("Sign out")
 	capturePage(olga, string(axe), "passkey-sign-in", "/console/sign-in")
 	olga.click("Sign in with a passkey")
-	olga.requireText("How things are")
+	olga.requireTitle("Dashboard")
 
 	// From now on owners need one. The session that invites is one of them, and has none.
 	code := invite(s, "owner")
 	olga.open("/console/settings")
-	olga.click("Change")
+	olga.click("Edit")
 	olga.check("passkey-roles", "owner")
 	olga.click("Save")
-	olga.requireText("Saved. Every node goes by it.")
+	olga.requireText("settings were saved")
 	olga.click("Sign out")
 	olga.open("/console/sign-in")
-	olga.signIn("olga", password, "Show your passkey too")
+	olga.signIn("olga", password, "Verify with your passkey")
 	capturePage(olga, string(axe), "passkey-confirm", "/console/users")
-	olga.requireText("Show your passkey too")
+	olga.requireText("Verify with your passkey")
 	olga.click("Use your passkey")
-	olga.requireText("People")
+	olga.requireText("Pending invitations")
 
 	// Somebody without one gets no further than to their first.
 	oscar := newBrowser(t, chromium, s.named())
 	oscar.addAuthenticator()
 	oscar.acceptInvitation(code, "oscar")
-	oscar.requireText("Your role needs a passkey")
+	oscar.requireText("Add one to continue")
 	oscar.addPasskey("key on the ring")
-	oscar.requireText("How things are")
+	oscar.requireTitle("Dashboard")
 
 	// At another address browsers would not give the passkey.
 	abroad := newBrowser(t, chromium, s.url(2))
 	abroad.open("/console/sign-in")
-	abroad.signIn("olga", password, "Passkeys work at "+s.named()+" only.")
+	abroad.signIn("olga", password, "valid only at "+s.named())
 }

@@ -99,7 +99,7 @@ func (b *browser) signIn(form url.Values) (*http.Response, string) {
 	}
 }
 
-// TestConsoleLifeActs finds the buttons for what happens to a cluster once in a while, and presses them where there is nothing to do.
+// TestConsoleLifeActs checks that rare cluster operations are not offered when they do not apply, and submits them where there is nothing to do.
 func TestConsoleLifeActs(t *testing.T) {
 	testenv.Slow(t)
 	port := freePorts(t)
@@ -114,13 +114,13 @@ func TestConsoleLifeActs(t *testing.T) {
 		form      url.Values
 		says      string
 	}{
-		{"/console/nodes/" + id, "upgrade-node/" + id, url.Values{}, "which is installed, and goes on"},
+		{"/console/nodes/" + id, "upgrade-node/" + id, url.Values{}, "was not restarted"},
 		{"/console/master-keys", "retire-master-key/", url.Values{"generation": {"1"}}, "first master key stays"},
 		{"/console/nodes", "contain-recovery/", url.Values{"who": {"nobody-we-know"}}, `alert bad`},
 	} {
 		act := "/console/do/" + c.act
-		if _, text := b.open(c.page, nil); !strings.Contains(text, `href="`+act+`"`) {
-			t.Errorf("%s has no button for %s", c.page, c.act)
+		if _, text := b.open(c.page, nil); !strings.Contains(text, `href="/console/do/`) || strings.Contains(text, `href="`+act+`"`) {
+			t.Errorf("%s offers %s, or no operation at all", c.page, c.act)
 		}
 		form := b.plan(act)
 		for name, value := range c.form {
@@ -224,7 +224,7 @@ func TestConsoleActs(t *testing.T) {
 	postCreated[wire.IssuedApplication](d.as("owner.token"), "/api/v1/applications", wire.CreateApplicationRequest{
 		Name: "till", Grants: []wire.Grant{{Context: "invoices", Encrypt: true}},
 	})
-	if _, text := b.open("/console/do/rotate-context/invoices", rotate); !strings.Contains(text, "Nothing was done") || versions() != 2 {
+	if _, text := b.open("/console/do/rotate-context/invoices", rotate); !strings.Contains(text, "No changes were made") || versions() != 2 {
 		t.Errorf("a page that went stale rotated: %d versions", versions())
 	}
 
@@ -235,16 +235,18 @@ func TestConsoleActs(t *testing.T) {
 		t.Errorf("change a context: %s", resp.Status)
 	}
 	change.Set("description", "what is older")
-	if _, text := b.open("/console/do/change-context/invoices", change); !strings.Contains(text, "Nothing was done") || !strings.Contains(text, "what the colleague wrote") {
+	if _, text := b.open("/console/do/change-context/invoices", change); !strings.Contains(text, "No changes were made") || !strings.Contains(text, "what the colleague wrote") {
 		t.Errorf("an old form undoes a change: %s", text)
 	}
-	if _, text := b.open("/console/?did=seal-all", nil, "Sec-Fetch-Site", "cross-site"); strings.Contains(text, "The nodes are sealed") {
-		t.Error("a link of another site says what was done")
+	for site, want := range map[string]bool{"same-origin": true, "cross-site": false} {
+		if _, text := b.open("/console/contexts?did=seal-all", nil, "Sec-Fetch-Site", site); strings.Contains(text, `class="alert good"`) != want {
+			t.Errorf("%s link: success message shown = %t, want %t", site, !want, want)
+		}
 	}
 
 	remove := b.plan("/console/do/delete-context/invoices")
 	remove.Set("confirm", "invoice")
-	if _, text := b.open("/console/do/delete-context/invoices", remove); !strings.Contains(text, "Nothing was done") || versions() != 2 {
+	if _, text := b.open("/console/do/delete-context/invoices", remove); !strings.Contains(text, "No changes were made") || versions() != 2 {
 		t.Error("a context was deleted without its name")
 	}
 
@@ -318,5 +320,34 @@ func TestConsoleCallsToCopy(t *testing.T) {
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s\n%v: %s", found[1], err, out)
 		}
+	}
+}
+
+// TestConsoleAuditFilters checks the audit log page against real records.
+func TestConsoleAuditFilters(t *testing.T) {
+	testenv.Slow(t)
+	d := dev(t, filepath.Join(t.TempDir(), "D"))
+	b := browse(t, d, d.file("owner.token"))
+	postCreated[wire.Context](d.as("owner.token"), "/api/v1/contexts", wire.CreateContextRequest{Name: "invoices"})
+	b.open("/console/contexts", nil)
+	for query, want := range map[string][2]bool{ // whether context.create and context.list are listed
+		"":                         {true, false},
+		"?range=1h":                {true, false},
+		"?reads=yes":               {true, true},
+		"?action=context.list":     {false, true},
+		"?result=denied":           {false, false},
+		"?to=2001-01-01T00:00:00Z": {false, false},
+	} {
+		resp, text := b.open("/console/audit"+query, nil)
+		got := [2]bool{strings.Contains(text, `"Action">context.create<`), strings.Contains(text, `"Action">context.list<`)}
+		if resp.StatusCode != http.StatusOK || got != want {
+			t.Errorf("%q: %s, create and list shown = %v, want %v", query, resp.Status, got, want)
+		}
+	}
+	if _, text := b.open("/console/audit", nil); !regexp.MustCompile(`data-seconds>[\d-]+ \d\d:\d\d:\d\d UTC<`).MatchString(text) {
+		t.Errorf("times lack seconds or a time zone: %s", text)
+	}
+	if resp, text := b.open("/console/audit?from=yesterday", nil); resp.StatusCode != http.StatusBadRequest || !strings.Contains(text, `value="yesterday"`) {
+		t.Errorf("invalid time: %s, want status 400 and the form: %s", resp.Status, text)
 	}
 }

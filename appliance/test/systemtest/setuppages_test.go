@@ -137,9 +137,9 @@ func TestFirstRunInBrowser(t *testing.T) {
 		t.Error("strangers learn of the machine")
 	}
 	b.open("/console/keys", nil, http.StatusOK, "Setup code")
-	b.open("/console/setup", url.Values{"owners": {"mallory"}}, http.StatusOK, "Nothing was done")
-	b.open("/console/setup/code", url.Values{"code": {"aaaaa-bbbbb-ccccc-ddddd"}}, http.StatusUnauthorized, "not the setup code")
-	b.open("/console/setup/code", url.Values{"code": {""}}, http.StatusUnauthorized, "not the setup code")
+	b.open("/console/setup", url.Values{"owners": {"mallory"}}, http.StatusOK, "No changes were made")
+	b.open("/console/setup/code", url.Values{"code": {"aaaaa-bbbbb-ccccc-ddddd"}}, http.StatusUnauthorized, "setup code is incorrect")
+	b.open("/console/setup/code", url.Values{"code": {""}}, http.StatusUnauthorized, "setup code is incorrect")
 	code := url.Values{"code": {" " + strings.ToUpper(access.Code) + "\n"}}
 	b.openFrom("cross-site", "/console/setup/code", code, http.StatusForbidden, "another site")
 	b.open("/console/setup/papers", nil, http.StatusOK, "Setup code")
@@ -154,12 +154,12 @@ func TestFirstRunInBrowser(t *testing.T) {
 	b.open("/console/setup", answers, http.StatusBadRequest, "Directory for backups: ")
 	answers.Set("config.backup", "")
 	b.openFrom("cross-site", "/console/setup", answers, http.StatusForbidden, "another site")
-	b.open("/console/setup/make", nil, http.StatusOK, "Check the answers")
-	ready := b.open("/console/setup", answers, http.StatusOK, "Make this node?", "whoever copies the disk has the keys")
+	b.open("/console/setup/make", nil, http.StatusOK, "Validate settings")
+	ready := b.open("/console/setup", answers, http.StatusOK, "Review settings", "whoever copies the disk has the keys")
 	plan := url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}
-	b.open("/console/setup/make", url.Values{"plan": {"of another window"}}, http.StatusConflict, "Nothing was made")
+	b.open("/console/setup/make", url.Values{"plan": {"of another window"}}, http.StatusConflict, "was not provisioned")
 
-	papers := b.open("/console/setup/make", plan, http.StatusOK, "Write this down", "not opened yet")
+	papers := b.open("/console/setup/make", plan, http.StatusOK, "Record the secrets", "not viewed")
 	passwords := map[string]string{}
 	for _, owner := range passwordsOf.FindAllStringSubmatch(papers, -1) {
 		passwords[owner[1]] = owner[2]
@@ -169,17 +169,17 @@ func TestFirstRunInBrowser(t *testing.T) {
 		t.Fatalf("the passwords or the invitation are missing: %s", papers)
 	}
 	b.open("/console/setup/make", plan, http.StatusOK, passwords["alice"]) // sent twice
-	b.open("/console/setup", nil, http.StatusOK, "waits until you have written down", `value="alice, bob"`)
-	b.open("/console/setup", answers, http.StatusOK, "Make this node?")
+	b.open("/console/setup", nil, http.StatusOK, "waiting for you to record", `value="alice, bob"`)
+	b.open("/console/setup", answers, http.StatusOK, "Review settings")
 	other := newInstaller(t, access)
-	other.open("/console/setup/code", code, http.StatusOK, "made in another browser")
-	other.open("/console/setup/papers", nil, http.StatusOK, "Check the answers")
+	other.open("/console/setup/code", code, http.StatusOK, "from another browser")
+	other.open("/console/setup/papers", nil, http.StatusOK, "Validate settings")
 	worthless := url.Values{"owners": {"mallory"}, "custodians": {wire.NoCustodians}, "config.fips": {"disabled"}}
-	ready = other.open("/console/setup", worthless, http.StatusOK, "Make this node?")
+	ready = other.open("/console/setup", worthless, http.StatusOK, "Review settings")
 	other.open("/console/setup/make", url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}, http.StatusOK, "mallory")
-	b.open("/console/setup/papers", nil, http.StatusOK, "worthless: destroy what you have printed")
-	ready = b.open("/console/setup", answers, http.StatusOK, "Make this node?")
-	papers = b.open("/console/setup/make", url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}, http.StatusOK, "Write this down")
+	b.open("/console/setup/papers", nil, http.StatusOK, "no longer valid")
+	ready = b.open("/console/setup", answers, http.StatusOK, "Review settings")
+	papers = b.open("/console/setup/make", url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}, http.StatusOK, "Record the secrets")
 	if strings.Contains(papers, passwords["alice"]) {
 		t.Error("the papers are those of a node that is gone")
 	}
@@ -187,11 +187,11 @@ func TestFirstRunInBrowser(t *testing.T) {
 		passwords[owner[1]] = owner[2]
 	}
 	invitation = regexp.MustCompile(`csj1_\S+?<`).FindString(papers)
-	other.open("/console/setup/papers", url.Values{"kept": {"yes"}}, http.StatusOK, "Record of the first run")
+	other.open("/console/setup/papers", url.Values{"kept": {"yes"}}, http.StatusOK, "Setup record")
 	other.open("/console/setup/record", url.Values{}, http.StatusConflict, "The node was not started")
 
 	kept := url.Values{"kept": {"yes"}}
-	b.open("/console/setup/papers", kept, http.StatusBadRequest, "Share 1 of 3 was not opened yet")
+	b.open("/console/setup/papers", kept, http.StatusBadRequest, "Share 1 of 3 has not been viewed")
 	secrets := []string{access.Code, passwords["alice"], passwords["bob"], strings.TrimSuffix(invitation, "<")}
 	for i := range 3 {
 		share := shareDigits.FindStringSubmatch(b.open(fmt.Sprint("/console/setup/papers/", i+1), nil, http.StatusOK, fmt.Sprintf("share %d of 3", i+1)))[1]
@@ -204,8 +204,8 @@ func TestFirstRunInBrowser(t *testing.T) {
 	}
 	b.open("/console/setup/papers/4", nil, http.StatusNotFound)
 	b.open("/console/setup/papers", url.Values{}, http.StatusBadRequest, "cannot be shown again")
-	b.open("/console/setup/record", nil, http.StatusOK, "Write this down")
-	record := b.open("/console/setup/papers", kept, http.StatusOK, "Record of the first run", "2 of its 3 shares", "The next node")
+	b.open("/console/setup/record", nil, http.StatusOK, "Record the secrets")
+	record := b.open("/console/setup/papers", kept, http.StatusOK, "Setup record", "2 of its 3 shares", "Add the next node")
 	for _, secret := range secrets {
 		if strings.Contains(record, secret) {
 			t.Error("the record has a secret")
@@ -216,8 +216,8 @@ func TestFirstRunInBrowser(t *testing.T) {
 	ca := regexp.MustCompile(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----`).FindString(record)
 	b.accept(ca)
 	b.open("/console/setup/record", url.Values{}, http.StatusOK, "Sign in", `name="password"`)
-	b.open("/console/sign-in", url.Values{"username": {"alice"}, "password": {passwords["alice"]}}, http.StatusOK, "How things are")
-	b.open("/console/setup/record", url.Values{}, http.StatusOK, "How things are")
+	b.open("/console/sign-in", url.Values{"username": {"alice"}, "password": {passwords["alice"]}}, http.StatusOK, "<h1>Dashboard</h1>")
+	b.open("/console/setup/record", url.Values{}, http.StatusOK, "<h1>Dashboard</h1>")
 
 	second, joins := freshForBrowser(t, "node-2")
 	secrets = append(secrets, joinInBrowser(second, f, ca, strings.TrimSuffix(invitation, "<"), passwords["bob"])...)
@@ -238,15 +238,15 @@ func joinInBrowser(second, first *freshHost, ca, invitation, bob string) []strin
 	t.Helper()
 	access := second.shown()
 	b := newInstaller(t, access)
-	b.open("/console/setup/code", url.Values{"code": {access.Code}}, http.StatusOK, "It joins a cluster instead")
+	b.open("/console/setup/code", url.Values{"code": {access.Code}}, http.StatusOK, "Join an existing cluster")
 	answers := url.Values{"invitation": {"csj1_nothing"}}
-	b.open("/console/setup/joining", nil, http.StatusOK, "Ask to join")
+	b.open("/console/setup/joining", nil, http.StatusOK, "Request to join")
 	b.open("/console/setup/join", answers, http.StatusBadRequest, "alert bad", "csj1_nothing")
 	answers.Set("invitation", invitation[:40]+"\n"+invitation[40:])
-	b.open("/console/setup/join", answers, http.StatusOK, "This node asks to join")
+	b.open("/console/setup/join", answers, http.StatusOK, "Waiting for approval")
 	asks, text := regexp.MustCompile(`approve (join_\w+) '([0-9a-f ]+)'`), ""
 	waitFor(t, "the digits to compare", func() bool {
-		text = b.open("/console/setup/joining", nil, http.StatusOK, "This node asks to join")
+		text = b.open("/console/setup/joining", nil, http.StatusOK, "Waiting for approval")
 		return asks.MatchString(text)
 	})
 	file := filepath.Join(first.dir, "ca.pem")
