@@ -2,40 +2,41 @@ openapi: 3.1.0
 info:
   title: CryptoServe Appliance
   version: "1"
-  summary: Encryption and decryption with keys that never leave the token in clear.
+  summary: Encryption, signing and key management with keys protected by an HSM.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
   description: |
-    JSON in snake_case, byte strings in standard base64 with padding (RFC 4648 section 4), times in RFC 3339 and UTC.
-    A request body must be one JSON object that holds the described members and no other; a repeated member and trailing data
-    are refused. A null counts as an absent member, and is refused where the member is required. Query parameters are refused
-    where none is described. HEAD is answered wherever GET is. Names of algorithms are taken in any case, with or without their
-    hyphens.
+    JSON members use snake_case, byte strings use standard base64 with padding (RFC 4648 section 4), and times use RFC
+    3339 in UTC. A request body must be a single JSON object. Unknown members, duplicate members, trailing data and
+    undocumented query parameters are rejected. A null member is treated as absent, so it is rejected if the member is
+    required. Every GET route also supports HEAD. Algorithm names are case-insensitive, and their hyphens are optional.
 
-    For clients of the public original each path under `/api/v1/` is served under `/v1/` and `/api/api/v1/` too, and
-    `/health/live` as `/health` and `/api/health`, and `crypto/sign` and `crypto/verify` under `signatures/`.
+    For compatibility with upstream CryptoServe clients, every path under `/api/v1/` is also served under `/v1/` and
+    `/api/api/v1/`, `/health/live` is also served as `/health` and `/api/health`, and `crypto/sign` and `crypto/verify`
+    are also served under `signatures/`.
 
-    Streams: `encrypt` and `decrypt` also take a body of any size as `application/octet-stream`, with the context in the
-    query, and answer while they still read. The answer to a whole stream ends with the trailer fields `Audit-Receipt` and
-    `X-Stream-Status: complete`: without them it was cut, and a connection that ends early tells the same. It must not be
-    taken for whole before. Streams need HTTP/1.1 or HTTP/2. One that does not move for a minute breaks off. A client may
-    send all before it reads, as many standard libraries do; then the node keeps the rest on its disk, sealed, as far as there is room.
-    Clients that read while they send need none.
+    Streaming: `encrypt` and `decrypt` accept an `application/octet-stream` body of any size, with the context in the
+    query string, and start responding while the request is still being read. A complete response ends with the trailers
+    `Audit-Receipt` and `X-Stream-Status: complete`. Treat a response as truncated if these are missing or the
+    connection closes early. Streaming requires HTTP/1.1 or HTTP/2, and a stream that stalls for one minute is aborted.
+    If a client sends the whole request before reading the response, as many standard libraries do, the node buffers the
+    backlog encrypted on its disk, as space permits. Clients that read while sending need no disk buffer.
 
-    Every failure is an `application/problem+json` document (RFC 9457). Every answer carries `X-Request-ID`, and every
-    answer of an audited operation whose record was written `Audit-Receipt`, the place of that record in the audit log of
-    the node.
+    Errors are `application/problem+json` documents (RFC 9457). Every response has an `X-Request-ID` header. If an audit
+    record was written for the operation, the `Audit-Receipt` header identifies that record in the node's audit log.
 
-    A change that takes a right away (revoke, disable, suspend, compromise, destroy, delete, change of roles, grants, settings or
-    policies) answers when no node of the cluster honours the right any more, and says in `Fence-Microseconds` how long that took
-    where there is more than one. A node that has lost the others refuses with `stale-replica`. `planAct` tells before what it would do.
+    A write that revokes access (revoke, disable, suspend, compromise, destroy, delete, or a change to roles, grants,
+    settings or policies) returns only after every node has stopped honoring the old permission. In a multi-node
+    cluster, the `Fence-Microseconds` header reports how long that took. A node that has lost quorum rejects requests
+    with `stale-replica`. Use `planAct` to preview a destructive operation.
 
-    Any node may be asked at any time: what one has answered, all others know. Lists and changes, and each refusal, wait for the
-    newest state of the cluster, some milliseconds; an encryption or decryption that succeeds does not.
+    Requests can be sent to any node, and a write acknowledged by one node is visible on all others. Lists, writes and
+    rejected requests wait a few milliseconds for the latest cluster state; successful encryptions and decryptions do
+    not.
 
-    `x-roles` lists who may call an operation: `application`, roles of users, or `anybody`. `x-states` lists the states of
-    the node in which it is served.
+    `x-roles` lists who may call an operation: `application`, user roles, or `anybody`. `x-states` lists the node states
+    in which the operation is served.
 servers:
   - url: /
 security:
@@ -63,7 +64,7 @@ paths:
     post:
       operationId: encrypt
       summary: Encrypts a plaintext in a context
-      description: A stream is encrypted with AES-256-GCM in segments (format 4), which the context's policy must allow.
+      description: Streams are encrypted in segments with AES-256-GCM (format 4), which the context's policy must allow.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -79,7 +80,7 @@ paths:
           application/octet-stream: {}
       responses:
         "200":
-          description: The ciphertext frame, which names its context and key version. Of a stream, the stream.
+          description: The ciphertext frame, which identifies its context and key version, or the encrypted stream.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
@@ -105,11 +106,11 @@ paths:
   /api/v1/crypto/decrypt:
     post:
       operationId: decrypt
-      summary: Opens a ciphertext frame
+      summary: Decrypts a ciphertext frame
       description: >-
-        Every failure that depends on the ciphertext or its key has the one code decrypt-failed. Only a frame of another
-        context is named, as context-mismatch, to a subject that may use both. What a stream releases before its end is
-        authentic and at its place; that nothing follows is known at its end.
+        Every failure that depends on the ciphertext or its key returns decrypt-failed. The only exception is a frame
+        from another context, which returns context-mismatch if the caller may use both contexts. Streamed plaintext is
+        authenticated and in order as it arrives, but truncation is detected only at the end of the stream.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -141,8 +142,8 @@ paths:
             application/octet-stream: {}
         "206":
           description: >-
-            The range of the plaintext of a stream. Its receipt is that of the record which stands before the answer; the
-            record of its end has the same request id.
+            The requested range of a stream's plaintext. The receipt identifies the audit record written before the
+            response; the record written on completion has the same request ID.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
@@ -167,10 +168,8 @@ paths:
   /api/v1/crypto/rewrap:
     post:
       operationId: rewrap
-      summary: Encrypts what a frame holds anew
-      description: >-
-        Under the context's active key version, in its format and with its algorithm. The plaintext does not leave the
-        node.
+      summary: Re-encrypts a ciphertext frame
+      description: Uses the context's active key version, format and algorithm. The plaintext does not leave the node.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -206,8 +205,8 @@ paths:
       operationId: encryptBatch
       summary: Encrypts up to 1000 plaintexts in one context
       description: >-
-        All under one key version, with one audit record. An item that cannot be encrypted fails alone, and its error
-        stands in its place.
+        All items use the same key version and share one audit record. A failed item returns an error in its position
+        and does not affect the others.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -220,7 +219,7 @@ paths:
             schema: { $ref: "#/components/schemas/BatchEncryptRequest" }
       responses:
         "200":
-          description: A result for each item, in their order.
+          description: One result per item, in request order.
           headers: *audited
           content:
             application/json:
@@ -238,9 +237,9 @@ paths:
   /api/v1/crypto/batch/decrypt:
     post:
       operationId: decryptBatch
-      summary: Opens up to 1000 frames of one context
+      summary: Decrypts up to 1000 frames in one context
       description: >-
-        With one audit record. An item that cannot be opened fails alone, and its error stands in its place.
+        The batch has one audit record. A failed item returns an error in its position and does not affect the others.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -253,7 +252,7 @@ paths:
             schema: { $ref: "#/components/schemas/BatchDecryptRequest" }
       responses:
         "200":
-          description: A result for each item, in their order.
+          description: One result per item, in request order.
           headers: *audited
           content:
             application/json:
@@ -270,9 +269,8 @@ paths:
   /api/v1/crypto/batch/rewrap:
     post:
       operationId: rewrapBatch
-      summary: Encrypts anew what up to 1000 frames of one context hold
-      description: >-
-        As rewrap does one.
+      summary: Re-encrypts up to 1000 frames in one context
+      description: Each item is processed as in rewrap.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -285,7 +283,7 @@ paths:
             schema: { $ref: "#/components/schemas/BatchDecryptRequest" }
       responses:
         "200":
-          description: A result for each item, in their order.
+          description: One result per item, in request order.
           headers: *audited
           content:
             application/json:
@@ -303,10 +301,10 @@ paths:
   /api/v1/crypto/datakey:
     post:
       operationId: dataKey
-      summary: Makes a random key and encrypts it in a context
+      summary: Generates a data key and encrypts it in a context
       description: >-
-        For envelope encryption by the caller: use the key, forget it, keep the frame, and decrypt that to have it
-        again.
+        For client-side envelope encryption. Use the plaintext key, zeroize it, and store the frame. Decrypt the frame
+        to recover the key.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -319,7 +317,7 @@ paths:
             schema: { $ref: "#/components/schemas/DataKeyRequest" }
       responses:
         "200":
-          description: The key, in clear and as a frame.
+          description: The data key, in plaintext and as a ciphertext frame.
           headers: *audited
           content:
             application/json:
@@ -337,9 +335,8 @@ paths:
   /api/v1/crypto/datakey/wrapped:
     post:
       operationId: dataKeyWrapped
-      summary: Makes a random key for somebody else
-      description: >-
-        As datakey, without the key in clear.
+      summary: Generates a data key and returns only its ciphertext
+      description: Like datakey, but the response omits the plaintext key.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -352,7 +349,7 @@ paths:
             schema: { $ref: "#/components/schemas/DataKeyRequest" }
       responses:
         "200":
-          description: The key as a frame.
+          description: The data key as a ciphertext frame.
           headers: *audited
           content:
             application/json:
@@ -370,13 +367,13 @@ paths:
   /api/v1/crypto/message-key:
     post:
       operationId: messageKey
-      summary: Gives out a key to seal messages with
+      summary: Issues a message key for client-side encryption
       description: >-
-        For callers that seal so many messages that they cannot send each to a node. A frame is the head, a random nonce
-        of 12 bytes, and what AES-GCM makes of the plaintext with the length and header in the head, followed by the
-        caller's associated data, as associated data. Decrypt opens it. The context must allow it with
-        client_key_seconds; it is refused to applications with a decryption budget, and where a policy depends on the
-        size or the time of a message.
+        For applications whose volume is too high to send each message to a node. A frame consists of the head, a random
+        12-byte nonce and the AES-GCM output. The associated data is the length and header from the head, followed by
+        the caller's associated data. The decrypt operation accepts these frames. The context must enable message keys
+        with client_key_seconds. The request is denied if the application has a decryption budget or a policy depends on
+        message size or time.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -389,7 +386,7 @@ paths:
             schema: { $ref: "#/components/schemas/MessageKeyRequest" }
       responses:
         "200":
-          description: The key, and how long and for how many messages it may be used.
+          description: The message key, with its time and message limits.
           headers: *audited
           content:
             application/json:
@@ -407,10 +404,10 @@ paths:
   /api/v1/crypto/message-key/open:
     post:
       operationId: openMessageKey
-      summary: Gives out the key that messages were sealed with
+      summary: Returns the message key for client-side decryption
       description: >-
-        All messages that were sealed with one message key have the same head, so one call opens them. It needs the
-        right to encrypt and to decrypt, because messages can be sealed with the key too.
+        All messages encrypted with one message key have the same head, so one request covers them all. Requires both
+        the encrypt and decrypt permissions, because the key can also encrypt.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -441,7 +438,7 @@ paths:
   /api/v1/crypto/sign:
     post:
       operationId: sign
-      summary: Signs a message with a key object
+      summary: Signs a message with a named key
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -472,9 +469,8 @@ paths:
   /api/v1/crypto/verify:
     post:
       operationId: verify
-      summary: Tells whether a signature is one of a message
-      description: >-
-        A signature that is not valid is an answer, not an error.
+      summary: Verifies a signature
+      description: An invalid signature is reported in the response, not as an error.
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -487,7 +483,7 @@ paths:
             schema: { $ref: "#/components/schemas/VerifyRequest" }
       responses:
         "200":
-          description: Whether it is valid.
+          description: Whether the signature is valid.
           headers: *audited
           content:
             application/json:
@@ -506,7 +502,7 @@ paths:
   /api/v1/crypto/mac:
     post:
       operationId: mac
-      summary: Computes the authentication code of a message
+      summary: Computes the MAC of a message
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -519,7 +515,7 @@ paths:
             schema: { $ref: "#/components/schemas/MACRequest" }
       responses:
         "200":
-          description: The code.
+          description: The MAC.
           headers: *audited
           content:
             application/json:
@@ -537,9 +533,8 @@ paths:
   /api/v1/crypto/mac/verify:
     post:
       operationId: verifyMAC
-      summary: Tells whether a code is that of a message
-      description: >-
-        A code that is not right is an answer, not an error.
+      summary: Verifies a MAC
+      description: An invalid MAC is reported in the response, not as an error.
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -552,7 +547,7 @@ paths:
             schema: { $ref: "#/components/schemas/MACVerifyRequest" }
       responses:
         "200":
-          description: Whether it is right.
+          description: Whether the MAC is valid.
           headers: *audited
           content:
             application/json:
@@ -571,7 +566,7 @@ paths:
   /api/v1/crypto/kem/encapsulate:
     post:
       operationId: encapsulate
-      summary: Makes a shared secret for the owner of a key
+      summary: Encapsulates a shared secret to a named key
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -584,7 +579,7 @@ paths:
             schema: { $ref: "#/components/schemas/EncapsulateRequest" }
       responses:
         "200":
-          description: The secret, and what its owner gets it back from.
+          description: The shared secret and the ciphertext from which the key's owner can recover it.
           headers: *audited
           content:
             application/json:
@@ -602,9 +597,10 @@ paths:
   /api/v1/crypto/kem/decapsulate:
     post:
       operationId: decapsulate
-      summary: Gets a shared secret back
+      summary: Decapsulates a shared secret
       description: >-
-        A ciphertext that was not made for the key gives a secret that nobody else has (FIPS 203 section 6.3).
+        A ciphertext that was not created for the key yields an unrelated secret (implicit rejection, FIPS 203 section
+        6.3).
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -617,7 +613,7 @@ paths:
             schema: { $ref: "#/components/schemas/DecapsulateRequest" }
       responses:
         "200":
-          description: The secret.
+          description: The shared secret.
           headers: *audited
           content:
             application/json:
@@ -636,10 +632,10 @@ paths:
   /api/v1/crypto/agree:
     post:
       operationId: agree
-      summary: Agrees on a key with a peer
+      summary: Performs key agreement with a peer
       description: >-
-        HKDF-SHA256 of the secret that the key shares with the public key of the peer (RFC 5869). The raw secret does
-        not leave.
+        Applies HKDF-SHA256 (RFC 5869) to the secret shared between the named key and the peer's public key. The raw
+        shared secret is never returned.
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -671,10 +667,10 @@ paths:
   /api/v1/crypto/key/encrypt:
     post:
       operationId: keyEncrypt
-      summary: Encrypts to a key object
+      summary: Encrypts with a named key
       description: >-
-        With the public half, or with a symmetric key inside the token. The ciphertext has the form of the algorithm's
-        standard and no frame.
+        Uses the public key, or a symmetric key inside the HSM. The ciphertext has the algorithm's standard encoding and
+        is not framed.
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -705,9 +701,8 @@ paths:
   /api/v1/crypto/key/decrypt:
     post:
       operationId: keyDecrypt
-      summary: Opens what was encrypted to a key object
-      description: >-
-        Every failure that depends on the ciphertext or the key has the one code decrypt-failed.
+      summary: Decrypts with a named key
+      description: Every failure that depends on the ciphertext or the key returns decrypt-failed.
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -769,10 +764,10 @@ paths:
   /api/v1/crypto/kdf:
     post:
       operationId: deriveKey
-      summary: Derives a key from a secret or a password of the request
+      summary: Derives a key from a caller-supplied secret or password
       description: >-
-        Which fields an algorithm takes: HKDF secret, salt, info; KBKDF secret, label, context; PBKDF2, Argon2id and
-        scrypt secret, salt and cost.
+        HKDF takes secret, salt and info. KBKDF takes secret, label and context. PBKDF2, Argon2id and scrypt take
+        secret, salt and cost.
       tags: [compute]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -802,7 +797,7 @@ paths:
   /api/v1/crypto/random:
     post:
       operationId: random
-      summary: Gives random bytes of the token's generator
+      summary: Returns random bytes from the HSM
       tags: [compute]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -815,7 +810,7 @@ paths:
             schema: { $ref: "#/components/schemas/RandomRequest" }
       responses:
         "200":
-          description: The bytes.
+          description: The random bytes.
           headers: *audited
           content:
             application/json:
@@ -832,7 +827,7 @@ paths:
   /api/v1/crypto/password/hash:
     post:
       operationId: hashPassword
-      summary: Makes the string to store for a password
+      summary: Hashes a password for storage
       tags: [compute]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -845,7 +840,7 @@ paths:
             schema: { $ref: "#/components/schemas/PasswordHashRequest" }
       responses:
         "200":
-          description: The string, in the PHC format.
+          description: The password hash in PHC string format.
           headers: *audited
           content:
             application/json:
@@ -862,9 +857,8 @@ paths:
   /api/v1/crypto/password/verify:
     post:
       operationId: verifyPassword
-      summary: Tells whether a password is the one of a stored string
-      description: >-
-        A wrong password is an answer, not an error.
+      summary: Verifies a password against a stored hash
+      description: A wrong password is reported in the response, not as an error.
       tags: [compute]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -877,7 +871,7 @@ paths:
             schema: { $ref: "#/components/schemas/PasswordVerifyRequest" }
       responses:
         "200":
-          description: Whether it is.
+          description: Whether the password matches.
           headers: *audited
           content:
             application/json:
@@ -894,11 +888,11 @@ paths:
   /api/v1/auth/refresh:
     post:
       operationId: refresh
-      summary: Trades a refresh token for a new access token and a new refresh token
+      summary: Exchanges a refresh token for new access and refresh tokens
       description: >-
-        The refresh token is the credential; the Authorization header is not read. It stays good until the one that replaces it
-        is first used, so a lost answer costs nothing. Use after that ends all refresh tokens that came from the same first
-        one; access tokens last out their hour.
+        The refresh token is the credential; the Authorization header is ignored. A refresh token stays valid until its
+        replacement is first used, so the request can be retried if the response is lost. Reusing it after that revokes
+        its whole refresh token family. Access tokens already issued stay valid for the rest of their hour.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -912,7 +906,7 @@ paths:
             schema: { $ref: "#/components/schemas/RefreshRequest" }
       responses:
         "200":
-          description: New tokens.
+          description: The new access and refresh tokens.
           headers: *audited
           content:
             application/json:
@@ -929,7 +923,7 @@ paths:
   /api/v1/contexts:
     get:
       operationId: listContexts
-      summary: Lists the contexts that the subject may use
+      summary: Lists the contexts that the caller may use
       tags: [contexts]
       x-roles: [application, viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -940,7 +934,7 @@ paths:
         - $ref: "#/components/parameters/Prefix"
       responses:
         "200":
-          description: The contexts, in order of name.
+          description: The contexts, sorted by name.
           headers: *audited
           content:
             application/json:
@@ -954,7 +948,7 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createContext
-      summary: Makes a context
+      summary: Creates a context
       tags: [contexts]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -989,8 +983,8 @@ paths:
   /api/v1/contexts/{context}/rotate:
     post:
       operationId: rotateContext
-      summary: Makes a new key version the one that protects in a context
-      description: What older versions protected stays readable.
+      summary: Rotates a context's key
+      description: Creates a new active key version. Data encrypted under older versions remains decryptable.
       tags: [contexts]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1023,7 +1017,7 @@ paths:
   /api/v1/algorithms:
     get:
       operationId: algorithms
-      summary: Lists the algorithms of this node
+      summary: Lists the algorithms that this node supports
       tags: [system]
       x-roles: [application, viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -1031,7 +1025,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: The whole table.
+          description: The full algorithm table.
           headers: *audited
           content:
             application/json:
@@ -1046,10 +1040,9 @@ paths:
   /api/v1/system/fips:
     get:
       operationId: fips
-      summary: Tells the FIPS mode and what is behind it
+      summary: Returns the FIPS mode and cryptographic module status
       description: >-
-        That an algorithm is approved and that what computes it is inside a validated module are two claims, here and
-        everywhere.
+        Whether an algorithm is approved and whether it runs in a validated module are always reported separately.
       tags: [system]
       x-roles: [application, viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -1057,7 +1050,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: The mode.
+          description: The FIPS status.
           headers: *audited
           content:
             application/json:
@@ -1072,9 +1065,10 @@ paths:
   /api/v1/overview:
     get:
       operationId: overview
-      summary: Tells how things are and what waits for whoever asks
+      summary: Returns the appliance status and the caller's pending decisions
       description: >-
-        One sentence, then what needs a person, the worst first, then what the subject can decide, by deadline.
+        Contains a one-sentence summary, the findings that require operator action (most severe first), and the
+        decisions awaiting the caller (by deadline).
       tags: [system]
       x-roles: [application, viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -1082,7 +1076,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: How things are.
+          description: The status overview.
           headers: *audited
           content:
             application/json:
@@ -1097,10 +1091,11 @@ paths:
   /api/v1/plan:
     post:
       operationId: planAct
-      summary: Tells what an act that takes something away would do, and does nothing
+      summary: Previews a destructive operation without performing it
       description: >-
-        Counted from what is there now. Whoever then sends the act's own request with the digest in the header `Act-Plan` is refused with 409
-        and the new plan if the facts have changed. Without the header the act asks for nothing. Only who may do the act is told.
+        The plan is computed from the current state. If the operation is then sent with the plan's digest in the
+        `Act-Plan` header and the plan has changed, it fails with 409 and returns the new plan. The header is optional.
+        Previewing requires permission to perform the operation.
       tags: [system]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -1131,32 +1126,33 @@ paths:
   /api/v1/audit:
     get:
       operationId: searchAudit
-      summary: Searches the audit logs of all nodes, the newest records first
+      summary: Searches the audit logs of all nodes, newest records first
       description: >-
-        People see the records of their tenant; operators and auditors also those that are about the appliance. A search that has no time
-        for the whole log, or finds more than about 2 MiB on a node, says how far it got, and `after` goes on there. Nodes that did not answer are named.
+        Users see their tenant's records; operators and auditors also see appliance-level records. A search that runs
+        out of time, or matches more than about 2 MiB on a node, returns a cursor to pass as `after`. Unreachable nodes
+        are listed in the response.
       tags: [system]
       x-roles: [admin, owner, operator, auditor]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
-        - { name: from, in: query, description: Records from this time on., schema: { type: string, format: date-time } }
-        - { name: to, in: query, description: Records before this time., schema: { type: string, format: date-time } }
+        - { name: from, in: query, description: "Start of the time range, inclusive.", schema: { type: string, format: date-time } }
+        - { name: to, in: query, description: "End of the time range, exclusive.", schema: { type: string, format: date-time } }
         - { name: request_id, in: query, schema: { type: string } }
-        - { name: receipt, in: query, description: "The Audit-Receipt of an answer. It names one record, which must still have the same hash.", schema: { type: string } }
-        - { name: subject, in: query, description: Id of an application or user., schema: { type: string } }
+        - { name: receipt, in: query, description: "The Audit-Receipt of a response. Selects that record, provided its hash still matches.", schema: { type: string } }
+        - { name: subject, in: query, description: The ID of an application or user., schema: { type: string } }
         - { name: action, in: query, schema: { type: string } }
         - { name: context, in: query, schema: { type: string } }
         - { name: key_id, in: query, schema: { type: string } }
         - { name: result, in: query, schema: { type: string } }
         - { name: code, in: query, schema: { type: string } }
-        - { name: changes, in: query, description: "Acts that changed something; with a result, those that could have.", schema: { type: boolean } }
-        - { name: missed, in: query, description: "Changes by others since the last session of whoever asks began, before the present one.", schema: { type: boolean } }
-        - { name: limit, in: query, description: How many records at most; 50 when it is absent., schema: { type: integer, minimum: 1, maximum: 1000 } }
-        - { name: after, in: query, description: The next of the answer before., schema: { type: string } }
+        - { name: changes, in: query, description: "Selects operations that changed state. Combined with result, selects operations that could have changed state.", schema: { type: boolean } }
+        - { name: missed, in: query, description: Selects changes made by others since the start of the caller's previous session., schema: { type: boolean } }
+        - { name: limit, in: query, description: The maximum number of records. The default is 50., schema: { type: integer, minimum: 1, maximum: 1000 } }
+        - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }
       responses:
         "200":
-          description: What was found.
+          description: The matching records.
           headers: *audited
           content:
             application/json:
@@ -1171,8 +1167,8 @@ paths:
   /api/v1/audit/holds:
     get:
       operationId: listAuditHolds
-      summary: Lists the holds that keep audit records past their time
-      description: Operators and auditors see those of all tenants, since each takes room on the disks of all nodes.
+      summary: Lists legal holds on audit records
+      description: Operators and auditors see the holds of all tenants, because every hold uses disk space on all nodes.
       tags: [system]
       x-roles: [owner, operator, auditor]
       x-states: [operational, degraded]
@@ -1182,7 +1178,7 @@ paths:
         - $ref: "#/components/parameters/After"
       responses:
         "200":
-          description: The holds, in order of name.
+          description: The legal holds, sorted by name.
           headers: *audited
           content:
             application/json:
@@ -1196,8 +1192,8 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: setAuditHold
-      summary: Keeps audit records for a case
-      description: When it has answered, no node removes a record of that time before the hold is released.
+      summary: Places a legal hold on audit records
+      description: Once the request returns, no node deletes a record in the time range until the hold is released.
       tags: [system]
       x-roles: [owner, auditor]
       x-states: [operational, degraded]
@@ -1228,17 +1224,18 @@ paths:
   /api/v1/audit/holds/{hold}:
     delete:
       operationId: releaseAuditHold
-      summary: Ends a hold on audit records
-      description: Auditors release those of any tenant, by id.
+      summary: Releases a legal hold
+      description: Auditors can release any tenant's hold by ID.
       tags: [system]
       x-roles: [owner, auditor]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
-        - { name: hold, in: path, required: true, description: Its name or id., schema: { type: string, minLength: 1 } }
+        - { name: hold, in: path, required: true, description: The name or ID of the hold., schema: { type: string, minLength: 1 } }
       responses:
         "200":
-          description: Each node removes what no other hold keeps and is past its time.
+          description: >-
+            The hold is released. Nodes delete records that are past retention and not covered by another hold.
           headers: *audited
           content:
             application/json:
@@ -1255,22 +1252,22 @@ paths:
   /api/v1/audit/usage:
     get:
       operationId: auditUsage
-      summary: Adds up who had the appliance do how much, by month
+      summary: Returns monthly usage
       description: >-
-        From the audit logs of all nodes: operations with data by month, subject and operation, in the tenant of whoever asks. Operators can
-        have each tenant as a whole. Nodes that did not answer are named.
+        Counts data operations in the caller's tenant by month, subject and operation, from the audit logs of all nodes.
+        Operators can request per-tenant totals. Unreachable nodes are listed in the response.
       tags: [system]
       x-roles: [admin, owner, operator, auditor]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
-        - { name: month, in: query, description: "One month, such as 2026-12; all when it is absent.", schema: { type: string } }
-        - { name: tenants, in: query, description: "Each tenant as a whole, without subjects; for operators.", schema: { type: boolean } }
-        - { name: limit, in: query, description: How many rows at most; 1000 when it is absent., schema: { type: integer, minimum: 1, maximum: 1000 } }
-        - { name: after, in: query, description: The next of the answer before., schema: { type: string } }
+        - { name: month, in: query, description: "A month, such as 2026-12. The default is all months.", schema: { type: string } }
+        - { name: tenants, in: query, description: Returns per-tenant totals instead of per-subject rows. For operators only., schema: { type: boolean } }
+        - { name: limit, in: query, description: The maximum number of rows. The default is 1000., schema: { type: integer, minimum: 1, maximum: 1000 } }
+        - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }
       responses:
         "200":
-          description: "The sums, in order of month, tenant, subject and operation."
+          description: The totals, sorted by month, tenant, subject and operation.
           headers: *audited
           content:
             application/json:
@@ -1285,18 +1282,18 @@ paths:
   /api/v1/audit/proofs/{node}/{sequence}/{hash}:
     get:
       operationId: proveRecord
-      summary: Proves that a record is in the audit log
+      summary: Returns an inclusion proof for an audit record
       description: >-
-        Node, sequence and hash are those of an `Audit-Receipt`. The answer is a file of c2sp.org/tlog-proof that leads from the record to a
-        checkpoint, signed by the node and cosigned by the others, and can be checked off line. A record that was written just now is in the next
-        checkpoint, which the call waits for.
+        Take node, sequence and hash from an `Audit-Receipt`. The response is a c2sp.org/tlog-proof file that links the
+        record to a checkpoint signed by the node and cosigned by its peers. It can be verified offline. For a newly
+        written record, the request waits for the next checkpoint.
       tags: [system]
       x-roles: [application, viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
-        - { name: node, in: path, required: true, description: Id of a node., schema: { type: string } }
-        - { name: sequence, in: path, required: true, description: The record's number., schema: { type: string } }
+        - { name: node, in: path, required: true, description: The node ID., schema: { type: string } }
+        - { name: sequence, in: path, required: true, description: The record's sequence number., schema: { type: string } }
         - { name: hash, in: path, required: true, description: "The record's hash, 64 hex digits.", schema: { type: string } }
       responses:
         "200":
@@ -1315,10 +1312,11 @@ paths:
   /api/v1/audit/policy:
     get:
       operationId: auditPolicy
-      summary: Says whose signatures count for the audit logs
+      summary: Returns the trust policy for verifying audit logs
       description: >-
-        A file of c2sp.org/tlog-policy with the keys of all nodes. With it proofs and exports are checked off line. Keep it with the first proof:
-        a policy that comes from whoever one checks proves less.
+        The response is a c2sp.org/tlog-policy file with the public keys of all nodes, used to verify proofs and exports
+        offline. Save it with the first proof, because a policy fetched later from the system under audit gives less
+        assurance.
       tags: [system]
       x-roles: [application, viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -1340,17 +1338,17 @@ paths:
   /api/v1/audit/files:
     get:
       operationId: auditFile
-      summary: Reads a checkpoint or a tile of one node's signed audit log
+      summary: Returns a checkpoint or tile of a node's signed audit log
       description: >-
-        The files of a log as c2sp.org/tlog-tiles has them: `checkpoint`, `tile/L/N`, `tile/L/N.p/W` and `tile/entries/N`. An entry is the hash
-        of a record's line, 32 bytes.
+        Files follow the c2sp.org/tlog-tiles layout: `checkpoint`, `tile/L/N`, `tile/L/N.p/W` and `tile/entries/N`. Each
+        entry is the 32-byte hash of a record's line.
       tags: [system]
       x-roles: [admin, owner, operator, auditor]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
-        - { name: node, in: query, required: true, description: Id of a node., schema: { type: string } }
-        - { name: path, in: query, required: true, description: "Of the file, such as tile/0/000.", schema: { type: string } }
+        - { name: node, in: query, required: true, description: The node ID., schema: { type: string } }
+        - { name: path, in: query, required: true, description: "The file path, such as tile/0/000.", schema: { type: string } }
       responses:
         "200":
           description: The file.
@@ -1368,20 +1366,20 @@ paths:
   /api/v1/audit/logs:
     get:
       operationId: auditLogs
-      summary: Says which records of each node's audit log a time covers
+      summary: Maps a time range to sequence numbers in each node's audit log
       description: >-
-        With the first and the last record of a node, `auditLines` reads what is between them. After a step of a node's clock some of those are
-        of another time. Nodes that did not answer are named.
+        Pass a node's first and last sequence numbers to `auditLines` to read the records. If the node's clock was
+        stepped, some of them may fall outside the time range. Unreachable nodes are listed in the response.
       tags: [system]
       x-roles: [admin, owner, operator, auditor]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
-        - { name: from, in: query, description: Records from this time on., schema: { type: string, format: date-time } }
-        - { name: to, in: query, description: Records before this time., schema: { type: string, format: date-time } }
+        - { name: from, in: query, description: "Start of the time range, inclusive.", schema: { type: string, format: date-time } }
+        - { name: to, in: query, description: "End of the time range, exclusive.", schema: { type: string, format: date-time } }
       responses:
         "200":
-          description: "The logs, in order of node."
+          description: The record ranges, sorted by node.
           headers: *audited
           content:
             application/json:
@@ -1396,20 +1394,21 @@ paths:
   /api/v1/audit/lines:
     get:
       operationId: auditLines
-      summary: Reads the lines of one node's audit log as they were written
+      summary: Returns raw lines from a node's audit log
       description: >-
-        About 1 MiB of whole lines in their order, one JSON object each. The `seq` of the last one is `after` of the next call; an empty answer
-        is the end. A record that the caller may not see has only `v`, `seq` and `hash`, so that the chain and the tree can be checked without it.
-        The first call leaves an audit record that names all that is wanted, up to `last`; for an hour the calls that follow leave none, and
-        answer with its `Audit-Receipt`.
+        Returns about 1 MiB of complete lines in order, each a JSON object. Pass the `seq` of the last line as `after`
+        to continue; an empty response marks the end. Records that the caller may not see are reduced to `v`, `seq` and
+        `hash`, so the hash chain and Merkle tree can still be verified. The first request writes one audit record for
+        the whole range up to `last`. For one hour, follow-up requests write no record and return the same
+        `Audit-Receipt`.
       tags: [system]
       x-roles: [admin, owner, operator, auditor]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
-        - { name: node, in: query, required: true, description: Id of a node., schema: { type: string } }
-        - { name: after, in: query, description: The sequence number before the first record; 0 when it is absent., schema: { type: integer, minimum: 0 } }
-        - { name: last, in: query, description: The last sequence number that is wanted; the newest when it is absent., schema: { type: integer, minimum: 0 } }
+        - { name: node, in: query, required: true, description: The node ID., schema: { type: string } }
+        - { name: after, in: query, description: Returns records after this sequence number. The default is 0., schema: { type: integer, minimum: 0 } }
+        - { name: last, in: query, description: The last sequence number to return. The default is the newest record., schema: { type: integer, minimum: 0 } }
       responses:
         "200":
           description: The lines.
@@ -1426,7 +1425,7 @@ paths:
   /api/v1/keys:
     get:
       operationId: listKeys
-      summary: Lists the key objects that the subject may use
+      summary: Lists the named keys that the caller may use
       tags: [keys]
       x-roles: [application, viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -1437,7 +1436,7 @@ paths:
         - $ref: "#/components/parameters/Prefix"
       responses:
         "200":
-          description: The key objects, in order of name.
+          description: The named keys, sorted by name.
           headers: *audited
           content:
             application/json:
@@ -1451,7 +1450,7 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createKey
-      summary: Makes a key object
+      summary: Creates a named key
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1464,7 +1463,7 @@ paths:
             schema: { $ref: "#/components/schemas/CreateKeyRequest" }
       responses:
         "201":
-          description: The key object with its first version.
+          description: The named key with its first version.
           headers: *created
           content:
             application/json:
@@ -1483,7 +1482,7 @@ paths:
   /api/v1/keys/{key}:
     get:
       operationId: readKey
-      summary: Describes a key object
+      summary: Returns a named key's metadata
       tags: [keys]
       x-roles: [application, viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -1492,7 +1491,7 @@ paths:
         - $ref: "#/components/parameters/Key"
       responses:
         "200":
-          description: The key object.
+          description: The named key.
           headers: *audited
           content:
             application/json:
@@ -1508,7 +1507,7 @@ paths:
   /api/v1/keys/{key}/public:
     get:
       operationId: publicKey
-      summary: Gives the public half of a key
+      summary: Returns the public key of a named key
       tags: [keys]
       x-roles: [application, viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -1518,7 +1517,7 @@ paths:
         - $ref: "#/components/parameters/Version"
       responses:
         "200":
-          description: The public half, in every form that its algorithm has.
+          description: The public key in every encoding that its algorithm supports.
           headers: *audited
           content:
             application/json:
@@ -1534,9 +1533,8 @@ paths:
   /api/v1/keys/{key}/rotate:
     post:
       operationId: rotateKey
-      summary: Makes a new version the one that protects with a key
-      description: >-
-        What older versions protected stays readable.
+      summary: Rotates a named key
+      description: Creates a new active key version. Data encrypted under older versions remains decryptable.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1550,7 +1548,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The key object with its new version.
+          description: The named key with its new version.
           headers: *audited
           content:
             application/json:
@@ -1569,9 +1567,8 @@ paths:
   /api/v1/keys/{key}/disable:
     post:
       operationId: disableKey
-      summary: Stops all use of a key
-      description: >-
-        A disabled key serves nothing, neither to protect nor to process.
+      summary: Disables a named key
+      description: A disabled key cannot be used for any operation, including decryption and verification.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1585,7 +1582,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The key object.
+          description: The named key.
           headers: *audited
           content:
             application/json:
@@ -1604,7 +1601,7 @@ paths:
   /api/v1/keys/{key}/enable:
     post:
       operationId: enableKey
-      summary: Lets a key be used again
+      summary: Enables a disabled named key
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1618,7 +1615,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The key object.
+          description: The named key.
           headers: *audited
           content:
             application/json:
@@ -1637,7 +1634,7 @@ paths:
   /api/v1/key-imports:
     get:
       operationId: listImports
-      summary: Lists the pairs that wait for a wrapped key
+      summary: Lists pending key imports
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1647,7 +1644,7 @@ paths:
         - $ref: "#/components/parameters/After"
       responses:
         "200":
-          description: The pairs in order of id.
+          description: The pending imports, sorted by ID.
           headers: *audited
           content:
             application/json:
@@ -1661,10 +1658,10 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createImport
-      summary: Makes a pair that one key can be imported with
+      summary: Creates a single-use key pair for importing a key
       description: >-
-        Wrap the key with a new AES-256 key by AES-KWP (RFC 5649), that one with RSA-OAEP, and send the two one after
-        the other, RSA first (PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP).
+        Wrap the key under a new AES-256 key with AES-KWP (RFC 5649), encrypt the AES key with RSA-OAEP, and send the
+        two concatenated, RSA first (CKM_RSA_AES_KEY_WRAP in PKCS#11 v3.0).
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1677,7 +1674,7 @@ paths:
             schema: { $ref: "#/components/schemas/CreateImportRequest" }
       responses:
         "201":
-          description: The public half of the pair.
+          description: The public key to wrap with.
           headers: *created
           content:
             application/json:
@@ -1694,7 +1691,7 @@ paths:
   /api/v1/key-imports/{import}:
     delete:
       operationId: dropImport
-      summary: Drops a pair that waits for a wrapped key
+      summary: Cancels a pending key import
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1703,7 +1700,7 @@ paths:
         - $ref: "#/components/parameters/Import"
       responses:
         "200":
-          description: No key can be imported with the pair any more.
+          description: The import's key pair can no longer be used.
           headers: *audited
           content:
             application/json:
@@ -1720,8 +1717,7 @@ paths:
     post:
       operationId: importKey
       summary: Imports a wrapped key
-      description: >-
-        A key object that exists, with the same algorithm and context, gets another version.
+      description: If the named key already exists with the same algorithm and context, the import adds a version.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1735,7 +1731,7 @@ paths:
             schema: { $ref: "#/components/schemas/ImportKeyRequest" }
       responses:
         "201":
-          description: The key object.
+          description: The named key.
           headers: *created
           content:
             application/json:
@@ -1754,10 +1750,10 @@ paths:
   /api/v1/legacy-imports:
     post:
       operationId: importLegacy
-      summary: Imports key versions of a deployment of the public original
+      summary: Imports key versions from an upstream CryptoServe deployment
       description: >-
-        What it has encrypted can be decrypted here then. Its master key comes wrapped as for a key import of protection
-        hsm, or was imported before.
+        The appliance can then decrypt the deployment's ciphertexts. Wrap the deployment's master key as for importing
+        an HSM-protected key, or refer to a master key imported earlier.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1770,7 +1766,7 @@ paths:
             schema: { $ref: "#/components/schemas/LegacyImportRequest" }
       responses:
         "201":
-          description: What was imported.
+          description: The import result.
           headers: *audited
           content:
             application/json:
@@ -1788,8 +1784,9 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     get:
       operationId: listLegacyImports
-      summary: Lists the imported deployments, and whether their keys are still needed
-      description: What an imported key opens was not rewrapped. Nodes tell of their use once a minute.
+      summary: Lists imported upstream deployments and their key usage
+      description: >-
+        Use of an imported key indicates data that has not been rewrapped yet. Nodes report usage once a minute.
       tags: [keys]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -1797,7 +1794,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: By number of the master key, with their contexts in order of name.
+          description: The imports, sorted by master key number, each with its contexts sorted by name.
           headers: *audited
           content:
             application/json:
@@ -1830,7 +1827,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The imported keys decrypt again.
+          description: The imported keys can decrypt again.
           headers: *audited
           content:
             application/json:
@@ -1876,7 +1873,7 @@ paths:
             application/json:
               schema: { type: object, additionalProperties: false }
         "202":
-          description: The act needs approval and waits for it. Nothing has changed.
+          description: The operation is pending approval. Nothing has changed.
           headers: *audited
           content:
             application/json:
@@ -1907,7 +1904,7 @@ paths:
         - $ref: "#/components/parameters/Prefix"
       responses:
         "200":
-          description: The tenants in order of id.
+          description: The tenants, sorted by ID.
           headers: *audited
           content:
             application/json:
@@ -1921,7 +1918,7 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createTenant
-      summary: Makes a tenant and invites its first owner
+      summary: Creates a tenant and invites its first owner
       tags: [tenants]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -1934,7 +1931,7 @@ paths:
             schema: { $ref: "#/components/schemas/CreateTenantRequest" }
       responses:
         "201":
-          description: The tenant, and the code that lets its first owner in. The code is shown once.
+          description: The tenant and the first owner's invitation code, which is shown only once.
           headers: *created
           content:
             application/json:
@@ -1952,10 +1949,10 @@ paths:
   /api/v1/tenants/{tenant}:
     delete:
       operationId: deleteTenant
-      summary: Disables a tenant and has it deleted after a waiting period
+      summary: Disables a tenant and schedules its deletion
       description: >-
-        All its keys end with it, and so does what they have encrypted. Where the settings of the tenant ask for approval,
-        nothing changes until its users have given it. You cannot delete your own tenant.
+        Deletion destroys all of the tenant's keys, making its encrypted data unrecoverable. If the tenant's settings
+        require approval, nothing changes until its users approve. You cannot delete your own tenant.
       tags: [tenants]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -1969,13 +1966,13 @@ paths:
             schema: { $ref: "#/components/schemas/DeleteTenantRequest" }
       responses:
         "200":
-          description: The tenant, with the time of its deletion.
+          description: The tenant, with its scheduled deletion time.
           headers: *audited
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Tenant" }
         "202":
-          description: The request for approval, which the users of the tenant decide.
+          description: The approval request, to be decided by the tenant's users.
           headers: *audited
           content:
             application/json:
@@ -1994,9 +1991,8 @@ paths:
   /api/v1/tenants/{tenant}/invite:
     post:
       operationId: inviteOwner
-      summary: Invites the first owner of a tenant once more
-      description: >-
-        A tenant that has an owner invites by itself.
+      summary: Reissues the invitation for a tenant's first owner
+      description: Once a tenant has an owner, its own users issue invitations.
       tags: [tenants]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -2010,7 +2006,7 @@ paths:
             schema: { $ref: "#/components/schemas/InviteOwnerRequest" }
       responses:
         "200":
-          description: The tenant, and a new code. The code is shown once.
+          description: The tenant and a new invitation code, which is shown only once.
           headers: *audited
           content:
             application/json:
@@ -2029,7 +2025,7 @@ paths:
   /api/v1/tenants/{tenant}/disable:
     post:
       operationId: disableTenant
-      summary: Takes every right of the users and applications of a tenant
+      summary: Disables a tenant, blocking all of its users and applications
       description: >-
         You cannot disable your own tenant.
       tags: [tenants]
@@ -2064,7 +2060,7 @@ paths:
   /api/v1/tenants/{tenant}/enable:
     post:
       operationId: enableTenant
-      summary: Gives a disabled tenant its rights back
+      summary: Enables a disabled tenant
       tags: [tenants]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -2097,7 +2093,7 @@ paths:
   /api/v1/tenants/{tenant}/restore:
     post:
       operationId: restoreTenant
-      summary: Takes the deletion of a tenant back
+      summary: Cancels a tenant's scheduled deletion
       tags: [tenants]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -2130,7 +2126,7 @@ paths:
   /api/v1/applications:
     get:
       operationId: listApplications
-      summary: Lists the applications of the tenant
+      summary: Lists the tenant's applications
       tags: [applications]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -2141,7 +2137,7 @@ paths:
         - $ref: "#/components/parameters/Prefix"
       responses:
         "200":
-          description: The applications in order of id.
+          description: The applications, sorted by ID.
           headers: *audited
           content:
             application/json:
@@ -2155,10 +2151,10 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createApplication
-      summary: Makes an application
+      summary: Creates an application
       description: >-
-        Without public_key and client_certificate its key is made and kept here. Developers grant contexts that are open
-        to them, and neither budgets nor use of compromised keys.
+        Without public_key or client_certificate, the appliance generates and stores the application's signing key.
+        Developers can grant only self-service contexts, and cannot set budgets or allow compromised keys.
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -2171,7 +2167,9 @@ paths:
             schema: { $ref: "#/components/schemas/CreateApplicationRequest" }
       responses:
         "201":
-          description: The application with its first tokens, which are shown once; none when it keeps its key itself.
+          description: >-
+            The application and its first tokens, which are shown only once. No tokens are issued if the application
+            holds its own key.
           headers: *created
           content:
             application/json:
@@ -2190,10 +2188,10 @@ paths:
   /api/v1/applications/sdk/register:
     post:
       operationId: registerApplication
-      summary: Finds or makes the application that a program of the user is
+      summary: Registers an application for the current user
       description: >-
-        An application is known by its user, name and environment. One that exists gets new tokens beside those that it
-        has, and no further contexts. A user may do this 10 times a minute.
+        An application is identified by its user, name and environment, and is created if necessary. An existing
+        application receives additional tokens but no additional contexts. Limited to 10 requests per user per minute.
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -2225,7 +2223,7 @@ paths:
   /api/v1/applications/{application}:
     get:
       operationId: readApplication
-      summary: Shows an application
+      summary: Returns an application
       tags: [applications]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -2249,10 +2247,10 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     put:
       operationId: changeApplication
-      summary: Replaces what an application may do and what is said about it
+      summary: Replaces an application's grants and metadata
       description: >-
-        Developers change applications that they made. With previous_grants the request is refused as a conflict when
-        somebody changed the grants in between.
+        Developers can change only applications that they created. If previous_grants is set and the grants have changed
+        since, the request fails with a conflict.
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -2298,7 +2296,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The application is gone.
+          description: The application is deleted.
           headers: *audited
           content:
             application/json:
@@ -2317,7 +2315,7 @@ paths:
   /api/v1/applications/{application}/disable:
     post:
       operationId: disableApplication
-      summary: Takes every right of an application
+      summary: Disables an application
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -2350,7 +2348,7 @@ paths:
   /api/v1/applications/{application}/enable:
     post:
       operationId: enableApplication
-      summary: Gives a disabled application its rights back
+      summary: Enables a disabled application
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -2383,7 +2381,7 @@ paths:
   /api/v1/applications/{application}/tokens:
     get:
       operationId: applicationTokens
-      summary: Tells of the tokens of an application what is not secret
+      summary: Returns an application's token metadata
       tags: [applications]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -2392,7 +2390,7 @@ paths:
         - $ref: "#/components/parameters/Application"
       responses:
         "200":
-          description: Of refresh tokens, those that can be used.
+          description: The token metadata. Only usable refresh tokens are included.
           headers: *audited
           content:
             application/json:
@@ -2408,9 +2406,8 @@ paths:
   /api/v1/applications/{application}/tokens/rotate:
     post:
       operationId: rotateTokens
-      summary: Gives an application another key, so that all its tokens end
-      description: >-
-        An application that keeps its key itself needs its next public_key or client_certificate.
+      summary: Rotates an application's signing key, invalidating all of its tokens
+      description: For an application that holds its own key, supply the new public_key or client_certificate.
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -2424,7 +2421,9 @@ paths:
             schema: { $ref: "#/components/schemas/ApplicationKey" }
       responses:
         "200":
-          description: The application with new tokens, which are shown once; none when it keeps its key itself, or is disabled.
+          description: >-
+            The application and its new tokens, which are shown only once. No tokens are issued if the application holds
+            its own key or is disabled.
           headers: *audited
           content:
             application/json:
@@ -2443,7 +2442,7 @@ paths:
   /api/v1/applications/{application}/tokens/revoke:
     post:
       operationId: revokeTokens
-      summary: Ends all tokens of an application
+      summary: Revokes all tokens of an application
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -2457,7 +2456,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The tokens have ended. Its key and its certificate stay.
+          description: The tokens are revoked. The application's key and certificate remain valid.
           headers: *audited
           content:
             application/json:
@@ -2476,7 +2475,7 @@ paths:
   /api/v1/auth/verify:
     post:
       operationId: verifyToken
-      summary: Tells whether an access token is good
+      summary: Verifies an access token
       tags: [auth]
       x-roles: [application, viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -2489,7 +2488,9 @@ paths:
             schema: { $ref: "#/components/schemas/TokenVerifyRequest" }
       responses:
         "200":
-          description: Whose the token is. Nothing is told of a token that is not good, or belongs to another tenant.
+          description: >-
+            The application that owns the token. No details are returned for an invalid token or one from another
+            tenant.
           headers: *audited
           content:
             application/json:
@@ -2506,10 +2507,10 @@ paths:
   /api/v1/auth/revoke:
     post:
       operationId: revokeToken
-      summary: Ends a token
+      summary: Revokes a token
       description: >-
-        The token is the credential; the Authorization header is not read. A refresh token ends with all tokens that came from the
-        same first one, an access token or a session alone.
+        The token is the credential; the Authorization header is ignored. Revoking a refresh token revokes its whole
+        token family. Revoking an access token or session token affects only that token.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2523,7 +2524,7 @@ paths:
             schema: { $ref: "#/components/schemas/TokenRevokeRequest" }
       responses:
         "200":
-          description: The token has ended, if it was one (RFC 7009 section 2.2).
+          description: The token is revoked or was not valid (RFC 7009 section 2.2).
           headers: *audited
           content:
             application/json:
@@ -2538,9 +2539,8 @@ paths:
   /api/v1/incidents/application:
     post:
       operationId: containApplication
-      summary: Ends the tokens of an application of which one was stolen
-      description: >-
-        Its key and its certificate stay. Its program needs new tokens afterwards.
+      summary: Revokes an application's tokens after a token is stolen
+      description: The application's key and certificate remain valid. Its clients need new tokens afterward.
       tags: [incidents]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -2553,7 +2553,7 @@ paths:
             schema: { $ref: "#/components/schemas/ApplicationIncident" }
       responses:
         "200":
-          description: The plan, or what was done. Without a plan in the request nothing is done.
+          description: The plan or its result. If the request has no plan digest, nothing is changed.
           headers: *audited
           content:
             application/json:
@@ -2572,9 +2572,9 @@ paths:
   /api/v1/incidents/person:
     post:
       operationId: containPerson
-      summary: Ends what a person who lost a device, or has left, can sign in with
+      summary: Revokes a user's credentials after device loss or offboarding
       description: >-
-        Ends their sessions, password and everything left open: invitations, approvals, codes for nodes.
+        Revokes the user's sessions and password, and cancels their pending invitations, approvals and join codes.
       tags: [incidents]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -2587,7 +2587,7 @@ paths:
             schema: { $ref: "#/components/schemas/PersonIncident" }
       responses:
         "200":
-          description: The plan, or what was done. Without a plan in the request nothing is done.
+          description: The plan or its result. If the request has no plan digest, nothing is changed.
           headers: *audited
           content:
             application/json:
@@ -2606,10 +2606,11 @@ paths:
   /api/v1/incidents/node:
     post:
       operationId: containNode
-      summary: Removes a node that somebody else may have controlled
+      summary: Removes a compromised node
       description: >-
-        It is removed for good, if it was not before. All sessions but the one that asks end, and so do open invitations of users and
-        everything with which a node could join. Ask another node: the one in question refuses.
+        Permanently removes the node if it is still a member. Revokes all sessions except the caller's, all pending user
+        invitations, and all join invitations and requests. Send the request to a different node; the affected node
+        rejects it.
       tags: [incidents]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -2622,7 +2623,7 @@ paths:
             schema: { $ref: "#/components/schemas/NodeIncident" }
       responses:
         "200":
-          description: The plan, or what was done. Without a plan in the request nothing is done.
+          description: The plan or its result. If the request has no plan digest, nothing is changed.
           headers: *audited
           content:
             application/json:
@@ -2643,10 +2644,10 @@ paths:
   /api/v1/incidents/recovery:
     post:
       operationId: containRecovered
-      summary: Ends who came in by a recovery of access that nobody knows of
+      summary: Disables a user added by an unauthorized access recovery
       description: >-
-        In any tenant: the user is disabled, their sessions, what they left open and the tokens of their applications end. An
-        invitation that is not used yet is withdrawn.
+        Works in any tenant. Disables the user and revokes their sessions, pending items and application tokens. If the
+        recovery invitation has not been used yet, it is revoked.
       tags: [incidents]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -2659,7 +2660,7 @@ paths:
             schema: { $ref: "#/components/schemas/RecoveryIncident" }
       responses:
         "200":
-          description: The plan, or what was done. Without a plan in the request nothing is done.
+          description: The plan or its result. If the request has no plan digest, nothing is changed.
           headers: *audited
           content:
             application/json:
@@ -2680,10 +2681,10 @@ paths:
   /api/v1/auth/login:
     post:
       operationId: login
-      summary: Signs a user in with a password
+      summary: Signs in with a password
       description: >-
-        An unknown name, a wrong password, a user without one and a disabled user get the same answer. Tries are limited
-        by address, by user and by both.
+        The response is the same for an unknown user, a wrong password, a user without a password and a disabled user.
+        Attempts are rate limited per address, per user and per combination of both.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2697,7 +2698,8 @@ paths:
             schema: { $ref: "#/components/schemas/LoginRequest" }
       responses:
         "200":
-          description: A new session, also as the cookie __Host-session. A session that came with the request stays as it is.
+          description: >-
+            A new session, also set as the __Host-session cookie. Any session sent with the request is unaffected.
           headers: *audited
           content:
             application/json:
@@ -2709,8 +2711,8 @@ paths:
         "415": { $ref: "#/components/responses/MediaType" }
         "429": &limited
           description: >-
-            Too many tries (rate-limited), or a program that asks too often how its sign-in stands (slow-down). Of such
-            refusals not each has a record of its own.
+            Too many attempts (rate-limited), or a device login is polled too often (slow-down). Not every such
+            rejection gets its own audit record.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/RefusalReceipt" }
@@ -2724,10 +2726,10 @@ paths:
   /api/v1/auth/passkey/begin:
     post:
       operationId: beginPasskeySignIn
-      summary: Begins a sign-in with a passkey
+      summary: Starts a passkey sign-in
       description: >-
-        Passkeys work at passkey_address only, which auth/providers has. A page calls navigator.credentials.get with the options, and brings the
-        answer back within five minutes, to any node.
+        Passkeys work only at the passkey_address returned by auth/providers. Pass the options to
+        navigator.credentials.get and send the result to any node within five minutes.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2741,7 +2743,7 @@ paths:
             schema: { $ref: "#/components/schemas/BeginPasskeySignInRequest" }
       responses:
         "200":
-          description: Options for the browser, and the state of the ceremony.
+          description: The WebAuthn options and the ceremony state.
           headers: *audited
           content:
             application/json:
@@ -2759,9 +2761,8 @@ paths:
   /api/v1/auth/passkey:
     post:
       operationId: signInWithPasskey
-      summary: Signs a user in with a passkey
-      description: >-
-        With confirm the new session replaces that of the request, and must be of the same user.
+      summary: Signs in with a passkey
+      description: With confirm, the new session replaces the request's session and must belong to the same user.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2775,7 +2776,7 @@ paths:
             schema: { $ref: "#/components/schemas/PasskeyAnswer" }
       responses:
         "200":
-          description: A new session, also as the cookie __Host-session.
+          description: A new session, also set as the __Host-session cookie.
           headers: *audited
           content:
             application/json:
@@ -2793,7 +2794,7 @@ paths:
   /api/v1/auth/logout:
     post:
       operationId: logout
-      summary: Ends the session of the request
+      summary: Signs out of the current session
       tags: [auth]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -2806,7 +2807,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The session is over and its cookie removed.
+          description: The session is revoked and its cookie is cleared.
           headers: *audited
           content:
             application/json:
@@ -2823,7 +2824,7 @@ paths:
   /api/v1/auth/invitations/accept:
     post:
       operationId: acceptInvitation
-      summary: Makes a user of whoever has an invitation's code
+      summary: Accepts an invitation and creates the user
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2837,7 +2838,7 @@ paths:
             schema: { $ref: "#/components/schemas/AcceptInvitationRequest" }
       responses:
         "200":
-          description: A session of the new user, also as the cookie __Host-session.
+          description: A session for the new user, also set as the __Host-session cookie.
           headers: *audited
           content:
             application/json:
@@ -2864,7 +2865,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: The providers, in the order of the configuration.
+          description: The providers, in configuration order.
           headers: *audited
           content:
             application/json:
@@ -2877,7 +2878,7 @@ paths:
   /auth/login/{provider}:
     get:
       operationId: beginSignIn
-      summary: Sends a browser to an identity provider
+      summary: Redirects the browser to an identity provider
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2885,11 +2886,11 @@ paths:
       parameters:
         - $ref: "#/components/parameters/RequestID"
         - { name: provider, in: path, required: true, schema: { type: string, minLength: 1 } }
-        - { name: redirect, in: query, description: "Where to go afterwards: a path on this node. Anything else becomes /.", schema: { type: string } }
-        - { name: invitation, in: query, description: The code of an invitation., schema: { type: string, pattern: ^cs_invite_ } }
+        - { name: redirect, in: query, description: The path on this node to open after sign-in. Any other value is replaced with /., schema: { type: string } }
+        - { name: invitation, in: query, description: An invitation code., schema: { type: string, pattern: ^cs_invite_ } }
       responses:
         "302":
-          description: The provider's address, and a cookie that holds the sign-in's state for ten minutes.
+          description: A redirect to the provider, with a cookie that holds the sign-in state for ten minutes.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
@@ -2907,10 +2908,10 @@ paths:
   /auth/callback/{provider}:
     get:
       operationId: finishSignIn
-      summary: Takes a browser back from an identity provider
+      summary: Handles the callback from an identity provider
       description: >-
-        The query is the provider's answer, of which state, code, iss and error are read. A user is known by issuer and
-        subject, never by an address.
+        Reads the state, code, iss and error parameters of the provider's response. Users are identified by issuer and
+        subject, never by email address.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2920,7 +2921,7 @@ paths:
         - { name: provider, in: path, required: true, schema: { type: string, minLength: 1 } }
       responses:
         "303":
-          description: Where the sign-in was to lead to, and the cookie __Host-session.
+          description: A redirect to the requested path, with the __Host-session cookie.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
@@ -2940,7 +2941,7 @@ paths:
   /api/v1/auth/device:
     post:
       operationId: createDevice
-      summary: Begins the sign-in of a program without a browser (RFC 8628)
+      summary: Starts a device login (RFC 8628)
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2954,7 +2955,7 @@ paths:
             schema: { $ref: "#/components/schemas/DeviceRequest" }
       responses:
         "200":
-          description: The device code, which the program keeps to itself, and the user code, which it shows.
+          description: The device code, which the client keeps secret, and the user code, which it displays.
           headers: *audited
           content:
             application/json:
@@ -2969,11 +2970,10 @@ paths:
   /api/v1/auth/device/token:
     post:
       operationId: redeemDevice
-      summary: Gives a program its session once somebody has approved its sign-in
+      summary: Exchanges an approved device code for a session
       description: >-
-        Until then the answer is 400 authorization-pending. It is 403 access-denied when somebody denied it, 400 expired
-        when the sign-in is unknown, used or over, and 429 slow-down to a program that asks more often than the
-        interval.
+        Returns 400 authorization-pending until a user decides, 403 access-denied if the login was denied, 400 expired
+        if the code is unknown, used or expired, and 429 slow-down if the client polls faster than the interval.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -2987,7 +2987,7 @@ paths:
             schema: { $ref: "#/components/schemas/DeviceTokenRequest" }
       responses:
         "200":
-          description: A session of the user who approved.
+          description: A session for the approving user.
           headers: *audited
           content:
             application/json:
@@ -3004,7 +3004,7 @@ paths:
   /api/v1/auth/device/decide:
     post:
       operationId: decideDevice
-      summary: Approves or denies the sign-in that waits under a user code
+      summary: Approves or denies a pending device login
       tags: [auth]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3017,7 +3017,7 @@ paths:
             schema: { $ref: "#/components/schemas/DecideDeviceRequest" }
       responses:
         "200":
-          description: What was decided about.
+          description: The device login that was decided.
           headers: *audited
           content:
             application/json:
@@ -3035,7 +3035,7 @@ paths:
   /api/v1/device-requests/{code}:
     get:
       operationId: readDevice
-      summary: Shows the sign-in that waits under a user code
+      summary: Returns the pending device login for a user code
       tags: [auth]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3044,7 +3044,7 @@ paths:
         - { name: code, in: path, required: true, schema: { type: string, minLength: 1 } }
       responses:
         "200":
-          description: Who asks, and from where.
+          description: The requesting client and its address.
           headers: *audited
           content:
             application/json:
@@ -3060,7 +3060,7 @@ paths:
   /api/v1/session:
     get:
       operationId: whoAmI
-      summary: Returns the signed-in user and what they may do
+      summary: Returns the signed-in user and their permissions
       tags: [users]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3093,7 +3093,7 @@ paths:
         - $ref: "#/components/parameters/After"
       responses:
         "200":
-          description: The passkeys, the newest first.
+          description: The passkeys, newest first.
           headers: *audited
           content:
             application/json:
@@ -3107,7 +3107,7 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: addPasskey
-      summary: Adds a passkey that an authenticator has made
+      summary: Completes passkey registration
       tags: [users]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3138,10 +3138,10 @@ paths:
   /api/v1/passkeys/begin:
     post:
       operationId: beginPasskey
-      summary: Begins to make a passkey
+      summary: Starts passkey registration
       description: >-
-        The password is needed unless the user has none, or has signed in with a passkey in the last ten minutes. A page calls
-        navigator.credentials.create with the options, and adds the passkey within five minutes.
+        The password is required unless the user has none or signed in with a passkey in the last ten minutes. Pass the
+        options to navigator.credentials.create and complete the registration within five minutes.
       tags: [users]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3154,7 +3154,7 @@ paths:
             schema: { $ref: "#/components/schemas/BeginPasskeyRequest" }
       responses:
         "200":
-          description: Options for the browser, and the state of the ceremony.
+          description: The WebAuthn options and the ceremony state.
           headers: *audited
           content:
             application/json:
@@ -3173,8 +3173,7 @@ paths:
     delete:
       operationId: removePasskey
       summary: Removes one of the user's own passkeys
-      description: >-
-        Other sessions that were made with it end.
+      description: Other sessions created with the passkey are revoked.
       tags: [users]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3183,7 +3182,7 @@ paths:
         - { name: passkey, in: path, required: true, schema: { type: string, minLength: 1 } }
       responses:
         "200":
-          description: The passkey is good for nothing any more.
+          description: The passkey is removed.
           headers: *audited
           content:
             application/json:
@@ -3199,9 +3198,8 @@ paths:
   /api/v1/users/{user}/remove-passkeys:
     post:
       operationId: removePasskeys
-      summary: Removes all passkeys of a user who has lost them
-      description: >-
-        Sessions that were made with them end.
+      summary: Removes all of a user's passkeys
+      description: Use this when a user has lost their passkeys. Sessions created with them are revoked.
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3244,7 +3242,7 @@ paths:
         - $ref: "#/components/parameters/After"
       responses:
         "200":
-          description: The sessions, the newest first.
+          description: The sessions, newest first.
           headers: *audited
           content:
             application/json:
@@ -3259,7 +3257,7 @@ paths:
   /api/v1/sessions/{session}:
     delete:
       operationId: endSession
-      summary: Ends one of the user's own sessions
+      summary: Revokes one of the user's own sessions
       tags: [users]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3268,7 +3266,7 @@ paths:
         - { name: session, in: path, required: true, schema: { type: string, minLength: 1 } }
       responses:
         "200":
-          description: The session is over.
+          description: The session is revoked.
           headers: *audited
           content:
             application/json:
@@ -3284,7 +3282,7 @@ paths:
   /api/v1/account/password:
     put:
       operationId: changePassword
-      summary: Replaces the user's own password
+      summary: Changes the user's own password
       tags: [users]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3297,7 +3295,7 @@ paths:
             schema: { $ref: "#/components/schemas/ChangePasswordRequest" }
       responses:
         "200":
-          description: The user's other sessions are over.
+          description: The password is changed, and the user's other sessions are revoked.
           headers: *audited
           content:
             application/json:
@@ -3315,7 +3313,7 @@ paths:
   /api/v1/roles:
     get:
       operationId: listRoles
-      summary: Tells what each role allows
+      summary: Lists the roles and their actions
       tags: [users]
       x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
       x-states: [operational, degraded]
@@ -3338,7 +3336,7 @@ paths:
   /api/v1/users:
     get:
       operationId: listUsers
-      summary: Lists the users of the tenant
+      summary: Lists the tenant's users
       tags: [users]
       x-roles: [admin, owner, auditor]
       x-states: [operational, degraded]
@@ -3349,7 +3347,7 @@ paths:
         - $ref: "#/components/parameters/Prefix"
       responses:
         "200":
-          description: The users, in order of name.
+          description: The users, sorted by name.
           headers: *audited
           content:
             application/json:
@@ -3363,7 +3361,7 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createUser
-      summary: Makes a user
+      summary: Creates a user
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3394,7 +3392,7 @@ paths:
   /api/v1/users/{user}:
     get:
       operationId: readUser
-      summary: Shows a user
+      summary: Returns a user
       tags: [users]
       x-roles: [admin, owner, auditor]
       x-states: [operational, degraded]
@@ -3420,8 +3418,8 @@ paths:
       operationId: deleteUser
       summary: Deletes a user and their sessions
       description: >-
-        You cannot delete yourself, and the last owner of a tenant stays. Only who may give a role changes a user who has
-        it.
+        You cannot delete yourself or a tenant's last owner. The caller must be allowed to assign every role that the
+        user has.
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3430,7 +3428,7 @@ paths:
         - { name: user, in: path, required: true, schema: { type: string, minLength: 1 } }
       responses:
         "200":
-          description: The user is gone.
+          description: The user is deleted.
           headers: *audited
           content:
             application/json:
@@ -3448,7 +3446,7 @@ paths:
     put:
       operationId: setUserRoles
       summary: Replaces a user's roles
-      description: The caller must be allowed to give every role that the user has or gets.
+      description: The caller must be allowed to assign all of the user's current and new roles.
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3462,7 +3460,7 @@ paths:
             schema: { $ref: "#/components/schemas/RolesRequest" }
       responses:
         "200":
-          description: The changed user.
+          description: The updated user.
           headers: *audited
           content:
             application/json:
@@ -3481,7 +3479,7 @@ paths:
   /api/v1/users/{user}/disable:
     post:
       operationId: disableUser
-      summary: Disables a user and ends their sessions
+      summary: Disables a user and revokes their sessions
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3495,7 +3493,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The changed user.
+          description: The updated user.
           headers: *audited
           content:
             application/json:
@@ -3528,7 +3526,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The changed user.
+          description: The updated user.
           headers: *audited
           content:
             application/json:
@@ -3547,7 +3545,7 @@ paths:
   /api/v1/users/{user}/password:
     post:
       operationId: resetPassword
-      summary: Sets another user's password and ends their sessions
+      summary: Resets another user's password and revokes their sessions
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3561,7 +3559,7 @@ paths:
             schema: { $ref: "#/components/schemas/PasswordRequest" }
       responses:
         "200":
-          description: The password is the user's.
+          description: The password is set.
           headers: *audited
           content:
             application/json:
@@ -3580,7 +3578,7 @@ paths:
   /api/v1/users/{user}/end-sessions:
     post:
       operationId: endUserSessions
-      summary: Ends all sessions of a user
+      summary: Revokes all of a user's sessions
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3594,7 +3592,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The sessions are over.
+          description: The sessions are revoked.
           headers: *audited
           content:
             application/json:
@@ -3612,7 +3610,7 @@ paths:
   /api/v1/invitations:
     get:
       operationId: listInvitations
-      summary: Lists the invitations that can still be accepted
+      summary: Lists pending user invitations
       tags: [users]
       x-roles: [admin, owner, auditor]
       x-states: [operational, degraded]
@@ -3636,7 +3634,7 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createInvitation
-      summary: Invites somebody to become a user
+      summary: Creates a user invitation
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3649,7 +3647,7 @@ paths:
             schema: { $ref: "#/components/schemas/CreateInvitationRequest" }
       responses:
         "201":
-          description: The invitation with its code, which is shown only here.
+          description: The invitation and its code, which is shown only once.
           headers: *created
           content:
             application/json:
@@ -3667,7 +3665,7 @@ paths:
   /api/v1/invitations/{invitation}:
     delete:
       operationId: dropInvitation
-      summary: Withdraws an invitation
+      summary: Revokes a user invitation
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3676,7 +3674,7 @@ paths:
         - { name: invitation, in: path, required: true, schema: { type: string, minLength: 1 } }
       responses:
         "200":
-          description: The invitation cannot be accepted any more.
+          description: The invitation is revoked.
           headers: *audited
           content:
             application/json:
@@ -3695,7 +3693,7 @@ paths:
   /api/v1/contexts/{context}:
     get:
       operationId: readContext
-      summary: Shows a context, and what follows from its layers
+      summary: Returns a context and the requirements derived from its classification
       tags: [contexts]
       x-roles: [application, viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -3719,10 +3717,10 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     put:
       operationId: changeContext
-      summary: Replaces what a context is
+      summary: Replaces a context's configuration
       description: >-
-        Algorithm and format stay when they are left out; everything else that is left out is emptied. A new algorithm or format makes
-        a new key version; what older versions protected stays readable.
+        An omitted algorithm or format is unchanged; every other omitted member is cleared. Changing the algorithm or
+        format creates a new key version. Data encrypted under older versions remains decryptable.
       tags: [contexts]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3736,7 +3734,7 @@ paths:
             schema: { $ref: "#/components/schemas/ChangeContextRequest" }
       responses:
         "200":
-          description: The context as it is now. Warnings say what is weaker than before.
+          description: The updated context, with warnings about any weakened settings.
           headers: *audited
           content:
             application/json:
@@ -3754,9 +3752,10 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     delete:
       operationId: deleteContext
-      summary: Deletes a context that is empty
+      summary: Deletes an empty context
       description: >-
-        Empty means that every version of its key is destroyed, that it has no key object and that no application may use it.
+        A context is empty when all of its key versions are destroyed, it has no named keys, and no application has a
+        grant for it.
       tags: [contexts]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3765,7 +3764,7 @@ paths:
         - $ref: "#/components/parameters/Context"
       responses:
         "200":
-          description: It is gone.
+          description: The object is deleted.
           headers: *audited
           content:
             application/json:
@@ -3782,7 +3781,7 @@ paths:
   /api/v1/contexts/{context}/disable:
     post:
       operationId: disableContext
-      summary: Makes a context serve nothing until it is enabled
+      summary: Disables a context
       tags: [contexts]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3815,7 +3814,7 @@ paths:
   /api/v1/contexts/{context}/enable:
     post:
       operationId: enableContext
-      summary: Makes a disabled context serve again
+      summary: Enables a disabled context
       tags: [contexts]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3848,7 +3847,7 @@ paths:
   /api/v1/context-explanations:
     post:
       operationId: explainContext
-      summary: Tells what layers resolve to, without making a context
+      summary: Resolves a data classification without creating a context
       tags: [contexts]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -3861,7 +3860,7 @@ paths:
             schema: { $ref: "#/components/schemas/ExplainRequest" }
       responses:
         "200":
-          description: What they resolve to, and why.
+          description: The derived requirements and their rationale.
           headers: *audited
           content:
             application/json:
@@ -3889,7 +3888,7 @@ paths:
         - $ref: "#/components/parameters/Prefix"
       responses:
         "200":
-          description: The policies, in order of name.
+          description: The policies, sorted by name.
           headers: *audited
           content:
             application/json:
@@ -3903,9 +3902,10 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createPolicy
-      summary: Makes a policy
+      summary: Creates a policy
       description: >-
-        The expression is CEL: true lets an operation pass. It is compiled and its types are checked before it is saved.
+        The expression is written in CEL and must evaluate to true to allow an operation. It is compiled and
+        type-checked before it is saved.
       tags: [policies]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3918,7 +3918,7 @@ paths:
             schema: { $ref: "#/components/schemas/CreatePolicyRequest" }
       responses:
         "201":
-          description: The policy. Every operation that begins from now on must meet it.
+          description: The policy, which applies to all operations that start from now on.
           headers: *created
           content:
             application/json:
@@ -3936,11 +3936,11 @@ paths:
   /api/v1/policies/replay:
     post:
       operationId: replayPolicy
-      summary: Tries a policy on calls that the audit logs have
+      summary: Replays audited requests against a draft policy
       description: >-
-        Says which calls that succeeded would not have met the policy, and how many cannot be judged, since nothing has an input any more that it
-        reads. What the log does not tell, such as the team of an application, is taken as it is today. An answer takes some seconds and goes on
-        with after, the newest calls first.
+        Reports which successful requests would have violated the policy, and how many cannot be evaluated because an
+        input is no longer available. Attributes missing from the audit log, such as an application's team, use their
+        current values. Each request runs for a few seconds, newest records first; pass after to continue.
       tags: [policies]
       x-roles: [admin, owner, auditor]
       x-states: [operational, degraded]
@@ -3953,7 +3953,7 @@ paths:
             schema: { $ref: "#/components/schemas/PolicyReplayRequest" }
       responses:
         "200":
-          description: What would have become of the calls.
+          description: The replay results.
           headers: *audited
           content:
             application/json:
@@ -3970,10 +3970,10 @@ paths:
   /api/v1/policies/test:
     post:
       operationId: testPolicy
-      summary: Explains what policies would make of an operation
+      summary: Evaluates policies for a hypothetical operation
       description: >-
-        Nothing is protected or processed. The decisions are those that the operation itself would meet; of a rewrap they are those of
-        the half that protects.
+        No cryptographic operation is performed. The decisions are the same as for a real request. For a rewrap, they
+        cover the encryption step.
       tags: [policies]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -3986,7 +3986,7 @@ paths:
             schema: { $ref: "#/components/schemas/PolicyTestRequest" }
       responses:
         "200":
-          description: What would become of it.
+          description: The policy decisions.
           headers: *audited
           content:
             application/json:
@@ -4004,7 +4004,7 @@ paths:
   /api/v1/policies/{policy}:
     get:
       operationId: readPolicy
-      summary: Shows a policy
+      summary: Returns a policy
       tags: [policies]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4048,7 +4048,7 @@ paths:
             schema: { $ref: "#/components/schemas/PolicySpec" }
       responses:
         "200":
-          description: The policy as it is now. Warnings say what is weaker than before.
+          description: The updated policy, with warnings about any weakened settings.
           headers: *audited
           content:
             application/json:
@@ -4078,7 +4078,7 @@ paths:
           schema: { $ref: "#/components/schemas/PolicyName" }
       responses:
         "200":
-          description: It is gone.
+          description: The object is deleted.
           headers: *audited
           content:
             application/json:
@@ -4095,7 +4095,7 @@ paths:
   /api/v1/policy-defaults:
     get:
       operationId: policyDefaults
-      summary: Lists policies to begin with
+      summary: Lists the built-in policy templates
       tags: [policies]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4103,7 +4103,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: The policies. None of them is in force until somebody creates it.
+          description: The templates. A template has no effect until a policy is created from it.
           headers: *audited
           content:
             application/json:
@@ -4120,7 +4120,7 @@ paths:
   /api/v1/contexts/{context}/versions:
     get:
       operationId: contextVersions
-      summary: Lists the versions of a context's key
+      summary: Lists a context's key versions
       tags: [contexts]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4147,7 +4147,7 @@ paths:
   /api/v1/keys/{key}/versions:
     get:
       operationId: keyVersions
-      summary: Lists the versions of a key with their use
+      summary: Lists a named key's versions and their usage
       tags: [keys]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4174,9 +4174,10 @@ paths:
   /api/v1/key-usage:
     get:
       operationId: keyUsage
-      summary: Tells who still uses old keys
+      summary: Lists superseded key versions that are still in use
       description: >-
-        The versions that another one replaced and that processed something since, as far as the nodes have told.
+        Includes versions that were used after they were superseded, according to the usage that nodes have reported so
+        far.
       tags: [keys]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4184,7 +4185,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - name: context
           in: query
-          description: Only this context and the keys in it.
+          description: Limits the list to this context and its named keys.
           schema: { $ref: "#/components/schemas/ContextName" }
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
@@ -4206,8 +4207,8 @@ paths:
   /api/v1/key-versions/{version}:
     get:
       operationId: readVersion
-      summary: Shows a key version by its id
-      description: Ciphertexts and audit records name the id.
+      summary: Returns a key version by ID
+      description: The ID appears in ciphertexts and audit records.
       tags: [keys]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4216,7 +4217,7 @@ paths:
         - name: version
           in: path
           required: true
-          description: The id of a key version.
+          description: The key version ID.
           schema: { $ref: "#/components/schemas/KeyID" }
       responses:
         "200":
@@ -4236,7 +4237,7 @@ paths:
   /api/v1/key-versions/{version}/suspend:
     post:
       operationId: suspendVersion
-      summary: Stops every use of a version until it is resumed
+      summary: Suspends a key version, blocking all use
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4245,7 +4246,7 @@ paths:
         - name: version
           in: path
           required: true
-          description: The id of a key version.
+          description: The key version ID.
           schema: { $ref: "#/components/schemas/KeyID" }
       requestBody:
         required: false
@@ -4273,9 +4274,10 @@ paths:
   /api/v1/key-versions/{version}/resume:
     post:
       operationId: resumeVersion
-      summary: Ends a suspension
+      summary: Resumes a suspended key version
       description: >-
-        The version is active again if its context or key still protects with it, and deactivated otherwise.
+        The version becomes active if it is still the current version of its context or named key, and deactivated
+        otherwise.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4284,7 +4286,7 @@ paths:
         - name: version
           in: path
           required: true
-          description: The id of a key version.
+          description: The key version ID.
           schema: { $ref: "#/components/schemas/KeyID" }
       requestBody:
         required: false
@@ -4312,9 +4314,10 @@ paths:
   /api/v1/key-versions/{version}/deactivate:
     post:
       operationId: deactivateVersion
-      summary: Ends the protection with a version
+      summary: Deactivates a key version
       description: >-
-        What it protected can still be processed. A context or key whose active version it was protects nothing until it is rotated.
+        The version can still decrypt and verify. If it was the active version, its context or named key cannot protect
+        new data until it is rotated.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4323,7 +4326,7 @@ paths:
         - name: version
           in: path
           required: true
-          description: The id of a key version.
+          description: The key version ID.
           schema: { $ref: "#/components/schemas/KeyID" }
       requestBody:
         required: false
@@ -4351,9 +4354,10 @@ paths:
   /api/v1/key-versions/{version}/compromise:
     post:
       operationId: compromiseVersion
-      summary: Marks a version as known to others, for good
+      summary: Permanently marks a key version as compromised
       description: >-
-        It protects nothing any more, and processes only for applications whose grant says so.
+        The version can no longer protect data. It decrypts and verifies only for applications whose grant allows
+        compromised keys.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4362,7 +4366,7 @@ paths:
         - name: version
           in: path
           required: true
-          description: The id of a key version.
+          description: The key version ID.
           schema: { $ref: "#/components/schemas/KeyID" }
       requestBody:
         required: true
@@ -4390,9 +4394,10 @@ paths:
   /api/v1/key-versions/{version}/destroy:
     post:
       operationId: destroyVersion
-      summary: Has a version destroyed when its waiting period is over
+      summary: Schedules the destruction of a key version
       description: >-
-        Until then it is not used any more, and cancel-destroy takes it back. The version must be deactivated or compromised.
+        The version must be deactivated or compromised. It cannot be used during the waiting period, and cancel-destroy
+        cancels the destruction.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4401,7 +4406,7 @@ paths:
         - name: version
           in: path
           required: true
-          description: The id of a key version.
+          description: The key version ID.
           schema: { $ref: "#/components/schemas/KeyID" }
       requestBody:
         required: true
@@ -4410,13 +4415,13 @@ paths:
             schema: { $ref: "#/components/schemas/DestroyRequest" }
       responses:
         "200":
-          description: The version with the time of its end, and whether that shreds it.
+          description: The version, with its destruction time and whether destruction makes it unrecoverable.
           headers: *audited
           content:
             application/json:
               schema: { $ref: "#/components/schemas/DestroyResponse" }
         "202":
-          description: The act needs approval and waits for it. Nothing has changed.
+          description: The operation is pending approval. Nothing has changed.
           headers: *audited
           content:
             application/json:
@@ -4435,7 +4440,7 @@ paths:
   /api/v1/key-versions/{version}/cancel-destroy:
     post:
       operationId: cancelDestruction
-      summary: Takes back the destruction of a version that still waits
+      summary: Cancels the scheduled destruction of a key version
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4444,7 +4449,7 @@ paths:
         - name: version
           in: path
           required: true
-          description: The id of a key version.
+          description: The key version ID.
           schema: { $ref: "#/components/schemas/KeyID" }
       requestBody:
         required: false
@@ -4472,9 +4477,8 @@ paths:
   /api/v1/contexts/{context}/minimum-version:
     put:
       operationId: setContextMinimum
-      summary: Closes the versions of a context's key with lower numbers
-      description: >-
-        They process nothing until the minimum is lowered again.
+      summary: Sets a context's minimum key version
+      description: Versions below the minimum cannot be used until the minimum is lowered.
       tags: [contexts]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4488,7 +4492,7 @@ paths:
             schema: { $ref: "#/components/schemas/MinimumVersion" }
       responses:
         "200":
-          description: The minimum as it is now.
+          description: The new minimum version.
           headers: *audited
           content:
             application/json:
@@ -4507,9 +4511,8 @@ paths:
   /api/v1/keys/{key}/minimum-version:
     put:
       operationId: setKeyMinimum
-      summary: Closes the versions of a key with lower numbers
-      description: >-
-        They process nothing until the minimum is lowered again.
+      summary: Sets a named key's minimum version
+      description: Versions below the minimum cannot be used until the minimum is lowered.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4523,7 +4526,7 @@ paths:
             schema: { $ref: "#/components/schemas/MinimumVersion" }
       responses:
         "200":
-          description: The minimum as it is now.
+          description: The new minimum version.
           headers: *audited
           content:
             application/json:
@@ -4542,7 +4545,7 @@ paths:
   /api/v1/keys/{key}/rotation:
     put:
       operationId: setKeyRotation
-      summary: Sets at which age a key is rotated by itself
+      summary: Sets a named key's automatic rotation period
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4556,7 +4559,7 @@ paths:
             schema: { $ref: "#/components/schemas/KeyRotation" }
       responses:
         "200":
-          description: The age as it is now.
+          description: The new rotation period.
           headers: *audited
           content:
             application/json:
@@ -4578,7 +4581,7 @@ paths:
   /api/v1/settings:
     get:
       operationId: readSettings
-      summary: Shows what the owner of the subject's tenant decided
+      summary: Returns the tenant's settings
       tags: [settings]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4600,10 +4603,10 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     put:
       operationId: changeSettings
-      summary: Replaces the settings of the subject's tenant
+      summary: Replaces the tenant's settings
       description: >-
-        The revision is that of the settings the change is based on. A rate of 0 a second is no bound. Acts that are not listed need
-        no approval.
+        Set revision to the revision that the change is based on. A rate of 0 means no limit. Operations that are not
+        listed require no approval.
       tags: [settings]
       x-roles: [owner]
       x-states: [operational, degraded]
@@ -4616,13 +4619,13 @@ paths:
             schema: { $ref: "#/components/schemas/ChangeSettingsRequest" }
       responses:
         "200":
-          description: The settings that hold now.
+          description: The updated settings.
           headers: *audited
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Settings" }
         "202":
-          description: The change waits for approval.
+          description: The change is pending approval.
           headers: *created
           content:
             application/json:
@@ -4640,7 +4643,7 @@ paths:
   /api/v1/approvals:
     get:
       operationId: listApprovals
-      summary: Lists the acts that wait for approval, and what became of others
+      summary: Lists pending and completed approval requests
       tags: [approvals]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4650,7 +4653,7 @@ paths:
         - $ref: "#/components/parameters/After"
       responses:
         "200":
-          description: The requests, in order of id.
+          description: The approval requests, sorted by ID.
           headers: *audited
           content:
             application/json:
@@ -4665,7 +4668,7 @@ paths:
   /api/v1/approvals/{approval}:
     get:
       operationId: readApproval
-      summary: Shows one request for approval
+      summary: Returns an approval request
       tags: [approvals]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4674,7 +4677,7 @@ paths:
         - $ref: "#/components/parameters/Approval"
       responses:
         "200":
-          description: The request.
+          description: The approval request.
           headers: *audited
           content:
             application/json:
@@ -4690,10 +4693,9 @@ paths:
   /api/v1/approvals/{approval}/approve:
     post:
       operationId: approve
-      summary: Approves an act that another user wants
+      summary: Approves another user's request
       description: >-
-        The approval that completes the request carries the act out. If what it was about has changed meanwhile, the request
-        fails.
+        The final required approval executes the operation. The request fails if its target has changed in the meantime.
       tags: [approvals]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4707,7 +4709,7 @@ paths:
             schema: { $ref: "#/components/schemas/DecisionRequest" }
       responses:
         "200":
-          description: The request, which tells whether the act was carried out.
+          description: The approval request, which shows whether the operation was executed.
           headers: *audited
           content:
             application/json:
@@ -4726,7 +4728,7 @@ paths:
   /api/v1/approvals/{approval}/reject:
     post:
       operationId: reject
-      summary: Rejects an act that another user wants
+      summary: Rejects another user's request
       tags: [approvals]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4740,7 +4742,7 @@ paths:
             schema: { $ref: "#/components/schemas/DecisionRequest" }
       responses:
         "200":
-          description: The request, which has ended.
+          description: The closed approval request.
           headers: *audited
           content:
             application/json:
@@ -4759,7 +4761,7 @@ paths:
   /api/v1/approvals/{approval}/cancel:
     post:
       operationId: cancelApproval
-      summary: Withdraws a request of the subject itself
+      summary: Cancels the caller's own approval request
       tags: [approvals]
       x-roles: [admin, owner, operator]
       x-states: [operational, degraded]
@@ -4773,7 +4775,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The request, which has ended.
+          description: The closed approval request.
           headers: *audited
           content:
             application/json:
@@ -4794,7 +4796,7 @@ paths:
   /api/v1/cluster:
     get:
       operationId: cluster
-      summary: Shows the cluster and each of its nodes
+      summary: Returns the status of the cluster and its nodes
       tags: [cluster]
       x-roles: [operator, auditor]
       x-states: [operational, degraded]
@@ -4802,7 +4804,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: How they are now, as the node that answers sees them.
+          description: The current status, as seen by the responding node.
           headers: *audited
           content:
             application/json:
@@ -4817,9 +4819,10 @@ paths:
   /api/v1/cluster/invitations:
     post:
       operationId: inviteMember
-      summary: Makes a code with which one node may ask to join
+      summary: Creates a single-use invitation for a node to join
       description: >-
-        The new node asks with it, on the cluster port, and an operator approves it by its fingerprint.
+        The new node presents the code on the cluster port. An operator then verifies its fingerprint and approves the
+        join.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -4832,7 +4835,7 @@ paths:
             schema: { $ref: "#/components/schemas/InviteMemberRequest" }
       responses:
         "201":
-          description: The code, which is shown once.
+          description: The join code, which is shown only once.
           headers: *created
           content:
             application/json:
@@ -4849,7 +4852,7 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     get:
       operationId: listJoinInvitations
-      summary: Lists the invitations to join that can still be used
+      summary: Lists pending join invitations
       tags: [cluster]
       x-roles: [operator, auditor]
       x-states: [operational, degraded]
@@ -4859,7 +4862,7 @@ paths:
         - $ref: "#/components/parameters/After"
       responses:
         "200":
-          description: The invitations, in order of id.
+          description: The invitations, sorted by ID.
           headers: *audited
           content:
             application/json:
@@ -4874,7 +4877,7 @@ paths:
   /api/v1/cluster/invitations/{invitation}:
     delete:
       operationId: dropJoinInvitation
-      summary: Takes an invitation to join back
+      summary: Revokes a join invitation
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -4883,7 +4886,7 @@ paths:
         - $ref: "#/components/parameters/JoinInvitation"
       responses:
         "200":
-          description: It cannot be used any more.
+          description: The join invitation is revoked.
           headers: *audited
           content:
             application/json:
@@ -4900,7 +4903,7 @@ paths:
   /api/v1/cluster/joins:
     get:
       operationId: listJoins
-      summary: Lists the nodes that asked to join
+      summary: Lists join requests
       tags: [cluster]
       x-roles: [operator, auditor]
       x-states: [operational, degraded]
@@ -4910,7 +4913,7 @@ paths:
         - $ref: "#/components/parameters/After"
       responses:
         "200":
-          description: The requests that are not over, in order of id.
+          description: The open join requests, sorted by ID.
           headers: *audited
           content:
             application/json:
@@ -4925,10 +4928,11 @@ paths:
   /api/v1/cluster/joins/{join}/approve:
     post:
       operationId: approveJoin
-      summary: Lets a node join
+      summary: Approves a join request
       description: >-
-        The fingerprint is the one that the node itself shows, or at least its first 16 hexadecimal digits. With the method wrap a
-        token of the cluster wraps its keys for the token of the node; otherwise that must have them already.
+        Supply the fingerprint that the joining node displays, or at least its first 16 hexadecimal digits. With the
+        wrap method, a member's HSM wraps the cluster keys for the new node's HSM. With any other method, the new node's
+        HSM must already hold the keys.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -4942,7 +4946,7 @@ paths:
             schema: { $ref: "#/components/schemas/ApproveJoinRequest" }
       responses:
         "200":
-          description: The request. The node takes the keys now and is a member then.
+          description: The join request. The node now fetches the keys and then becomes a member.
           headers: *audited
           content:
             application/json:
@@ -4961,7 +4965,7 @@ paths:
   /api/v1/cluster/joins/{join}/deny:
     post:
       operationId: denyJoin
-      summary: Refuses a node
+      summary: Denies a join request
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -4975,7 +4979,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The request.
+          description: The approval request.
           headers: *audited
           content:
             application/json:
@@ -4994,10 +4998,10 @@ paths:
   /api/v1/cluster/members/{member}:
     delete:
       operationId: removeMember
-      summary: Removes a node for good
+      summary: Permanently removes a node
       description: >-
-        It is refused for the last node, and, unless it is forced, when the rest could not write then. A removed node comes back
-        only as a new one.
+        The last node cannot be removed. Without force, the request is also rejected if the remaining nodes would lose
+        quorum. A removed node can rejoin only as a new node.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5011,7 +5015,7 @@ paths:
             schema: { $ref: "#/components/schemas/RemoveMemberRequest" }
       responses:
         "200":
-          description: The node. No node honours it any more.
+          description: The removed node, which no member trusts any longer.
           headers: *audited
           content:
             application/json:
@@ -5065,7 +5069,7 @@ paths:
   /api/v1/cluster/transfer:
     post:
       operationId: transferLeadership
-      summary: Has another node lead
+      summary: Transfers leadership to another node
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5078,7 +5082,7 @@ paths:
             schema: { $ref: "#/components/schemas/TransferRequest" }
       responses:
         "200":
-          description: It leads.
+          description: Leadership is transferred.
           headers: *audited
           content:
             application/json:
@@ -5097,9 +5101,10 @@ paths:
   /api/v1/cluster/seal:
     post:
       operationId: seal
-      summary: Has nodes log out of their tokens and forget every key
+      summary: Seals nodes by logging out of their HSMs and zeroizing all keys in memory
       description: >-
-        The node that answers, another one, or all at once. It needs no approval. Each is unsealed on its own machine.
+        Seals the responding node, another node or all nodes. No approval is required. Each node must then be unsealed
+        on its own host.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5112,7 +5117,7 @@ paths:
             schema: { $ref: "#/components/schemas/SealRequest" }
       responses:
         "200":
-          description: What came of it. A node that does not answer is not sealed.
+          description: The result for each node. Unreachable nodes are not sealed.
           headers: *audited
           content:
             application/json:
@@ -5165,11 +5170,11 @@ paths:
   /api/v1/cluster/upgrade:
     post:
       operationId: upgradeNode
-      summary: Has a node restart into the program that is installed on its machine
+      summary: Restarts a node into the version installed on its host
       description: >-
-        The node that answers, or another one. It hands over the lead and answers the requests that run, then restarts. It is refused
-        with 503 while no node may fail, and with 409 when the installed program cannot take over. When that program runs already nothing
-        happens, and `from` is equal to `to`.
+        Applies to the responding node or another node. The node transfers leadership, finishes in-flight requests and
+        restarts. Returns 503 if the cluster cannot tolerate losing a node, and 409 if the installed version cannot take
+        over. If the installed version is already running, nothing happens and `from` equals `to`.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5182,7 +5187,9 @@ paths:
             schema: { $ref: "#/components/schemas/UpgradeNodeRequest" }
       responses:
         "200":
-          description: The node restarts. It serves with the other program when its `program` in the cluster says so.
+          description: >-
+            The node is restarting. The upgrade is complete when the cluster status shows the new version in the node's
+            `program` field.
           headers: *audited
           content:
             application/json:
@@ -5201,7 +5208,7 @@ paths:
   /api/v1/cluster/digest:
     get:
       operationId: clusterDigest
-      summary: Compares the states of the nodes
+      summary: Compares the state digests of all nodes
       tags: [cluster]
       x-roles: [operator, auditor]
       x-states: [operational, degraded]
@@ -5224,9 +5231,10 @@ paths:
   /api/v1/cluster/finalise:
     post:
       operationId: finaliseVersion
-      summary: Lets the cluster write commands of a version
+      summary: Finalizes a cluster protocol version
       description: >-
-        All nodes must know it. There is no way back to a program that does not.
+        All nodes must support the version. Afterward, nodes cannot be rolled back to a release that does not support
+        it.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5239,7 +5247,7 @@ paths:
             schema: { $ref: "#/components/schemas/FinaliseRequest" }
       responses:
         "200":
-          description: The newest version that may be written.
+          description: The finalized cluster protocol version.
           headers: *audited
           content:
             application/json:
@@ -5257,10 +5265,10 @@ paths:
   /api/v1/cluster/ca:
     post:
       operationId: rotateCA
-      summary: Makes a new CA for the certificates of the API, or has the nodes use it
+      summary: Creates or activates a new CA for API certificates
       description: >-
-        The first call makes it, and the nodes go on showing certificates of the one before. When every program trusts both, a second call,
-        with `use`, has the nodes show certificates of the new one.
+        The first request creates the CA, while nodes keep serving certificates from the previous one. Once all clients
+        trust both CAs, send a second request with `use` to switch the nodes to the new CA.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5272,7 +5280,7 @@ paths:
             schema: { $ref: "#/components/schemas/RotateCARequest" }
       responses:
         "200":
-          description: What programs must trust now, and what to do next.
+          description: The CA certificates that clients must trust, and the next step.
           headers: *audited
           content:
             application/json:
@@ -5290,7 +5298,7 @@ paths:
   /api/v1/cluster/master-keys:
     get:
       operationId: listMasterKeys
-      summary: Lists the generations of the master key, who has them and what needs them
+      summary: Lists master key generations, the nodes that hold them and their dependents
       tags: [cluster]
       x-roles: [operator, auditor]
       x-states: [operational, degraded]
@@ -5298,7 +5306,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: The generations, the oldest first.
+          description: The generations, oldest first.
           headers: *audited
           content:
             application/json:
@@ -5312,10 +5320,11 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: rotateMasterKey
-      summary: Begins a new master key
+      summary: Starts a master key rotation
       description: >-
-        The token of the node that is asked makes it, every other node's token gets it, and it is active when all have it: the list tells.
-        Keys that exist stay as they are, under the master key before.
+        The responding node's HSM generates the key, which is then copied to every other node's HSM. It becomes active
+        once all nodes hold it; list the master keys to follow progress. Existing keys remain under the previous master
+        key.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5327,7 +5336,7 @@ paths:
             schema: { $ref: "#/components/schemas/RotateMasterKeyRequest" }
       responses:
         "200":
-          description: The generations, the oldest first.
+          description: The generations, oldest first.
           headers: *audited
           content:
             application/json:
@@ -5361,7 +5370,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The generations, the oldest first.
+          description: The generations, oldest first.
           headers: *audited
           content:
             application/json:
@@ -5379,10 +5388,11 @@ paths:
   /api/v1/cluster/master-keys/{generation}:
     delete:
       operationId: retireMasterKey
-      summary: Has every node delete a master key from its token that nothing needs
+      summary: Deletes an unused master key generation from every HSM
       description: >-
-        It is refused for the first master key and the active one, while any record needs the generation, and while there are backups that
-        only it opens. Where there are two operators the first one only asks for it, and another one sends the same request within a day.
+        The request is rejected for the first and the active generation, while any record depends on the generation, and
+        while any backup requires it. If there are at least two operators, the first request is only recorded, and a
+        second operator must send the same request within one day.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5396,7 +5406,7 @@ paths:
             schema: { $ref: "#/components/schemas/RetireMasterKeyRequest" }
       responses:
         "200":
-          description: The generations, the oldest first.
+          description: The generations, oldest first.
           headers: *audited
           content:
             application/json:
@@ -5415,7 +5425,7 @@ paths:
   /api/v1/backups:
     get:
       operationId: listBackups
-      summary: Lists the backups in the targets of the node, and the newest runs
+      summary: Lists the backups in the node's targets and recent backup runs
       tags: [backups]
       x-roles: [operator, auditor, backup]
       x-states: [operational, degraded]
@@ -5423,7 +5433,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: The backups, the newest first.
+          description: The backups, newest first.
           headers: *audited
           content:
             application/json:
@@ -5437,9 +5447,9 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     post:
       operationId: createBackup
-      summary: Writes the replicated state to a target
+      summary: Backs up the replicated state to a target
       description: >-
-        It takes as long as the state is large. There is one backup, rehearsal or restore at a time on a node.
+        The duration depends on the size of the state. A node runs only one backup, rehearsal or restore at a time.
       tags: [backups]
       x-roles: [operator, backup]
       x-states: [operational, degraded]
@@ -5452,7 +5462,7 @@ paths:
             schema: { $ref: "#/components/schemas/CreateBackupRequest" }
       responses:
         "201":
-          description: The run that made it.
+          description: The backup run.
           headers: *created
           content:
             application/json:
@@ -5470,9 +5480,8 @@ paths:
   /api/v1/backups/{backup}:
     get:
       operationId: readBackup
-      summary: Downloads a backup as it stands in its target
-      description: >-
-        It is sealed. The answer is whole when the trailer X-Stream-Status says complete.
+      summary: Downloads a backup file
+      description: The backup is encrypted. The download is complete only if the X-Stream-Status trailer is complete.
       tags: [backups]
       x-roles: [backup]
       x-states: [operational, degraded]
@@ -5499,7 +5508,7 @@ paths:
   /api/v1/backups/{backup}/rehearse:
     post:
       operationId: rehearseBackup
-      summary: Reads a backup as a restore does, and changes nothing
+      summary: Rehearses a restore without changing anything
       tags: [backups]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5513,7 +5522,7 @@ paths:
             schema: { $ref: "#/components/schemas/RehearseBackupRequest" }
       responses:
         "200":
-          description: What is in it, and what does not fit together.
+          description: The backup's contents and any inconsistencies.
           headers: *audited
           content:
             application/json:
@@ -5532,9 +5541,10 @@ paths:
   /api/v1/backups/{backup}/restore:
     post:
       operationId: restoreBackup
-      summary: Puts the state of a backup in the place of the present one
+      summary: Replaces the replicated state with a backup
       description: >-
-        Only the node that leads does it. The whole backup is read and proved before anything changes, and a state that holds tenants is backed up to the same target first. All sessions and access tokens end.
+        Only the leader can restore. The whole backup is verified before anything changes. If the current state has
+        tenants, it is first backed up to the same target. All sessions and access tokens are revoked.
       tags: [backups]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5548,7 +5558,7 @@ paths:
             schema: { $ref: "#/components/schemas/RestoreBackupRequest" }
       responses:
         "200":
-          description: What was restored.
+          description: The restore report.
           headers: *audited
           content:
             application/json:
@@ -5567,7 +5577,7 @@ paths:
   /api/v1/backup-schedule:
     get:
       operationId: readBackupSchedule
-      summary: Shows when backups are made by themselves
+      summary: Returns the backup schedule
       tags: [backups]
       x-roles: [operator, auditor, backup]
       x-states: [operational, degraded]
@@ -5575,7 +5585,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: The schedule; before there is one, one of never with revision 0.
+          description: The schedule. If none has been set, backups are disabled and the revision is 0.
           headers: *audited
           content:
             application/json:
@@ -5589,9 +5599,8 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
     put:
       operationId: setBackupSchedule
-      summary: Says when backups are made by themselves, and which are kept
-      description: >-
-        The revision is the one that was seen; the new schedule has the next.
+      summary: Sets the backup schedule and retention
+      description: Send the revision that the change is based on. The new schedule has the next revision.
       tags: [backups]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5622,14 +5631,14 @@ paths:
   /health/live:
     get:
       operationId: live
-      summary: Tells that the process answers
+      summary: Reports whether the process is alive
       tags: [health]
       x-roles: [anybody]
       x-states: [operational, degraded, failed]
       security: []
       responses:
         "200":
-          description: It does.
+          description: The process is alive.
           headers: &plain
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
           content:
@@ -5638,21 +5647,21 @@ paths:
   /health/ready:
     get:
       operationId: ready
-      summary: Tells whether requests should be sent to this node
+      summary: Reports whether the node is ready for requests
       tags: [health]
       x-roles: [anybody]
       x-states: [operational, degraded, failed]
       security: []
       responses:
         "200":
-          description: They should.
+          description: The node is ready.
           headers: *plain
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Health" }
         "500": { $ref: "#/components/responses/Internal" }
         "503":
-          description: They should not, now.
+          description: The node is not ready.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Retry-After: { $ref: "#/components/headers/RetryAfter" }
@@ -5662,7 +5671,7 @@ paths:
   /health/state:
     get:
       operationId: state
-      summary: Tells what the node is, why, and what to do about it
+      summary: Returns the node's state, with reasons and next steps
       tags: [health]
       x-roles: [anybody]
       x-states: [operational, degraded, failed]
@@ -5678,14 +5687,14 @@ paths:
   /openapi.yaml:
     get:
       operationId: openapi
-      summary: This document
+      summary: Returns this OpenAPI document
       tags: [health]
       x-roles: [anybody]
       x-states: [operational, degraded, failed]
       security: []
       responses:
         "200":
-          description: This document.
+          description: The OpenAPI document.
           headers: *plain
           content:
             application/yaml: {}
@@ -5694,63 +5703,65 @@ components:
     token:
       type: http
       scheme: bearer
-      description: An application's access token (a JWT, good for an hour) or a user's session token.
+      description: An application's access token (a JWT valid for one hour) or a user's session token.
   parameters:
     Limit:
       name: limit
       in: query
-      description: How many items to answer with at most. Without it the answer is the whole list, one at a time for each subject.
+      description: >-
+        The maximum number of items to return. If omitted, the full list is returned; each caller can run only one such
+        request at a time.
       schema: { type: integer, minimum: 1, maximum: 1000 }
     After:
       name: after
       in: query
-      description: The next of the page before. It stays good when items are added or removed.
+      description: Pagination cursor, from `next` in the previous page. It stays valid when items are added or removed.
       schema: { type: string }
     Prefix:
       name: prefix
       in: query
-      description: Only items whose names begin so.
+      description: Returns only items whose names start with this prefix.
       schema: { type: string }
     BackupID:
       name: backup
       in: path
       required: true
-      description: The id of a backup.
+      description: The backup ID.
       schema: { type: string }
     Approval:
       name: approval
       in: path
       required: true
-      description: The id of a request for approval.
+      description: The approval request ID.
       schema: { type: string }
     JoinInvitation:
       name: invitation
       in: path
       required: true
-      description: The id of an invitation to join. It is not its code.
+      description: The ID of the join invitation, not its code.
       schema: { type: string }
     Join:
       name: join
       in: path
       required: true
-      description: The id of a request to join.
+      description: The join request ID.
       schema: { type: string }
     Member:
       name: member
       in: path
       required: true
-      description: The id of a node.
+      description: The node ID.
       schema: { type: string }
     Generation:
       name: generation
       in: path
       required: true
-      description: The generation of a master key, from 2.
+      description: The master key generation, 2 or higher.
       schema: { type: string }
     RequestID:
       name: X-Request-ID
       in: header
-      description: An id for the request. Another form is replaced by an id of the node's.
+      description: A caller-chosen request ID. If it is not in the required format, the node generates one.
       schema: { $ref: "#/components/schemas/RequestID" }
     Context:
       name: context
@@ -5766,7 +5777,7 @@ components:
       name: tenant
       in: path
       required: true
-      description: The id of a tenant, or its name.
+      description: The tenant ID or name.
       schema: { type: string }
     Application:
       name: application
@@ -5781,79 +5792,80 @@ components:
     Version:
       name: version
       in: query
-      description: The number of a version; the one that protects if absent.
+      description: The version number. The default is the active version.
       schema: { type: integer, minimum: 1 }
     StreamContext:
       name: context
       in: query
-      description: Of a stream, and required there.
+      description: The context name. Required for streams.
       schema: { $ref: "#/components/schemas/ContextName" }
     StreamAssociatedData:
       name: X-Associated-Data
       in: header
-      description: Of a stream, authenticated with it. Decryption needs the same.
+      description: Associated data for a stream. Decryption requires the same value.
       schema: { $ref: "#/components/schemas/Binary" }
     StreamRange:
       name: Range
       in: header
       description: >-
-        Of a stream: the part of the plaintext to give, as bytes=FIRST-LAST or bytes=FIRST- (RFC 9110 section 14). The body
-        is the whole stream all the same and needs a Content-Length. Several ranges and ranges from the end are refused.
+        The plaintext range to return from a stream, as bytes=FIRST-LAST or bytes=FIRST- (RFC 9110 section 14). The body
+        must still be the entire stream and requires a Content-Length. Multiple ranges and suffix ranges are rejected.
       schema:
         type: string
         pattern: ^[Bb][Yy][Tt][Ee][Ss]=[0-9]+-[0-9]*$
   headers:
     RequestID:
-      description: The id of the request, as in problem, log and audit record.
+      description: The request ID, which also appears in problem documents, logs and audit records.
       required: true
       schema: { $ref: "#/components/schemas/RequestID" }
     AuditReceipt:
-      description: node/sequence/hash of the audit record of this operation. It is a trailer field of a whole stream.
+      description: >-
+        Identifies the operation's audit record as node/sequence/hash. Sent as a trailer for a complete stream.
       required: true
       schema:
         type: string
         pattern: &receipt ^[^/]+/[1-9][0-9]*/[0-9a-f]{64}$
     RefusalReceipt:
       description: >-
-        node/sequence/hash of the audit record of the refusal. It is absent where the operation is not audited, and when the
-        record could not be written (audit-unavailable).
+        Identifies the audit record of the failed request as node/sequence/hash. Absent if the operation is not audited
+        or the record could not be written (audit-unavailable).
       required: false
       schema:
         type: string
         pattern: *receipt
     FenceMicroseconds:
       description: >-
-        Of a change that took a right away in a cluster of several nodes: how long it waited, after the cluster had agreed on it,
-        until no node honoured the right any more. It is absent from every other answer.
+        The time from commit until every node stopped honoring the revoked permission. Present only for writes that
+        revoke access in a multi-node cluster.
       required: false
       schema: { type: string, pattern: "^[1-9][0-9]*$" }
     Location:
-      description: The path of what was made.
+      description: The path of the created resource.
       schema: { type: string, pattern: ^/api/v1/ }
     ContentRange:
-      description: The first and last byte of the range, and the length of the whole plaintext.
+      description: The first and last byte of the range, and the total plaintext length.
       required: true
       schema: { type: string, pattern: "^bytes [0-9]+-[0-9]+/[0-9]+$" }
     StreamKeyID:
-      description: Of a stream, the key version.
+      description: The stream's key version ID.
       schema: { $ref: "#/components/schemas/AnyKeyID" }
     StreamAlgorithm:
-      description: Of a stream.
+      description: The stream's algorithm.
       schema: { type: string }
     StreamFormat:
-      description: Of a stream.
+      description: The stream's algorithm.
       schema: { type: string, pattern: "^[1-4]$" }
     StreamRewrap:
-      description: Of a stream, as rewrap in a body.
+      description: The streaming equivalent of the rewrap response member.
       schema: { type: string, enum: ["true", "false"] }
     StreamWarning:
-      description: Of a stream, one for each warning.
+      description: A warning about the stream. Repeated for each warning.
       schema: { type: array, items: { type: string } }
     StreamStatus:
-      description: A trailer field of a whole stream. Without it the stream was cut.
+      description: A trailer that marks a complete stream. If it is missing, the stream was truncated.
       schema: { const: complete }
     RetryAfter:
-      description: Seconds after which a try makes sense.
+      description: The number of seconds to wait before retrying.
       required: true
       schema:
         type: string
@@ -5867,8 +5879,8 @@ components:
   responses:
     Malformed:
       description: >-
-        The request cannot be understood (malformed-request), the ciphertext cannot be opened (decrypt-failed) or belongs
-        to another context (context-mismatch).
+        The request is invalid (malformed-request), or the ciphertext cannot be decrypted (decrypt-failed) or belongs to
+        another context (context-mismatch).
       headers: &refused
         X-Request-ID: { $ref: "#/components/headers/RequestID" }
         Audit-Receipt: { $ref: "#/components/headers/RefusalReceipt" }
@@ -5876,7 +5888,7 @@ components:
         application/problem+json:
           schema: { $ref: "#/components/schemas/Problem" }
     Unauthenticated:
-      description: The credential is missing, not valid or no longer valid.
+      description: The credential is missing, invalid, expired or revoked.
       headers:
         X-Request-ID: { $ref: "#/components/headers/RequestID" }
         Audit-Receipt: { $ref: "#/components/headers/RefusalReceipt" }
@@ -5884,62 +5896,63 @@ components:
       content: *problem
     Forbidden:
       description: >-
-        The subject may not do this (forbidden), the context's policy does not allow the algorithm (algorithm-disallowed), or
-        FIPS mode is enabled and the algorithm is not approved (algorithm-not-approved).
+        The caller lacks permission (forbidden), the context's policy does not allow the algorithm
+        (algorithm-disallowed), or FIPS mode is enabled and the algorithm is not approved (algorithm-not-approved).
       headers: *refused
       content: *problem
     NotFound:
-      description: There is no such thing in the subject's tenant.
+      description: The resource does not exist in the caller's tenant.
       headers: *refused
       content: *problem
     Conflict:
-      description: The request conflicts with the present state (conflict), or the key's state forbids it (key-state).
+      description: >-
+        The request conflicts with the current state (conflict), or the key's state does not allow it (key-state).
       headers: *refused
       content: *problem
     TooLarge:
       description: >-
-        The body is longer than 16 MiB where it brings data, 1 MiB where it brings a wrapped key, and 64 KiB elsewhere; or a
-        batch has more than 1000 items, or a message is longer than its algorithm takes.
+        The body exceeds its limit (16 MiB for data operations, 1 MiB for key imports, 64 KiB otherwise), a batch has
+        more than 1000 items, or a message is too long for its algorithm.
       headers: *refused
       content: *problem
     HeadersTooLarge:
-      description: The request line and the headers are larger than 16 KiB together.
+      description: The request line and headers exceed 16 KiB in total.
       headers: *refused
       content: *problem
     LengthRequired:
-      description: A range was asked for and the length of the stream is not known (length-required).
+      description: A range request has no Content-Length (length-required).
       headers: *refused
       content: *problem
     NoRange:
-      description: The range begins behind the end of the plaintext (range-not-satisfiable).
+      description: The range starts beyond the end of the plaintext (range-not-satisfiable).
       headers: *refused
       content: *problem
     MediaType:
       description: >-
-        The media type is neither application/json nor application/x-www-form-urlencoded (which curl -d sends when it is
-        told nothing else; the body must be JSON all the same) nor that of a stream where there are any, or the body has a
-        content encoding.
+        The body has a content encoding or an unsupported media type. Supported types are application/json,
+        application/x-www-form-urlencoded (the default of curl -d; the body must still be JSON) and, on streaming
+        routes, application/octet-stream.
       headers: *refused
       content: *problem
     TooManyRequests:
       description: >-
-        The address, the subject, the context or the budget for decryption has had its share (rate-limited). Retry-After tells
-        when to come again.
+        A rate limit for the address, caller or context, or the decryption budget, was exceeded (rate-limited). Retry
+        after the delay in Retry-After.
       headers: &later
         X-Request-ID: { $ref: "#/components/headers/RequestID" }
         Audit-Receipt: { $ref: "#/components/headers/RefusalReceipt" }
         Retry-After: { $ref: "#/components/headers/RetryAfter" }
       content: *problem
     Internal:
-      description: Something went wrong on this node. Its log has the request id.
+      description: An internal error occurred. Search the node's log for the request ID.
       headers: *refused
       content: *problem
     Unavailable:
       description: >-
-        The HSM (hsm-unavailable), the audit log (audit-unavailable), the cluster (ledger-unavailable, not-leader) or the
-        service (unavailable, also while many large requests, streams or passwords are worked on) cannot be used now, or this
-        node has no contact with a majority of the cluster and cannot know whether rights were taken away (stale-replica).
-        The same request may succeed later, and on another node at once.
+        The HSM (hsm-unavailable), audit log (audit-unavailable) or cluster (ledger-unavailable, not-leader) is
+        unavailable; the service is unavailable or busy with large requests, streams or password hashing (unavailable);
+        or the node has lost quorum and may have missed revocations (stale-replica). Retry later, or immediately on
+        another node.
       headers:
         X-Request-ID: { $ref: "#/components/headers/RequestID" }
         Audit-Receipt: { $ref: "#/components/headers/RefusalReceipt" }
@@ -5971,11 +5984,11 @@ components:
       additionalProperties: false
     KeyID:
       type: string
-      description: The id of a key version.
+      description: The key version ID.
       pattern: ^key_[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}_[0-9a-f]{16}$
     AnyKeyID:
       type: string
-      description: The id of a key version, in another form if it was imported from a deployment of the public original.
+      description: A key version ID. Versions imported from upstream CryptoServe use a different ID format.
       pattern: ^[A-Za-z0-9._-]{1,128}$
     Binary:
       type: string
@@ -5991,15 +6004,16 @@ components:
         context: { $ref: "#/components/schemas/ContextName" }
         associated_data:
           $ref: "#/components/schemas/Binary"
-          description: Authenticated with the ciphertext and not kept in it; decryption needs the same.
+          description: Authenticated but not stored in the ciphertext. Decryption requires the same value.
         usage:
           type: string
           maxLength: 64
-          description: What the data is for (at_rest, in_transit, in_use or streaming), which may choose another algorithm.
+          description: >-
+            How the data is used (at_rest, in_transit, in_use or streaming). May select a different algorithm.
         algorithm:
           type: string
           maxLength: 64
-          description: To be used instead of the context's own, if its policy allows it.
+          description: Overrides the context's algorithm, if its policy allows.
     EncryptResponse:
       type: object
       additionalProperties: false
@@ -6027,7 +6041,8 @@ components:
         key_id: { $ref: "#/components/schemas/AnyKeyID" }
         rewrap:
           type: boolean
-          description: Another key version or format protects in the context by now.
+          description: >-
+            Whether the context now uses a different key version or format, so the ciphertext should be rewrapped.
     RefreshRequest:
       type: object
       additionalProperties: false
@@ -6082,21 +6097,23 @@ components:
         self_service: { type: boolean }
         consistency: { type: string, enum: [lease, strict] }
         client_key_seconds: { $ref: "#/components/schemas/ClientKeySeconds" }
-        minimum_version: { type: integer, minimum: 1, description: Versions with lower numbers process nothing any more. }
-        revision: { type: integer, minimum: 0, description: For a change that is based on this. }
+        minimum_version: { type: integer, minimum: 1, description: Key versions below this number cannot be used. }
+        revision: { type: integer, minimum: 0, description: The revision to send when updating the context. }
         warnings:
           type: array
           items: { type: string }
-          description: Of the change that was made, and where the algorithm falls short of the layers.
+          description: >-
+            Warnings about the change just made, or about an algorithm that does not meet the classification's
+            requirements.
     AlgorithmPolicy:
       type: object
-      description: What requests may name instead of the context's own algorithm.
+      description: The algorithms that a request may choose instead of the context's algorithm.
       additionalProperties: false
       properties:
         enforcement:
           type: string
           enum: [none, warn, enforce]
-          description: What becomes of an algorithm that the policy does not list. Enforce, the default, refuses it.
+          description: How to handle an algorithm that the policy does not list. The default, enforce, rejects it.
         allowed_algorithms:
           type: array
           items: { type: string, maxLength: 64 }
@@ -6105,11 +6122,15 @@ components:
         allowed_ciphers:
           type: array
           items: { type: string, maxLength: 64 }
-          description: AES, ChaCha20. If not empty only algorithms made of these; without allowed_algorithms they are the list.
+          description: >-
+            Restricts algorithms to these ciphers (AES, ChaCha20), unless empty. Without allowed_algorithms, every
+            matching algorithm is allowed.
         allowed_modes:
           type: array
           items: { type: string, maxLength: 64 }
-          description: gcm, gcm-siv, ccm, cbc, ctr, poly1305. In the same way.
+          description: >-
+            Restricts algorithms to these modes (gcm, gcm-siv, ccm, cbc, ctr, poly1305), in the same way as
+            allowed_ciphers.
     CreateContextRequest:
       type: object
       additionalProperties: false
@@ -6121,9 +6142,9 @@ components:
           type: string
           maxLength: 64
           description: >-
-            If absent what the layers resolve to; without layers AES-256-GCM, or a hybrid of a classical and a post-quantum algorithm
-            where quantum safety is required.
-        format: { type: integer, enum: [0, 3, 4], description: 0 or absent means 4. }
+            The default is derived from the layers. Without layers it is AES-256-GCM, or a hybrid classical and
+            post-quantum algorithm if quantum safety is required.
+        format: { type: integer, enum: [0, 3, 4], description: "The ciphertext format. If 0 or omitted, format 4 is used." }
         derivation: { type: string, enum: ["", salted, deterministic], description: The default is salted. }
         algorithm_policy: { $ref: "#/components/schemas/AlgorithmPolicy" }
         layers:
@@ -6155,7 +6176,7 @@ components:
         previous_key_id: { $ref: "#/components/schemas/KeyID" }
     BatchEncryptRequest:
       type: object
-      description: At most 1,000 items and 16 MiB.
+      description: A batch of at most 1,000 items and 16 MiB.
       additionalProperties: false
       required: [context, items]
       properties:
@@ -6172,16 +6193,16 @@ components:
             required: [plaintext]
             properties:
               reference: { $ref: "#/components/schemas/Reference" }
-              id: { $ref: "#/components/schemas/Reference", description: "Instead of reference, for clients of the public original." }
+              id: { $ref: "#/components/schemas/Reference", description: An alias of reference for upstream CryptoServe clients. }
               plaintext: { $ref: "#/components/schemas/Binary" }
               associated_data: { $ref: "#/components/schemas/Binary" }
     Reference:
       type: string
       maxLength: 128
-      description: The caller's own name of an item, which comes back with its result.
+      description: A caller-chosen label that is returned with the item's result.
     BatchEncryptResponse:
       type: object
-      description: Results are in the order of the items. All were encrypted under one key version.
+      description: Results are in request order. All items are encrypted under the same key version.
       additionalProperties: false
       required: [results, succeeded, failed, warnings]
       properties:
@@ -6196,7 +6217,7 @@ components:
               - required: [error]
             properties:
               reference: { $ref: "#/components/schemas/Reference" }
-              id: { $ref: "#/components/schemas/Reference", description: "Instead of reference, for clients of the public original." }
+              id: { $ref: "#/components/schemas/Reference", description: An alias of reference for upstream CryptoServe clients. }
               ciphertext: { $ref: "#/components/schemas/Binary" }
               algorithm: { type: string }
               key_id: { $ref: "#/components/schemas/KeyID" }
@@ -6207,7 +6228,7 @@ components:
         warnings: { $ref: "#/components/schemas/Warnings" }
     ItemError:
       type: object
-      description: Code and detail as a Problem has them.
+      description: The error of one batch item, with the same code and detail as a Problem.
       additionalProperties: false
       required: [code, detail]
       properties:
@@ -6229,12 +6250,12 @@ components:
             required: [ciphertext]
             properties:
               reference: { $ref: "#/components/schemas/Reference" }
-              id: { $ref: "#/components/schemas/Reference", description: "Instead of reference, for clients of the public original." }
+              id: { $ref: "#/components/schemas/Reference", description: An alias of reference for upstream CryptoServe clients. }
               ciphertext: { $ref: "#/components/schemas/Binary" }
               associated_data: { $ref: "#/components/schemas/Binary" }
     BatchDecryptResponse:
       type: object
-      description: Results are in the order of the items.
+      description: Results are in request order.
       additionalProperties: false
       required: [results, succeeded, failed]
       properties:
@@ -6249,7 +6270,7 @@ components:
               - required: [error]
             properties:
               reference: { $ref: "#/components/schemas/Reference" }
-              id: { $ref: "#/components/schemas/Reference", description: "Instead of reference, for clients of the public original." }
+              id: { $ref: "#/components/schemas/Reference", description: An alias of reference for upstream CryptoServe clients. }
               plaintext: { $ref: "#/components/schemas/Binary" }
               key_id: { $ref: "#/components/schemas/AnyKeyID" }
               rewrap: { type: boolean }
@@ -6259,7 +6280,7 @@ components:
     GivenKeyID:
       type: string
       maxLength: 128
-      description: The id of the version to use. Which one is used if absent depends on the operation.
+      description: The ID of the key version to use. The default depends on the operation.
     DataKeyRequest:
       type: object
       additionalProperties: false
@@ -6267,7 +6288,7 @@ components:
       properties:
         context: { $ref: "#/components/schemas/ContextName" }
         associated_data: { $ref: "#/components/schemas/Binary" }
-        bytes: { type: integer, enum: [0, 16, 24, 32, 64], description: "0, like none, means 32." }
+        bytes: { type: integer, enum: [0, 16, 24, 32, 64], description: "The key length in bytes. If 0 or omitted, 32 is used." }
     DataKeyResponse:
       type: object
       additionalProperties: false
@@ -6292,7 +6313,7 @@ components:
     KeyMessages:
       type: integer
       minimum: 0
-      description: How many messages the key is for. 0, like none, means 1,000; more than 1,048,576 count as that.
+      description: The number of messages that the key may encrypt. If 0 or omitted, 1,000 is used. Capped at 1,048,576.
     MessageKeyRequest:
       type: object
       additionalProperties: false
@@ -6306,7 +6327,7 @@ components:
       required: [context, head]
       properties:
         context: { $ref: "#/components/schemas/ContextName" }
-        head: { $ref: "#/components/schemas/Binary", description: "The beginning of a frame, up to its nonce." }
+        head: { $ref: "#/components/schemas/Binary", description: "The start of a frame, up to but excluding the nonce." }
         messages: { $ref: "#/components/schemas/KeyMessages" }
     MessageKeyResponse:
       type: object
@@ -6316,13 +6337,13 @@ components:
       additionalProperties: false
       required: [key, algorithm, key_id, messages, seconds, warnings]
       properties:
-        head: { $ref: "#/components/schemas/Binary", description: "How frames begin. Only with a key to seal with." }
+        head: { $ref: "#/components/schemas/Binary", description: The prefix of every frame. Present only for encryption keys. }
         key: { $ref: "#/components/schemas/Binary" }
         algorithm: { type: string }
         key_id: { $ref: "#/components/schemas/KeyID" }
-        messages: { type: integer, minimum: 1, description: How many messages the key may be used for. }
-        seconds: { type: integer, minimum: 1, description: How long it may be used. }
-        rewrap: { type: boolean, description: As in the answer of decrypt. }
+        messages: { type: integer, minimum: 1, description: The maximum number of messages for this key. }
+        seconds: { type: integer, minimum: 1, description: "How long the key may be used, in seconds." }
+        rewrap: { type: boolean, description: Same as rewrap in the decrypt response. }
         warnings: { $ref: "#/components/schemas/Warnings" }
     SignRequest:
       type: object
@@ -6331,14 +6352,16 @@ components:
       anyOf: [{ required: [key] }, { required: [key_id] }]
       properties:
         key: { $ref: "#/components/schemas/KeyName" }
-        key_id: { $ref: "#/components/schemas/KeyName", description: "Instead of key, for clients of the public original." }
+        key_id: { $ref: "#/components/schemas/KeyName", description: An alternative to key for upstream CryptoServe clients. }
         message: { $ref: "#/components/schemas/Binary" }
-        prehashed: { type: boolean, description: The message is its digest already. }
-        hash: { type: string, maxLength: 64, description: "For ECDSA and RSA; the algorithm's own if absent." }
+        prehashed: { type: boolean, description: Whether the message is already a digest. }
+        hash: { type: string, maxLength: 64, description: The hash function for ECDSA and RSA. The default depends on the algorithm. }
         signature_format:
           type: string
           maxLength: 64
-          description: der or raw for ECDSA, or jws for a detached JWS; the usual one if absent.
+          description: >-
+            The signature encoding: der or raw for ECDSA, or jws for a detached JWS. The default is the algorithm's
+            standard encoding.
         signature_context: { $ref: "#/components/schemas/Binary", description: The context string of ML-DSA and SLH-DSA. }
     SignResponse:
       type: object
@@ -6367,7 +6390,7 @@ components:
         signature_format: { type: string, maxLength: 64 }
         signature_context: { $ref: "#/components/schemas/Binary" }
         signature: { $ref: "#/components/schemas/Binary" }
-        jws: { type: string, description: "Instead of the signature, with format jws." }
+        jws: { type: string, description: "A detached JWS, sent instead of signature when the format is jws." }
         key_id: { $ref: "#/components/schemas/GivenKeyID" }
     VerifyResponse:
       type: object
@@ -6385,7 +6408,7 @@ components:
       properties:
         key: { $ref: "#/components/schemas/KeyName" }
         message: { $ref: "#/components/schemas/Binary" }
-        customization: { $ref: "#/components/schemas/Binary", description: Of KMAC. }
+        customization: { $ref: "#/components/schemas/Binary", description: The KMAC customization string. }
         output_bytes: { type: integer, minimum: 0 }
     MACResponse:
       type: object
@@ -6451,14 +6474,14 @@ components:
         key_id: { $ref: "#/components/schemas/GivenKeyID" }
         peer_public_key:
           $ref: "#/components/schemas/Binary"
-          description: 32 bytes of X25519, or an uncompressed point.
+          description: A 32-byte X25519 public key or an uncompressed elliptic-curve point.
         peer_public_key_pem:
           type: string
           maxLength: 8192
-          description: SubjectPublicKeyInfo, instead of peer_public_key.
+          description: The peer's public key as a PEM SubjectPublicKeyInfo. An alternative to peer_public_key.
         salt: { $ref: "#/components/schemas/Binary" }
         info: { $ref: "#/components/schemas/Binary" }
-        bytes: { type: integer, minimum: 0, maximum: 1024, description: "16 to 1024; 0, like none, means 32." }
+        bytes: { type: integer, minimum: 0, maximum: 1024, description: "The key length in bytes, from 16 to 1024. If 0 or omitted, 32 is used." }
     AgreeResponse:
       type: object
       additionalProperties: false
@@ -6475,7 +6498,7 @@ components:
       properties:
         key: { $ref: "#/components/schemas/KeyName" }
         plaintext: { $ref: "#/components/schemas/Binary" }
-        info: { $ref: "#/components/schemas/Binary", description: Of HPKE and ECIES. }
+        info: { $ref: "#/components/schemas/Binary", description: The info parameter for HPKE and ECIES. }
         associated_data: { $ref: "#/components/schemas/Binary" }
     KeyEncryptResponse:
       type: object
@@ -6512,8 +6535,8 @@ components:
       required: [data]
       properties:
         data: { $ref: "#/components/schemas/Binary" }
-        algorithm: { type: string, maxLength: 64, description: SHA-256 if absent. }
-        output_bytes: { type: integer, minimum: 0, description: Of SHAKE. }
+        algorithm: { type: string, maxLength: 64, description: The default is SHA-256. }
+        output_bytes: { type: integer, minimum: 0, description: The output length for SHAKE. }
     HashResponse:
       type: object
       additionalProperties: false
@@ -6526,8 +6549,8 @@ components:
     KDFRequest:
       type: object
       description: >-
-        HKDF takes secret, salt and info; KBKDF takes secret, label and context; PBKDF2, Argon2id and scrypt take secret
-        (the password), salt and cost, whose members must be given all or none.
+        HKDF takes secret, salt and info. KBKDF takes secret, label and context. PBKDF2, Argon2id and scrypt take secret
+        (the password), salt and cost.
       additionalProperties: false
       required: [algorithm, secret, output_bytes]
       properties:
@@ -6540,16 +6563,16 @@ components:
         output_bytes: { type: integer, minimum: 1 }
         cost:
           type: object
-          description: How much work a password costs. Those of the algorithm are given all or none.
+          description: The password hashing cost. Set either all or none of the algorithm's parameters.
           additionalProperties: false
           properties:
-            iterations: { type: integer, minimum: 0, description: Of PBKDF2. }
-            memory_kib: { type: integer, minimum: 0, description: Of Argon2id. }
-            time: { type: integer, minimum: 0, description: Of Argon2id. }
-            parallelism: { type: integer, minimum: 0, description: Of Argon2id. }
-            n: { type: integer, minimum: 0, description: Of scrypt. }
-            r: { type: integer, minimum: 0, description: Of scrypt. }
-            p: { type: integer, minimum: 0, description: Of scrypt. }
+            iterations: { type: integer, minimum: 0, description: The PBKDF2 iteration count. }
+            memory_kib: { type: integer, minimum: 0, description: The Argon2id memory size in KiB. }
+            time: { type: integer, minimum: 0, description: The Argon2id memory size in KiB. }
+            parallelism: { type: integer, minimum: 0, description: The Argon2id memory size in KiB. }
+            n: { type: integer, minimum: 0, description: The scrypt CPU and memory cost. }
+            r: { type: integer, minimum: 0, description: The scrypt CPU and memory cost. }
+            p: { type: integer, minimum: 0, description: The scrypt CPU and memory cost. }
     KDFResponse:
       type: object
       additionalProperties: false
@@ -6563,7 +6586,7 @@ components:
       additionalProperties: false
       required: [bytes]
       properties:
-        bytes: { type: integer, minimum: 1, maximum: 65536, description: "1 to 65,536." }
+        bytes: { type: integer, minimum: 1, maximum: 65536, description: "The number of bytes, from 1 to 65,536." }
     RandomResponse:
       type: object
       additionalProperties: false
@@ -6580,8 +6603,8 @@ components:
           type: string
           maxLength: 64
           description: >-
-            Argon2id, scrypt, PBKDF2-SHA256 or PBKDF2-SHA512. If absent Argon2id, or PBKDF2 where the FIPS mode asks for
-            approved algorithms.
+            Argon2id, scrypt, PBKDF2-SHA256 or PBKDF2-SHA512. The default is Argon2id, or PBKDF2 if the FIPS mode
+            requires approved algorithms.
     PasswordHashResponse:
       type: object
       additionalProperties: false
@@ -6605,7 +6628,7 @@ components:
         valid: { type: boolean }
         needs_rehash:
           type: boolean
-          description: The password is right, and its string should be made anew now.
+          description: Whether the password matches but its stored hash should be regenerated.
         algorithm: { type: string }
         warnings: { $ref: "#/components/schemas/Warnings" }
     CreateKeyRequest:
@@ -6626,8 +6649,8 @@ components:
       type: string
       enum: ["", host, hsm]
       description: >-
-        Where the key is used. Of protection hsm it never leaves the token in clear; host, the default, seals it at rest and
-        uses it in the node's memory.
+        Where the key is used. With hsm, it never leaves the HSM in plaintext. With host, the default, it is encrypted
+        at rest and used in the node's memory.
     Key:
       type: object
       description: A named key with its versions, newest first.
@@ -6646,16 +6669,16 @@ components:
         created_at: { type: string, format: date-time }
         fips:
           type: object
-          description: Distinguishes whether the algorithm is approved from what computes it.
+          description: The FIPS status of the algorithm and, separately, of its implementation.
           additionalProperties: false
           required: [approved_algorithm, runs_in, validated_module]
           properties:
-            approved_algorithm: { type: string, enum: ["yes", process, "no"], description: About the algorithm alone. }
+            approved_algorithm: { type: string, enum: ["yes", process, "no"], description: "Whether the algorithm is approved, regardless of its implementation." }
             runs_in: { type: string, enum: [module, composed, library, token] }
-            validated_module: { type: boolean, description: Of a token the appliance cannot know and says false. }
+            validated_module: { type: boolean, description: "Whether the implementation is a validated module. Always false for HSM-protected keys, because the appliance cannot determine an HSM's validation status." }
         versions:
           type: array
-          description: Newest first.
+          description: The versions, newest first.
           items:
             type: object
             additionalProperties: false
@@ -6670,7 +6693,7 @@ components:
               created_at: { type: string, format: date-time }
               public_key:
                 $ref: "#/components/schemas/Binary"
-                description: In the algorithm's own encoding; absent for secret keys.
+                description: The public key in the algorithm's native encoding. Absent for secret keys.
     KeysResponse:
       type: object
       additionalProperties: false
@@ -6689,9 +6712,9 @@ components:
         key_id: { $ref: "#/components/schemas/KeyID" }
         version: { $ref: "#/components/schemas/Version" }
         algorithm: { type: string }
-        public_key: { $ref: "#/components/schemas/Binary", description: "In the algorithm's own encoding." }
-        pem: { type: string, description: SubjectPublicKeyInfo. Absent where no standard has a form. }
-        jwk: { type: object, description: A JSON Web Key (RFC 7517). Absent where no standard has a form. }
+        public_key: { $ref: "#/components/schemas/Binary", description: The public key in the algorithm's native encoding. }
+        pem: { type: string, description: The PEM SubjectPublicKeyInfo. Absent if no standard defines one for the algorithm. }
+        jwk: { type: object, description: The JSON Web Key (RFC 7517). Absent if no standard defines one for the algorithm. }
     CreateImportRequest:
       type: object
       additionalProperties: false
@@ -6707,8 +6730,8 @@ components:
       properties:
         import_id: { $ref: "#/components/schemas/ImportID" }
         protection: { type: string, enum: [host, hsm] }
-        public_key: { type: string, description: "RSA, SubjectPublicKeyInfo in PEM." }
-        oaep_hash: { type: string, description: "SHA-256, or SHA-1 where the token knows no other." }
+        public_key: { type: string, description: The RSA public key as a PEM SubjectPublicKeyInfo. }
+        oaep_hash: { type: string, description: "SHA-256, or SHA-1 if the HSM supports nothing else." }
         expires_at: { type: string, format: date-time }
     Import:
       type: object
@@ -6718,7 +6741,7 @@ components:
       properties:
         import_id: { $ref: "#/components/schemas/ImportID" }
         protection: { type: string, enum: [host, hsm] }
-        created_by: { type: string, description: "The id of a user; empty when it is not known." }
+        created_by: { type: string, description: The ID of the user who created the import. Empty if unknown. }
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time }
     ImportsResponse:
@@ -6743,24 +6766,25 @@ components:
         description: { type: string, maxLength: 256 }
         wrapped_key:
           $ref: "#/components/schemas/Binary"
-          description: PKCS#8 of a private key, or the bytes of a secret key.
+          description: The wrapped PKCS#8 private key or raw secret key.
         public_key:
           type: string
           maxLength: 8192
           description: >-
-            SubjectPublicKeyInfo in PEM, needed with protection hsm for elliptic-curve keys, and for RSA keys that are restricted to a hash
-            function (RFC 4055).
+            The public key as a PEM SubjectPublicKeyInfo. With protection hsm, it is required for elliptic-curve keys
+            and for RSA keys restricted to one hash function (RFC 4055).
     LegacyImportRequest:
       type: object
       description: >-
-        The master key is HMAC-SHA256(salt, master string), wrapped as ImportResponse describes, for protection hsm.
+        The master key is HMAC-SHA256(salt, master string). Wrap it as described in ImportResponse, using an import with
+        protection hsm.
       additionalProperties: false
       properties:
-        import_id: { type: string, maxLength: 64, description: "Of a key import of protection hsm, for wrapped_master." }
+        import_id: { type: string, maxLength: 64, description: The ID of the key import (protection hsm) used for wrapped_master. }
         wrapped_master:
           $ref: "#/components/schemas/Binary"
-          description: HMAC-SHA256(salt, master string) of the deployment, wrapped.
-        master: { type: integer, minimum: 0, description: "Number of a master key imported before, instead of the two." }
+          description: The deployment's wrapped master key, HMAC-SHA256(salt, master string).
+        master: { type: integer, minimum: 0, description: The number of a previously imported master key. An alternative to import_id and wrapped_master. }
         keys:
           type: array
           items:
@@ -6771,7 +6795,7 @@ components:
             properties:
               key_id: { type: string, maxLength: 128 }
               context: { $ref: "#/components/schemas/ContextName" }
-              tenant: { type: string, maxLength: 128, description: "Id of the tenant in the deployment." }
+              tenant: { type: string, maxLength: 128, description: The tenant ID in the upstream deployment. }
               version: { $ref: "#/components/schemas/Version" }
         hybrid_keys:
           type: array
@@ -6802,7 +6826,7 @@ components:
             properties:
               master: { type: integer, minimum: 1 }
               created_at: { type: string, format: date-time }
-              destroy_at: { type: string, format: date-time, description: When it will be destroyed. Absent unless that is scheduled. }
+              destroy_at: { type: string, format: date-time, description: "The scheduled destruction time, if any." }
               contexts:
                 type: array
                 items:
@@ -6816,14 +6840,14 @@ components:
                     context: { $ref: "#/components/schemas/ContextName" }
                     keys: { type: integer, minimum: 0 }
                     hybrid_keys: { type: integer, minimum: 0 }
-                    opened: { type: integer, minimum: 0, description: How many ciphertexts they have opened. }
-                    last_opened_at: { type: string, format: date-time, description: Absent if they never opened any. }
+                    opened: { type: integer, minimum: 0, description: The number of ciphertexts decrypted with these keys. }
+                    last_opened_at: { type: string, format: date-time, description: "The time of the last decryption, if any." }
     LegacyImportResponse:
       type: object
       additionalProperties: false
       required: [master, keys]
       properties:
-        master: { type: integer, minimum: 1, description: The token object is cs-legacy-<master>. }
+        master: { type: integer, minimum: 1, description: The master key number. Its HSM object is named cs-legacy-<master>. }
         keys: { type: integer, minimum: 0 }
     Algorithm:
       type: object
@@ -6847,20 +6871,22 @@ components:
         class:
           type: string
           enum: [aead, hybrid, hash, mac, kdf, password, signature, kem, agreement, public-encryption]
-        key_bits: { type: integer, minimum: 0, description: 0 where keys are pairs or come with the request. }
-        security_bits: { type: integer, minimum: 0, description: Against classical computers. }
+        key_bits: { type: integer, minimum: 0, description: The key size. 0 for key pairs and caller-supplied keys. }
+        security_bits: { type: integer, minimum: 0, description: The security strength against classical attacks. }
         quantum_safe: { type: boolean }
-        source: { type: string, description: The standard that has it. }
-        approved_algorithm: { type: string, enum: ["yes", process, "no"], description: About the algorithm alone. }
+        source: { type: string, description: The standard that defines the algorithm. }
+        approved_algorithm: { type: string, enum: ["yes", process, "no"], description: "Whether the algorithm is approved, regardless of its implementation." }
         runs_in:
           type: string
           enum: [module, composed, library]
-          description: "What computes it on a node: the Go Cryptographic Module, a combination of what the module computes, or a library outside it."
-        validated_module: { type: boolean, description: About what computes it. }
-        token_keys: { type: boolean, description: "Keys can also be made and used in this node's token." }
-        protect: { type: boolean, description: The FIPS mode of this node allows it to protect. }
-        process: { type: boolean, description: The FIPS mode of this node allows it to process. }
-        max_plaintext: { type: integer, minimum: 1, description: The longest message in bytes. }
+          description: >-
+            The implementation on the node: the Go Cryptographic Module, a construction built from the module's
+            primitives, or a library outside the module.
+        validated_module: { type: boolean, description: Whether the implementation is a validated module. }
+        token_keys: { type: boolean, description: Whether this node's HSM can also generate and use keys for the algorithm. }
+        protect: { type: boolean, description: "Whether this node's FIPS mode allows the algorithm to protect new data (encrypt, sign)." }
+        process: { type: boolean, description: "Whether this node's FIPS mode allows the algorithm to process protected data (decrypt, verify)." }
+        max_plaintext: { type: integer, minimum: 1, description: The maximum message size in bytes. }
     AlgorithmsResponse:
       type: object
       additionalProperties: false
@@ -6884,48 +6910,48 @@ components:
         - token
       properties:
         mode: { type: string, enum: [disabled, preferred, enabled] }
-        module: { type: string, description: Version of the Go Cryptographic Module; latest is not validated. }
-        module_enabled: { type: boolean, description: "It runs in its FIPS mode, and its self-tests passed." }
-        module_enforced: { type: boolean, description: It refuses by itself what is not approved. }
-        validated_module: { type: boolean, description: "It is a version made for validation, in its FIPS mode." }
+        module: { type: string, description: The version of the Go Cryptographic Module. The version latest is not validated. }
+        module_enabled: { type: boolean, description: Whether the module runs in FIPS mode and has passed its self-tests. }
+        module_enforced: { type: boolean, description: Whether the module itself rejects unapproved algorithms. }
+        validated_module: { type: boolean, description: Whether the module is a version frozen for validation and runs in FIPS mode. }
         approved_algorithms: { type: integer, minimum: 0 }
         algorithms: { type: integer, minimum: 0 }
         approved_outside_module:
           type: array
-          description: Approved algorithms that the module does not compute.
+          description: Approved algorithms that are implemented outside the module.
           items: { type: string }
-        token: { type: string, description: "What can be said of the HSM's validation." }
+        token: { type: string, description: A statement about the HSM's validation status. }
     Health:
       type: object
       additionalProperties: false
       required: [status]
       properties:
         status: { type: string, enum: [ok, unavailable] }
-        reason: { type: string, description: Why it is unavailable. }
+        reason: { type: string, description: Why the node is unavailable. }
     State:
       type: object
       additionalProperties: false
       required: [state, reasons, version, node, cluster]
       properties:
         state: { $ref: "#/components/schemas/NodeState" }
-        summary: { type: string, description: "A sentence or two about how things are: the worst, or that all is well." }
+        summary: { type: string, description: "A short status summary that names the most severe finding, or reports that the node is healthy." }
         reasons:
           type: array
           items: { $ref: "#/components/schemas/Reason" }
         version: { type: string }
         node: { type: string }
         cluster: { type: string }
-        can_fail: { type: integer, description: "How many more nodes can fail, as in the status of the cluster. Absent without other nodes, and while it is not known." }
+        can_fail: { type: integer, description: The number of additional node failures that the cluster can tolerate. Absent for a single node or if unknown. }
         audit_days_left:
           type: integer
           minimum: 1
           maximum: 3650
           description: >-
-            In how many days the disk of the audit log is full if the log goes on growing as it does. 3650 stands for more, and for never.
-            Absent for the first moments after a start.
+            The estimated days until the audit disk is full at the current growth rate, capped at 3650. Absent shortly
+            after startup.
     Reason:
       type: object
-      description: A reason why a node is not simply operational, with the next step for its operator.
+      description: A finding about a node, with the next step for its operator.
       additionalProperties: false
       required: [code, detail, next_step]
       properties:
@@ -6935,21 +6961,21 @@ components:
         urgency:
           type: string
           enum: [page, ticket, notice]
-          description: How soon somebody has to look, at once, in the next days, or when there is time.
+          description: "How soon operator action is required: immediately, within days, or when convenient."
     Overview:
       type: object
       additionalProperties: false
       required: [summary, state, reasons, waiting]
       properties:
-        summary: { type: string, description: "A sentence or two about how things are: the worst, or that all is well." }
+        summary: { type: string, description: "A short status summary that names the most severe finding, or reports that the node is healthy." }
         state: { $ref: "#/components/schemas/NodeState", description: The state of the responding node. }
         reasons:
           type: array
-          description: What needs a person, the worst first.
+          description: Findings that require operator action, most severe first.
           items: { $ref: "#/components/schemas/Reason" }
         waiting:
           type: array
-          description: What whoever asks can decide, by deadline.
+          description: Decisions awaiting the caller, sorted by deadline.
           items: { $ref: "#/components/schemas/Waiting" }
     AuditResponse:
       type: object
@@ -6958,9 +6984,9 @@ components:
       properties:
         records:
           type: array
-          description: Newest first.
+          description: The versions, newest first.
           items: { $ref: "#/components/schemas/AuditRecord" }
-        searched_to: { type: string, format: date-time, description: "From this time on everything was searched; absent when the search ended otherwise." }
+        searched_to: { type: string, format: date-time, description: The earliest time that the search covered completely. Absent if the search ended for another reason. }
         missing:
           type: array
           description: Nodes whose logs were not searched.
@@ -6972,31 +6998,31 @@ components:
             properties:
               node: { type: string }
               reason: { type: string }
-        since: { type: string, format: date-time, description: When the last session began; absent unless missed was true and there was one. }
-        absent: { type: string, description: "There is no record of the receipt that was given: it was changed or removed, or the caller may not see it." }
-        next: { type: string, description: What after must be to go on. }
+        since: { type: string, format: date-time, description: The start of the caller's previous session. Present only if missed was true and such a session exists. }
+        absent: { type: string, description: "Whether no record matches the given receipt. The record was modified or deleted, or the caller may not see it." }
+        next: { type: string, description: The cursor to pass as after to continue. }
     SetAuditHoldRequest:
       type: object
       additionalProperties: false
       required: [name, reason, from]
       properties:
         name: { type: string, pattern: "^[a-z][a-z0-9-]{0,63}$" }
-        reason: { type: string, minLength: 1, maxLength: 512, description: Those who look back read it. }
-        from: { type: string, format: date-time, description: The records from this time on are kept, }
-        to: { type: string, format: date-time, description: "those before this one; when it is absent, those that are yet to come, too." }
+        reason: { type: string, minLength: 1, maxLength: 512, description: "The reason for the hold, recorded for later review." }
+        from: { type: string, format: date-time, description: "The start of the held time range, inclusive." }
+        to: { type: string, format: date-time, description: "The end of the held time range, exclusive. If omitted, the hold also covers future records." }
     AuditHold:
       type: object
-      description: Keeps the audit records of a time on all nodes, whoever they are about.
+      description: A legal hold, which preserves all audit records in a time range on all nodes, regardless of tenant.
       additionalProperties: false
       required: [id, tenant, name, reason, from, set_by, set_at]
       properties:
         id: { type: string }
-        tenant: { type: string, description: Whose people set it. }
+        tenant: { type: string, description: The tenant whose user placed the hold. }
         name: { type: string }
         reason: { type: string }
         from: { type: string, format: date-time }
-        to: { type: string, format: date-time, description: Absent when it is open. }
-        set_by: { type: string, description: Id of a user. }
+        to: { type: string, format: date-time, description: The end of the time range. Absent for an open-ended hold. }
+        set_by: { type: string, description: The ID of the user who placed the hold. }
         set_at: { type: string, format: date-time }
     AuditHoldsResponse:
       type: object
@@ -7006,7 +7032,7 @@ components:
         holds:
           type: array
           items: { $ref: "#/components/schemas/AuditHold" }
-        next: { type: string, description: What after must be to go on. }
+        next: { type: string, description: The cursor to pass as after to continue. }
     AuditUsageResponse:
       type: object
       description: Rows are ordered by month, tenant, subject and operation.
@@ -7016,7 +7042,7 @@ components:
         usage:
           type: array
           items: { $ref: "#/components/schemas/AuditUsage" }
-        since: { type: string, format: date-time, description: "From this time on every record was counted: older ones were removed, or there was no time for them." }
+        since: { type: string, format: date-time, description: The time from which the counts are complete. Older records were deleted or not reached before the time limit. }
         missing:
           type: array
           description: Nodes whose logs were not counted.
@@ -7027,22 +7053,22 @@ components:
             properties:
               node: { type: string }
               reason: { type: string }
-        next: { type: string, description: What after must be to go on. }
+        next: { type: string, description: The cursor to pass as after to continue. }
     AuditUsage:
       type: object
-      description: What an application, or a person, had the appliance do in a month by one operation.
+      description: The monthly usage of one operation by one application or user.
       additionalProperties: false
       required: [month, tenant, subject, action, calls, items, refused]
       properties:
-        month: { type: string, description: "Such as 2026-12, in UTC." }
+        month: { type: string, description: "The month in UTC, such as 2026-12." }
         tenant: { type: string }
-        tenant_name: { type: string, description: As it is called now; absent when it is gone. }
-        subject: { type: string, description: Empty for the tenant as a whole. }
-        name: { type: string, description: What the subject is called now; absent when it is gone. }
+        tenant_name: { type: string, description: The tenant's current name. Absent if the tenant was deleted. }
+        subject: { type: string, description: The application or user ID. Empty for a tenant total. }
+        name: { type: string, description: The subject's current name. Absent if the subject was deleted. }
         action: { type: string }
-        calls: { type: integer, description: Calls that succeeded; a batch is one. }
-        items: { type: integer, description: Items of those batches. }
-        refused: { type: integer, description: Calls that did not succeed. }
+        calls: { type: integer, description: The number of successful requests. A batch counts as one. }
+        items: { type: integer, description: The number of items in successful batches. }
+        refused: { type: integer, description: The number of failed requests. }
     AuditLogsResponse:
       type: object
       additionalProperties: false
@@ -7053,7 +7079,7 @@ components:
           items: { $ref: "#/components/schemas/AuditLog" }
         missing:
           type: array
-          description: Nodes that did not answer.
+          description: Nodes that did not respond.
           items:
             type: object
             additionalProperties: false
@@ -7063,16 +7089,16 @@ components:
               reason: { type: string }
     AuditLog:
       type: object
-      description: A part of the audit log of one node.
+      description: A range of records in one node's audit log.
       additionalProperties: false
       required: [node, first, last]
       properties:
         node: { type: string }
-        first: { type: integer, description: Sequence number of its first record; 0 when it has none. }
-        last: { type: integer, description: That of its last record. }
+        first: { type: integer, description: "The sequence number of the first record, or 0 if the range is empty." }
+        last: { type: integer, description: The sequence number of the last record. }
     AuditRecord:
       type: object
-      description: A record as its line in the log has it; what is empty is absent.
+      description: An audit record as stored in the log. Empty members are omitted.
       additionalProperties: false
       required: [v, seq, synced, prev, time, node, in, out, result, latency_us, hash]
       properties:
@@ -7087,7 +7113,7 @@ components:
         subject: { type: string }
         kind: { type: string }
         source: { type: string }
-        user_agent: { type: string, description: What the program of the caller calls itself. }
+        user_agent: { type: string, description: The client's User-Agent. }
         action: { type: string }
         resource: { type: string }
         context: { type: string }
@@ -7112,7 +7138,7 @@ components:
         kind: { type: string, enum: [approval, join] }
         id: { type: string }
         what: { type: string }
-        due: { type: string, format: date-time, description: When it is too late. }
+        due: { type: string, format: date-time, description: The deadline for the decision. }
         next_step: { type: string }
     NodeState:
       type: string
@@ -7183,10 +7209,10 @@ components:
       required: [act]
       properties:
         act: { $ref: "#/components/schemas/ActName" }
-        target: { type: string, maxLength: 256, description: "Its id or name, as the route of the act takes it. APPLICATION/CONTEXT for a grant." }
+        target: { type: string, maxLength: 256, description: "The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT." }
     ActName:
       type: string
-      description: That of the action in the audit log, or one of its own where an action has several acts.
+      description: The operation name. It matches the audit action, unless that action covers several operations.
       enum:
         - context.rotate
         - context.disable
@@ -7235,17 +7261,17 @@ components:
       properties:
         act: { $ref: "#/components/schemas/ActName" }
         target: { type: string }
-        name: { type: string, description: What people call the target. }
+        name: { type: string, description: The target's display name. }
         level:
           type: integer
           minimum: 1
           maximum: 3
           description: >-
-            How much care it needs: 1 shows what will happen, at 2 people type the name as well, at 3 others can be asked to agree and a
-            waiting period follows.
-        effects: { type: array, items: { type: string }, description: "What will happen, in sentences." }
-        approvers: { type: integer, description: How many others must agree first. }
-        plan: { type: string, description: "Its digest, for the header `Act-Plan`." }
+            The confirmation level. Level 1 shows the effects, level 2 also requires typing the target's name, and level
+            3 adds a waiting period and may require approval.
+        effects: { type: array, items: { type: string }, description: "The effects of the operation, as sentences." }
+        approvers: { type: integer, description: The number of approvals required from other users. }
+        plan: { type: string, description: The plan digest to send in the `Act-Plan` header. }
 
     # ---- schemas: tenants and applications ----
     TenantName:
@@ -7263,7 +7289,7 @@ components:
         delete_at:
           type: string
           format: date-time
-          description: When it is deleted with all its keys. Absent when it is not to be.
+          description: When the tenant and all of its keys will be deleted. Absent unless deletion is scheduled.
     TenantsResponse:
       type: object
       additionalProperties: false
@@ -7281,7 +7307,7 @@ components:
     OwnerEmail:
       type: string
       maxLength: 254
-      description: Whom the invitation is for. It decides nothing.
+      description: The invitee's email address. Informational only.
     InviteOwnerRequest:
       type: object
       additionalProperties: false
@@ -7306,7 +7332,9 @@ components:
           type: integer
           minimum: 0
           maximum: 366
-          description: 30 if absent. The node's configuration sets the least, which is 7 unless it says otherwise.
+          description: >-
+            The waiting period in days. The default is 30. The node's configuration sets the minimum, which defaults to
+            7.
     ApplicationID:
       type: string
       pattern: ^app_[a-z0-9-]*_[0-9a-f]{16}$
@@ -7322,21 +7350,21 @@ components:
         description: { type: string }
         status: { type: string, enum: [active, disabled] }
         grants: { type: array, items: { $ref: "#/components/schemas/Grant" } }
-        key_id: { type: string, description: The kid of its access tokens. }
-        public_key: { $ref: "#/components/schemas/Binary", description: The raw Ed25519 key that verifies them. }
+        key_id: { type: string, description: The kid header of the application's access tokens. }
+        public_key: { $ref: "#/components/schemas/Binary", description: The raw Ed25519 public key that verifies the application's access tokens. }
         kept_here:
           type: boolean
-          description: The private half is on the appliance, which issues the tokens.
+          description: Whether the appliance holds the private key and issues the tokens.
         certificate_key_sha256:
           type: string
           pattern: ^[0-9a-f]{64}$
-          description: Of the SubjectPublicKeyInfo of its client certificate.
-        created_by: { type: string, description: The id of a user. Empty for the appliance. }
+          description: The SHA-256 digest of the client certificate's SubjectPublicKeyInfo.
+        created_by: { type: string, description: The ID of the user who created the application. Empty if the appliance created it. }
         created_at: { type: string, format: date-time }
         tokens_revoked_at:
           type: string
           format: date-time
-          description: Access tokens that were issued up to then are refused.
+          description: Access tokens issued up to this time are rejected.
     Grant:
       type: object
       description: A permission for an application to use one context.
@@ -7346,47 +7374,47 @@ components:
         context: { $ref: "#/components/schemas/ContextName" }
         encrypt: { type: boolean }
         decrypt: { type: boolean }
-        compromised: { type: boolean, description: To decrypt with key versions that are marked as compromised. }
+        compromised: { type: boolean, description: Whether the application may decrypt with key versions marked as compromised. }
         budget: { $ref: "#/components/schemas/GrantBudget", description: The default is the budget in the tenant's settings. }
     ApplicationIncident:
       type: object
       additionalProperties: false
       required: [application]
       properties:
-        application: { type: string, maxLength: 128, description: Its id. }
-        disable: { type: boolean, description: Disable it too. }
+        application: { type: string, maxLength: 128, description: The application ID. }
+        disable: { type: boolean, description: Whether to also disable the application. }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     PersonIncident:
       type: object
       additionalProperties: false
       required: [user]
       properties:
-        user: { type: string, maxLength: 128, description: The user's id. }
-        left: { type: boolean, description: The user has left and is disabled. }
-        revoke_applications: { type: boolean, description: End the tokens of the applications that they created. }
-        hand_over_to: { type: string, maxLength: 128, description: Id of the user who looks after these applications from now on. }
+        user: { type: string, maxLength: 128, description: The user ID. }
+        left: { type: boolean, description: Whether the user has left the organization and should be disabled. }
+        revoke_applications: { type: boolean, description: Whether to revoke the tokens of the applications that the user created. }
+        hand_over_to: { type: string, maxLength: 128, description: The ID of the user who takes over those applications. }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     NodeIncident:
       type: object
       additionalProperties: false
       required: [node]
       properties:
-        node: { type: string, maxLength: 128, description: Its id. }
-        force: { type: boolean, description: Remove it even if the nodes that are left cannot write then. }
+        node: { type: string, maxLength: 128, description: The application ID. }
+        force: { type: boolean, description: Removes the node even if the remaining nodes would lose quorum. }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     RecoveryIncident:
       type: object
       additionalProperties: false
       required: [who]
       properties:
-        who: { type: string, maxLength: 256, description: "The user or the invitation, by id, by name, or as the status of the cluster names them." }
+        who: { type: string, maxLength: 256, description: "The user or invitation, by ID, by name, or as shown in the cluster status." }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     SeenPlan:
       type: string
       maxLength: 128
       description: >-
-        The digest of the plan that was seen, or `any`. If the plan is another by now, the act is refused with the new one in the
-        problem document. Without it nothing is done.
+        The digest of the reviewed plan, or `any`. If the plan has changed, the request fails and the problem document
+        contains the new plan. If omitted, the plan is returned and nothing is changed.
     IncidentPlan:
       type: object
       additionalProperties: false
@@ -7395,26 +7423,26 @@ components:
         incident: { type: string, enum: [application, person, node, recovery] }
         id: { type: string }
         name: { type: string }
-        done: { type: boolean, description: "Whether it was carried out, or only shown." }
-        plan: { type: string, description: Its digest. }
+        done: { type: boolean, description: Whether the plan was executed rather than only previewed. }
+        plan: { type: string, description: The plan digest. }
         ends: { type: array, items: { $ref: "#/components/schemas/IncidentItem" } }
         stays: { type: array, items: { $ref: "#/components/schemas/IncidentItem" } }
         to_do: { type: array, items: { $ref: "#/components/schemas/IncidentItem" } }
     IncidentItem:
       type: object
-      description: One kind of object in a plan, with the first 100 of them.
+      description: The objects of one kind that a plan affects.
       additionalProperties: false
       required: [what]
       properties:
         what: { type: string }
-        count: { type: integer, description: How many things there are. }
-        things: { type: array, items: { type: string }, description: The first 100 of them. }
-        next: { type: string, description: A command that does something about it. }
+        count: { type: integer, description: The total number of objects. }
+        things: { type: array, items: { type: string }, description: The first 100 objects. }
+        next: { type: string, description: A suggested follow-up command. }
     GrantBudget:
       type: object
       description: >-
-        What the application decrypts in the context in any window of so many seconds; without one, what the settings of the
-        tenant say. 0 is no bound.
+        The application's decryption budget in the context, over a sliding window. The default comes from the tenant's
+        settings. 0 means no limit.
       additionalProperties: false
       properties:
         records: { type: integer, minimum: 0 }
@@ -7423,7 +7451,7 @@ components:
     Next:
       type: string
       minLength: 1
-      description: The after of the following page; absent at the end of the list.
+      description: The cursor to pass as after for the next page. Absent on the last page.
     ApplicationsResponse:
       type: object
       additionalProperties: false
@@ -7442,21 +7470,22 @@ components:
       type: string
       maxLength: 8192
       description: >-
-        The Ed25519 key that verifies the tokens which the application signs itself: PEM (PUBLIC KEY), or base64 of its 32
-        bytes.
+        The Ed25519 public key that verifies the application's self-signed tokens, as PEM (PUBLIC KEY) or as 32 bytes in
+        base64.
     ClientCertificate:
       type: string
       maxLength: 16384
       description: >-
-        In PEM. The application then authenticates with any valid certificate of the same key, where the node asks for
-        certificates.
+        A PEM client certificate. If the node requests client certificates, the application can authenticate with any
+        valid certificate for the same key.
     KeyProof:
       type: string
       maxLength: 32768
       description: >-
-        Shows that the private key is there: a certificate request (PKCS#10, RFC 2986) in PEM whose subject has the name or id of the
-        tenant as O and the name or id of the application as CN, cut at 64 characters; one for each key. Made by
-        openssl req -new -key key.pem -subj "/O=TENANT/CN=NAME". Required when the appliance has several tenants.
+        Proof of possession of the private key, as one PEM certificate request (PKCS#10, RFC 2986) per key. The
+        subject's O must be the tenant's name or ID and its CN the application's name or ID, truncated to 64 characters.
+        Create it with openssl req -new -key key.pem -subj "/O=TENANT/CN=NAME". Required if the appliance has more than
+        one tenant.
     CreateApplicationRequest:
       type: object
       additionalProperties: false
@@ -7491,7 +7520,7 @@ components:
         application: { $ref: "#/components/schemas/Application" }
         access_token: { type: string }
         token_type: { const: bearer }
-        expires_at: { type: string, format: date-time, description: Of the access token. }
+        expires_at: { type: string, format: date-time, description: The expiry time of the access token. }
         refresh_token: { type: string }
         refresh_expires_at: { type: string, format: date-time }
     TokensResponse:
@@ -7499,22 +7528,22 @@ components:
       additionalProperties: false
       required: [algorithm, key_id, kept_here, access_seconds, refresh_seconds, refresh_families]
       properties:
-        algorithm: { type: string, enum: [EdDSA, ""], description: Of access tokens. Empty when there are none. }
+        algorithm: { type: string, enum: [EdDSA, ""], description: The signature algorithm of the access tokens. Empty if the application has none. }
         key_id: { type: string }
         kept_here: { type: boolean }
-        access_seconds: { type: integer, description: The longest life of an access token. }
-        refresh_seconds: { type: integer, description: The life of a refresh token that is not used. }
+        access_seconds: { type: integer, description: The maximum lifetime of an access token. }
+        refresh_seconds: { type: integer, description: The lifetime of an unused refresh token. }
         refresh_families:
           type: array
           items:
             type: object
-            description: All refresh tokens that came from the same first one, of which the newest is good.
+            description: A family of refresh tokens descended from one initial token. The newest one is valid.
             additionalProperties: false
             required: [created_at, expires_at, refreshed]
             properties:
               created_at: { type: string, format: date-time }
               expires_at: { type: string, format: date-time }
-              refreshed: { type: integer, minimum: 0, description: How often. }
+              refreshed: { type: integer, minimum: 0, description: The number of times that the family was refreshed. }
         tokens_revoked_at: { type: string, format: date-time }
     RegisterRequest:
       type: object
@@ -7578,7 +7607,7 @@ components:
       additionalProperties: false
       required: [username, password]
       properties:
-        tenant: { type: string, maxLength: 64, description: The name of the tenant; default if absent. }
+        tenant: { type: string, maxLength: 64, description: "The tenant name. If omitted, the tenant named default is used." }
         username: { type: string, maxLength: 64 }
         password: { type: string, maxLength: 1024 }
     SessionResponse:
@@ -7594,8 +7623,8 @@ components:
       type: string
       enum: [show, add]
       description: >-
-        What the session lacks before it may do what the user's roles allow. Sign in with the passkey that the user has, or add one. Absent is
-        nothing.
+        The passkey step that the session must complete before the user's roles take effect: signing in with an existing
+        passkey, or registering one. Absent if no step is required.
     User:
       type: object
       additionalProperties: false
@@ -7608,7 +7637,7 @@ components:
         roles: { type: array, items: { type: string, maxLength: 64 } }
         status: { type: string, enum: [active, disabled] }
         has_password: { type: boolean }
-        passkeys: { type: integer, minimum: 1, description: How many they have. Absent is none. }
+        passkeys: { type: integer, minimum: 1, description: The number of registered passkeys. Absent if there are none. }
         issuer: { type: string, description: The issuer of the user's identity provider; empty for local users. }
         created_at: { type: string, format: date-time }
     UsersResponse:
@@ -7662,7 +7691,7 @@ components:
         roles:
           type: array
           items: { $ref: "#/components/schemas/Role" }
-          description: Tenant roles first, from the weakest to the strongest.
+          description: The roles, with tenant roles first, from least to most privileged.
     BeginPasskeySignInRequest:
       type: object
       description: >-
@@ -7672,11 +7701,13 @@ components:
       properties:
         confirm:
           type: boolean
-          description: The user of the request's session shows their passkey, as their tenant asks for after another way of signing in.
+          description: >-
+            Whether this is a passkey confirmation for the current session's user, as the tenant requires after another
+            sign-in method.
     PasskeyCeremony:
       type: object
       description: >-
-        The input for a page that talks to an authenticator. The options are JSON text for
+        The input for a WebAuthn ceremony in the browser. The options are JSON text for
         PublicKeyCredential.parseCreationOptionsFromJSON or parseRequestOptionsFromJSON. The state must be sent back
         within five minutes.
       additionalProperties: false
@@ -7692,7 +7723,7 @@ components:
       required: [state, answer]
       properties: &passkeyAnswer
         state: { type: string, maxLength: 2048 }
-        answer: { type: string, maxLength: 16384, description: "JSON text of the credential that the browser returned, by its method toJSON." }
+        answer: { type: string, maxLength: 16384, description: "The credential that the browser returned, as JSON text from its toJSON method." }
     BeginPasskeyRequest:
       type: object
       description: >-
@@ -7714,8 +7745,8 @@ components:
       properties:
         id: { type: string, pattern: ^passkey_ }
         name: { type: string }
-        site: { type: string, description: The DNS name that it works at. }
-        synced: { type: boolean, description: It may be on several devices. }
+        site: { type: string, description: The DNS name for which the passkey is valid. }
+        synced: { type: boolean, description: Whether the passkey may be synced across devices. }
         created_at: { type: string, format: date-time }
         used_at: { type: string, format: date-time }
     PasskeysResponse:
@@ -7732,13 +7763,13 @@ components:
       required: [id, provider, source, created_at, last_seen_at, expires_at, current]
       properties:
         id: { type: string, pattern: '^[0-9a-f]{16}$' }
-        provider: { type: string, description: "password, passkey, device, invitation or the name of an identity provider." }
+        provider: { type: string, description: "The sign-in method: password, passkey, device, invitation or the name of an identity provider." }
         source: { type: string }
         created_at: { type: string, format: date-time }
-        last_seen_at: { type: string, format: date-time, description: Accurate to 15 minutes. }
+        last_seen_at: { type: string, format: date-time, description: "The time of last use, accurate to 15 minutes." }
         expires_at: { type: string, format: date-time }
-        current: { type: boolean, description: The request was made with this session. }
-        passkey: { type: string, description: Id of the passkey that was shown for it. }
+        current: { type: boolean, description: Whether this is the session of the current request. }
+        passkey: { type: string, description: The ID of the passkey that authenticated the session. }
     SessionsResponse:
       type: object
       additionalProperties: false
@@ -7757,7 +7788,7 @@ components:
         session: { $ref: "#/components/schemas/Session" }
         actions: { type: array, items: { type: string } }
         passkey_needed: { $ref: "#/components/schemas/PasskeyNeeded" }
-        passkey_address: &passkeyAddress { type: string, format: uri, description: Where passkeys work. Absent is nowhere. }
+        passkey_address: &passkeyAddress { type: string, format: uri, description: The address at which passkeys work. Absent if passkeys are unavailable. }
     CreateInvitationRequest:
       type: object
       additionalProperties: false
@@ -7825,7 +7856,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        client: { type: string, maxLength: 64, description: The name that the client gives itself. }
+        client: { type: string, maxLength: 64, description: The client's self-reported name. }
     DeviceResponse:
       type: object
       additionalProperties: false
@@ -7834,8 +7865,8 @@ components:
         device_code: { type: string, pattern: ^cs_device_ }
         user_code: { type: string, pattern: '^[B-Z]{4}-[B-Z]{4}$' }
         verification_uri: { type: string, format: uri }
-        expires_in: { type: integer, description: In seconds. }
-        interval: { type: integer, description: Seconds between two polls. }
+        expires_in: { type: integer, description: The lifetime of the codes in seconds. }
+        interval: { type: integer, description: The polling interval in seconds. }
     DeviceTokenRequest:
       type: object
       additionalProperties: false
@@ -7867,7 +7898,7 @@ components:
     Days: { type: integer, minimum: 0, maximum: 36500 }
     Layers:
       type: object
-      description: What people say of a context's data. Category and sensitivity are needed; everything else may be left out.
+      description: The classification of a context's data. Only category and sensitivity are required.
       additionalProperties: false
       properties:
         data_identity:
@@ -7916,7 +7947,7 @@ components:
               items: { type: string, maxLength: 64 }
               description: opportunistic_attacker, organized_crime, nation_state, insider_threat, quantum_computer.
             attack_vectors: { type: array, items: { type: string, maxLength: 64 } }
-            protection_lifetime_days: { $ref: "#/components/schemas/Days", description: A year counts as 365 days. }
+            protection_lifetime_days: { $ref: "#/components/schemas/Days", description: "How long the data must stay protected, in days. A year counts as 365 days." }
         access_patterns:
           type: object
           additionalProperties: false
@@ -7928,7 +7959,7 @@ components:
             search_required: { type: boolean }
     Derived:
       type: object
-      description: What follows from layers, and why.
+      description: The requirements derived from a data classification, with their rationale.
       additionalProperties: false
       required:
         - minimum_security_bits
@@ -7941,15 +7972,15 @@ components:
         - rationale
         - detail
       properties:
-        minimum_security_bits: { type: integer, minimum: 0, description: Of the cipher's key. }
+        minimum_security_bits: { type: integer, minimum: 0, description: The minimum size of the cipher key in bits. }
         quantum_resistant: { type: boolean }
         rotation_days: { type: integer, minimum: 0 }
         algorithm: { type: string }
         audit_level: { type: string, enum: [full, detailed, standard, minimal] }
-        hardware_acceleration: { type: boolean, description: Whether processors that have it are preferred. }
+        hardware_acceleration: { type: boolean, description: Whether hardware acceleration is preferred. }
         suite:
           type: object
-          description: Algorithms for the key objects of the context.
+          description: The algorithms for the context's named keys.
           additionalProperties: false
           required: [signing, hash, kdf, mac]
           properties:
@@ -7968,7 +7999,7 @@ components:
               type: array
               items:
                 type: object
-                description: One input of the layers and its consequence.
+                description: One classification input and its effect.
                 additionalProperties: false
                 required: [input, consequence]
                 properties:
@@ -8007,10 +8038,10 @@ components:
         - versions
       properties:
         <<: *contextProperties
-        derived: { $ref: "#/components/schemas/Derived", description: What the layers resolve to. }
+        derived: { $ref: "#/components/schemas/Derived", description: The requirements derived from the layers. }
         versions:
           type: array
-          description: Newest first.
+          description: The versions, newest first.
           items:
             type: object
             additionalProperties: false
@@ -8024,7 +8055,7 @@ components:
         grants:
           type: integer
           minimum: 0
-          description: How many applications may use the context. Applications are not told.
+          description: The number of applications with a grant for the context. Not returned to applications.
     ChangeContextRequest:
       type: object
       description: An omitted algorithm or format stays unchanged; every other omitted member is cleared.
@@ -8035,10 +8066,10 @@ components:
           type: integer
           minimum: 0
           maximum: 4294967295
-          description: Of the context that the change is based on. Another one is a conflict.
+          description: The context revision that the change is based on. A mismatch returns a conflict.
         description: { type: string, maxLength: 512 }
-        algorithm: { type: string, maxLength: 64, description: "If absent it stays." }
-        format: { type: integer, enum: [0, 3, 4], description: "If absent or 0 it stays." }
+        algorithm: { type: string, maxLength: 64, description: "If omitted, the algorithm is unchanged." }
+        format: { type: integer, enum: [0, 3, 4], description: "If 0 or omitted, the format is unchanged." }
         algorithm_policy: { $ref: "#/components/schemas/AlgorithmPolicy" }
         layers: { $ref: "#/components/schemas/Layers" }
         rotation_days: { $ref: "#/components/schemas/RotationDays" }
@@ -8050,25 +8081,29 @@ components:
       type: integer
       minimum: 0
       maximum: 3650
-      description: The context rotates by itself when its key is so many days old. 0 means never; if absent as the layers ask, else never.
+      description: >-
+        The key age in days at which the context rotates automatically. 0 means never. The default is derived from the
+        layers, or never if there are none.
     RotateAfter:
       type: integer
       minimum: 0
       maximum: 4294967295
-      description: The context rotates by itself when its key has protected about so many messages. 0 means never.
-    SelfService: { type: boolean, description: Developers may grant the context to applications of their own. }
+      description: >-
+        The approximate number of encrypted messages after which the context rotates automatically. 0 means never.
+    SelfService: { type: boolean, description: Whether developers may grant the context to their own applications. }
     ClientKeySeconds:
       type: integer
       minimum: 0
       maximum: 3600
-      description: How long applications may seal and open messages with a message key by themselves. 0 gives them none.
+      description: >-
+        How long, in seconds, applications may use a message key for client-side encryption and decryption. 0 disables
+        message keys.
     Consistency:
       type: string
       enum: ["", lease, strict]
       description: >-
-        How a node makes sure, before it answers a use of the context, that no right was taken away elsewhere: by its lease, which
-        costs nothing and needs a clock that runs evenly, or, when strict, by asking the cluster's log each time, which costs a
-        round through a majority of the nodes and trusts no clock. If absent, lease.
+        How a node checks for revocations before it serves the context. The default, lease, adds no latency but relies
+        on a steady clock rate. With strict, every request makes a round trip to a quorum and no clock is trusted.
     ExplainRequest:
       type: object
       additionalProperties: false
@@ -8080,7 +8115,7 @@ components:
       additionalProperties: false
       required: [algorithm, derived]
       properties:
-        algorithm: { type: string, description: What a context gets on this node. Its FIPS mode may choose another than the layers. }
+        algorithm: { type: string, description: The algorithm that a context would get on this node. The FIPS mode may override the choice derived from the layers. }
         derived: { $ref: "#/components/schemas/Derived" }
     PolicySpec:
       type: object
@@ -8088,17 +8123,19 @@ components:
       required: [expression, enforcement]
       properties: &policySpec
         description: { type: string, maxLength: 256 }
-        expression: { type: string, maxLength: 4096, description: CEL. True lets an operation pass. }
-        message: { type: string, maxLength: 256, description: One line that callers read when the policy is not met. }
+        expression: { type: string, maxLength: 4096, description: A CEL expression that must evaluate to true to allow the operation. }
+        message: { type: string, maxLength: 256, description: A one-line message returned to callers who violate the policy. }
         enforcement:
           type: string
           enum: [none, warn, enforce]
-          description: What becomes of an operation that does not meet it.
-        contexts: { type: array, items: { type: string, maxLength: 64 }, description: If absent or empty all. }
+          description: How to handle an operation that violates the policy.
+        contexts: { type: array, items: { type: string, maxLength: 64 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
         operations:
           type: array
           items: { type: string, maxLength: 64 }
-          description: Such as crypto.encrypt, or protect or process for all of that class. If absent or empty all.
+          description: >-
+            The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If
+            empty or omitted, it applies to all.
         enabled: { type: boolean, default: true, description: The default is true. }
     CreatePolicyRequest:
       type: object
@@ -8114,9 +8151,9 @@ components:
       properties:
         name: { $ref: "#/components/schemas/PolicyName" }
         <<: *policySpec
-        created_at: { type: string, format: date-time, description: Absent from the default policies. }
+        created_at: { type: string, format: date-time, description: The creation time. Absent for policy templates. }
         updated_at: { type: string, format: date-time }
-        warnings: { type: array, items: { type: string }, description: About the change that was just made. }
+        warnings: { type: array, items: { type: string }, description: Warnings about the change just made. }
     PoliciesResponse:
       type: object
       additionalProperties: false
@@ -8131,50 +8168,50 @@ components:
       additionalProperties: false
       required: [expression, from]
       properties:
-        name: { type: string, maxLength: 64, description: That of the saved policy whose place it would take. }
-        expression: { type: string, maxLength: 4096, description: A rule in CEL. }
-        contexts: { type: array, items: { type: string }, description: "Those that it is for; all when it is absent." }
-        operations: { type: array, items: { type: string }, description: "Those that it is for; all when it is absent." }
-        from: { type: string, format: date-time, description: "The calls from this time on," }
-        to: { type: string, format: date-time, description: and before this one. }
-        after: { type: string, maxLength: 4096, description: The next of the answer before. }
+        name: { type: string, maxLength: 64, description: The name of the saved policy that the draft would replace. }
+        expression: { type: string, maxLength: 4096, description: The draft's CEL expression. }
+        contexts: { type: array, items: { type: string }, description: The contexts that the draft applies to. The default is all contexts. }
+        operations: { type: array, items: { type: string }, description: The contexts that the draft applies to. The default is all contexts. }
+        from: { type: string, format: date-time, description: "The start of the time range, inclusive." }
+        to: { type: string, format: date-time, description: "The end of the time range, exclusive." }
+        after: { type: string, maxLength: 4096, description: "Pagination cursor, from `next` in the previous response." }
     PolicyReplayResponse:
       type: object
       additionalProperties: false
       required: [judged, unmet, refused_already, unjudged, lacking, missing]
       properties:
-        judged: { type: integer, description: Calls that the policy is about and that could be judged. }
+        judged: { type: integer, description: The number of requests in the policy's scope that were evaluated. }
         unmet:
           type: array
-          description: "Those of them that do not meet it; what occurs most comes first."
+          description: The evaluated requests that violate the policy, most frequent first.
           items:
             type: object
-            description: A group of calls that succeeded and do not meet the policy.
+            description: A group of successful requests that violate the policy.
             additionalProperties: false
             required: [subject, action, context, calls, first, last]
             properties:
               subject: { type: string }
-              name: { type: string, description: What the application is called now; absent when it is gone. }
+              name: { type: string, description: The application's current name. Absent if the application was deleted. }
               action: { type: string }
               context: { type: string }
               calls: { type: integer }
               first: { type: string, format: date-time }
               last: { type: string, format: date-time }
-              error: { type: string, description: "Why the rule has no answer, which counts as not met." }
-        refused_already: { type: integer, description: "Further ones that saved policies refuse by now, whatever this one says." }
-        unjudged: { type: integer, description: "Calls that the policy is about and that cannot be judged." }
+              error: { type: string, description: "The evaluation error, which counts as a violation." }
+        refused_already: { type: integer, description: "The number of additional requests that saved policies now deny, regardless of the draft." }
+        unjudged: { type: integer, description: The number of requests in the policy's scope that could not be evaluated. }
         lacking:
           type: array
-          description: What the policy reads of these calls and nothing has any more. A call can lack several.
+          description: The unavailable inputs that prevented evaluation. A request can lack more than one.
           items:
             type: object
             description: An input that the policy reads and that is no longer available.
             additionalProperties: false
             required: [input, calls]
             properties:
-              input: { type: string, description: Such as data.size. }
+              input: { type: string, description: "The input name, such as data.size." }
               calls: { type: integer }
-        searched_to: { type: string, format: date-time, description: "Back to this time all calls were looked at; absent when there are no older ones." }
+        searched_to: { type: string, format: date-time, description: The earliest time that the replay covered completely. Absent if there are no older requests. }
         missing:
           type: array
           description: Nodes whose logs were not read.
@@ -8185,17 +8222,17 @@ components:
             properties:
               node: { type: string }
               reason: { type: string }
-        next: { type: string, description: What after must be to go on. }
+        next: { type: string, description: The cursor to pass as after to continue. }
     PolicyTestRequest:
       type: object
       additionalProperties: false
       required: [context, operation]
       properties:
         context: { $ref: "#/components/schemas/ContextName" }
-        operation: { type: string, maxLength: 64, description: Such as crypto.encrypt. }
-        application: { type: string, maxLength: 64, description: Its id. Without it grants do not count. }
-        algorithm: { type: string, maxLength: 64, description: Instead of the context's own. Needed for operations with key objects. }
-        expression: { type: string, maxLength: 4096, description: A rule to try that is not saved. It counts as enforced. }
+        operation: { type: string, maxLength: 64, description: "The operation name, such as crypto.encrypt." }
+        application: { type: string, maxLength: 64, description: "The application ID. If omitted, grants are not checked." }
+        algorithm: { type: string, maxLength: 64, description: Overrides the context's algorithm. Required for named key operations. }
+        expression: { type: string, maxLength: 4096, description: An unsaved CEL expression to test. It is treated as enforced. }
         bytes: { type: integer, minimum: 0, maximum: 2147483647 }
     PolicyTestResponse:
       type: object
@@ -8203,7 +8240,7 @@ components:
       required: [allowed, decisions, algorithm, warnings]
       properties:
         allowed: { type: boolean }
-        reason: { type: string, description: What refuses the operation before any policy is asked. }
+        reason: { type: string, description: Why the operation is denied before any policy is evaluated. }
         decisions:
           type: array
           items:
@@ -8214,8 +8251,8 @@ components:
               policy: { type: string }
               enforcement: { type: string, enum: [none, warn, enforce] }
               met: { type: boolean }
-              error: { type: string, description: Why the rule has no answer, which counts as not met. }
-              message: { type: string, description: What the caller would read. }
+              error: { type: string, description: "The evaluation error, which counts as a violation." }
+              message: { type: string, description: The message that the caller would receive. }
         algorithm: { type: string }
         warnings: { type: array, items: { type: string } }
 
@@ -8228,23 +8265,23 @@ components:
         key_id: { $ref: "#/components/schemas/KeyID" }
         version: { $ref: "#/components/schemas/Version" }
         context: { $ref: "#/components/schemas/ContextName" }
-        key: { $ref: "#/components/schemas/KeyName", description: Absent for a version of a context's own key. }
+        key: { $ref: "#/components/schemas/KeyName", description: The named key. Absent for a version of the context's own key. }
         state: { type: string, enum: [pre-activation, active, suspended, deactivated, compromised, destroyed] }
-        active: { type: boolean, description: Its context or key protects with it. }
+        active: { type: boolean, description: Whether this is the current version of its context or named key. }
         algorithm: { type: string }
         imported: { type: boolean }
         created_at: { type: string, format: date-time }
         deactivated_at: { type: string, format: date-time }
-        destroy_at: { type: string, format: date-time, description: When it will be destroyed; until then it is not used. }
+        destroy_at: { type: string, format: date-time, description: The scheduled destruction time. The version cannot be used in the meantime. }
         destroyed_at: { type: string, format: date-time }
-        reason: { type: string, description: Of its state. }
-        protected: { type: integer, minimum: 0, description: Operations on all nodes; all counts and times of use lag behind. }
+        reason: { type: string, description: The reason for the current state. }
+        protected: { type: integer, minimum: 0, description: The number of protect operations across all nodes. All usage counts and times are reported with a delay. }
         processed: { type: integer, minimum: 0 }
         last_protected_at: { type: string, format: date-time }
         last_processed_at: { type: string, format: date-time }
         shreddable:
           type: boolean
-          description: Whether nobody can make the key again once it is destroyed, not even with the master key.
+          description: Whether destruction makes the key unrecoverable, even with the master key.
     DestroyResponse:
       type: object
       additionalProperties: false
@@ -8253,23 +8290,23 @@ components:
         key_id: { $ref: "#/components/schemas/KeyID" }
         version: { $ref: "#/components/schemas/Version" }
         context: { $ref: "#/components/schemas/ContextName" }
-        key: { $ref: "#/components/schemas/KeyName", description: Absent for a version of a context's own key. }
+        key: { $ref: "#/components/schemas/KeyName", description: The named key. Absent for a version of the context's own key. }
         state: { type: string, enum: [pre-activation, active, suspended, deactivated, compromised, destroyed] }
-        active: { type: boolean, description: Its context or key protects with it. }
+        active: { type: boolean, description: Whether this is the current version of its context or named key. }
         algorithm: { type: string }
         imported: { type: boolean }
         created_at: { type: string, format: date-time }
         deactivated_at: { type: string, format: date-time }
-        destroy_at: { type: string, format: date-time, description: When it will be destroyed; until then it is not used. }
+        destroy_at: { type: string, format: date-time, description: The scheduled destruction time. The version cannot be used in the meantime. }
         destroyed_at: { type: string, format: date-time }
-        reason: { type: string, description: Of its state. }
-        protected: { type: integer, minimum: 0, description: Operations on all nodes; all counts and times of use lag behind. }
+        reason: { type: string, description: The reason for the current state. }
+        protected: { type: integer, minimum: 0, description: The number of protect operations across all nodes. All usage counts and times are reported with a delay. }
         processed: { type: integer, minimum: 0 }
         last_protected_at: { type: string, format: date-time }
         last_processed_at: { type: string, format: date-time }
         shreddable:
           type: boolean
-          description: Whether nobody can make the key again once it is destroyed, not even with the master key.
+          description: Whether destruction makes the key unrecoverable, even with the master key.
         warnings: { $ref: "#/components/schemas/Warnings" }
     VersionsResponse:
       type: object
@@ -8301,30 +8338,30 @@ components:
           type: integer
           minimum: 0
           maximum: 366
-          description: Replaces the waiting period of the tenant's settings, down to that of the node's configuration.
+          description: Overrides the tenant's waiting period, down to the minimum in the node's configuration.
     MinimumVersion:
       type: object
       description: Disables the versions with lower numbers; 0 disables none.
       additionalProperties: false
       required: [version]
       properties:
-        version: { type: integer, minimum: 0, description: 0 closes none. }
+        version: { type: integer, minimum: 0, description: The minimum version number. 0 allows all versions. }
     KeyRotation:
       type: object
       additionalProperties: false
       required: [days]
       properties:
-        days: { type: integer, minimum: 0, maximum: 3650, description: 0 is never. }
+        days: { type: integer, minimum: 0, maximum: 3650, description: The key age in days that triggers rotation. 0 means never. }
     Approval:
       type: object
-      description: An act that waits for others to agree, or waited.
+      description: A pending or completed approval request.
       additionalProperties: false
       required: [id, act, resource, details, state, required, decisions, requester, reason, created_at, expires_at]
       properties:
         id: { type: string, pattern: "^approval_[0-9a-f]{16}$" }
         act: { type: string, enum: [key.destroy, tenant.delete, settings.change] }
         resource: { type: string }
-        details: { type: array, items: { type: string }, description: What it would do. }
+        details: { type: array, items: { type: string }, description: A description of the requested operation. }
         state: { type: string, enum: [pending, executed, rejected, cancelled, failed, expired] }
         required: { type: integer, minimum: 1, maximum: 10 }
         decisions:
@@ -8355,29 +8392,29 @@ components:
       properties:
         id: { type: string }
         created_at: { type: string, format: date-time }
-        command_version: { type: integer, minimum: 1, maximum: 4294967295, description: The newest that may be written. }
+        command_version: { type: integer, minimum: 1, maximum: 4294967295, description: The finalized cluster protocol version. }
         master_kcv: { type: string, pattern: "^[0-9a-f]*$", description: Key check value of the master key. }
         ca_fingerprint: { $ref: "#/components/schemas/HexDigest" }
-        node: { type: string, description: The id of the node that answers. }
-        leader: { type: string, description: The id of the node that leads; absent while there is none. }
+        node: { type: string, description: The ID of the responding node. }
+        leader: { type: string, description: The leader's node ID. Absent if there is no leader. }
         voters: { type: integer, minimum: 0 }
-        healthy: { type: integer, minimum: 0, description: Voters that answer and can agree. }
-        majority: { type: integer, minimum: 1, description: How many must agree. }
-        can_fail: { type: integer, description: How many more nodes can fail; negative while no majority is healthy. }
-        fault_tolerance: { type: string, description: "The same in words, and what to do." }
-        upgrade: { type: string, description: "What is left of an upgrade, and what to do; absent when the newest version of commands is finalised." }
+        healthy: { type: integer, minimum: 0, description: The number of healthy voters. }
+        majority: { type: integer, minimum: 1, description: The quorum size. }
+        can_fail: { type: integer, description: The number of additional node failures that the cluster can tolerate. Negative after quorum loss. }
+        fault_tolerance: { type: string, description: "A description of the failure tolerance, with the next step." }
+        upgrade: { type: string, description: The remaining upgrade steps. Absent once the newest cluster protocol version is finalized. }
         notices:
-          description: What waits for a person while nothing is wrong with the nodes.
+          description: Items that require operator action but do not affect node health.
           type: array
           items: { $ref: "#/components/schemas/Reason" }
-        backups: { type: string, description: "How the scheduled backups are, and what to do." }
-        tokens: { type: string, description: "Whose tokens open the backups, and what to do." }
-        ca_certificate: { type: string, description: "The certificate of the cluster CA, PEM, which programs trust." }
+        backups: { type: string, description: "The status of scheduled backups, with the next step." }
+        tokens: { type: string, description: "Which HSMs can decrypt the backups, with the next step." }
+        ca_certificate: { type: string, description: "The PEM certificate of the cluster CA, for clients to trust." }
         members:
           type: array
           items: { $ref: "#/components/schemas/ClusterMember" }
         certificates:
-          description: "Those that the nodes show and trust, as far as they answer."
+          description: The certificates that reachable nodes present and trust.
           type: array
           items:
             type: object
@@ -8385,12 +8422,12 @@ components:
             additionalProperties: false
             required: [node, use, not_before, not_after]
             properties:
-              node: { type: string, description: Its id. }
-              use: { type: string, description: "cluster-ca, former-cluster-ca, api-ca (once it has taken the place of the cluster CA for clients), cluster (its port) or api." }
+              node: { type: string, description: The application ID. }
+              use: { type: string, description: "The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients), cluster (the cluster port) or api." }
               not_before: { type: string, format: date-time }
               not_after: { type: string, format: date-time }
         activity:
-          description: "What the nodes that answer did with data in each minute of the last hour, the oldest first."
+          description: Per-minute data operations on reachable nodes over the last hour, oldest first.
           type: array
           items:
             type: object
@@ -8399,10 +8436,10 @@ components:
             required: [at, answered, refused, within_us, token_within_us]
             properties:
               at: { type: string, format: date-time }
-              answered: { type: integer, minimum: 0, description: Calls. }
-              refused: { type: integer, minimum: 0, description: Calls. }
-              within_us: { type: integer, minimum: 0, description: "How long 99 of 100 answers took at most; 0 when there were none." }
-              token_within_us: { type: integer, minimum: 0, description: The same for calls of the token. }
+              answered: { type: integer, minimum: 0, description: The number of requests served. }
+              refused: { type: integer, minimum: 0, description: The number of requests served. }
+              within_us: { type: integer, minimum: 0, description: "The p99 request latency in microseconds, or 0 if there were no requests." }
+              token_within_us: { type: integer, minimum: 0, description: "The p99 HSM call latency in microseconds, or 0 if there were no calls." }
     ClusterMember:
       type: object
       additionalProperties: false
@@ -8411,41 +8448,41 @@ components:
         id: { type: string }
         name: { type: string }
         status: { enum: [active, removed] }
-        address: { type: string, description: Of its cluster port. }
-        api: { type: string, description: Of its API. }
+        address: { type: string, description: The address of the node's cluster port. }
+        api: { type: string, description: The address of the node's API. }
         key_fingerprint: { $ref: "#/components/schemas/HexDigest" }
         joined_at: { type: string, format: date-time }
         removed_at: { type: string, format: date-time }
-        command_version: { type: integer, minimum: 0, maximum: 4294967295, description: The newest that its program knows. }
+        command_version: { type: integer, minimum: 0, maximum: 4294967295, description: The newest cluster protocol version that the node supports. }
         program: { type: string }
-        installed: { type: string, description: "The version on its machine, which runs after a restart; absent while it is not known." }
-        token: { $ref: "#/components/schemas/MemberToken", description: Absent if the node is unreachable. }
-        now: { $ref: "#/components/schemas/MemberState", description: Absent for a removed node. }
-        still_knows: { type: string, description: "What a removed node can do with what it has, and what to do about it." }
+        installed: { type: string, description: "The version installed on the host, which runs after a restart. Absent if unknown." }
+        token: { $ref: "#/components/schemas/MemberToken", description: The HSM status. Absent if the node is unreachable. }
+        now: { $ref: "#/components/schemas/MemberState", description: The current status. Absent for a removed node. }
+        still_knows: { type: string, description: "The residual risk from the secrets that a removed node still holds, with the next step." }
     MemberToken:
-      description: How the PKCS#11 token of a node is. It is absent when the node does not answer.
+      description: The status of a node's HSM. Absent if the node is unreachable.
       type: object
       additionalProperties: false
       required: [profile, keys, answers, busy, sessions, median_us, within_us, lacks]
       properties:
-        profile: { type: string, description: Of its module. }
-        keys: { enum: [full, derive-only], description: No key object can be in one that is derive-only. }
+        profile: { type: string, description: The profile of the PKCS#11 module. }
+        keys: { enum: [full, derive-only], description: The kinds of keys that the HSM supports. A derive-only HSM cannot hold named keys. }
         answers: { type: boolean }
-        busy: { type: integer, minimum: 0, description: Sessions that work now. }
-        sessions: { type: integer, minimum: 0, description: Sessions that there are. }
-        median_us: { type: integer, minimum: 0, description: What half of its calls in the last hour stayed below; 0 without one. }
-        within_us: { type: integer, minimum: 0, description: What 99 of 100 stayed below. }
-        lacks: { type: array, items: { type: string }, description: Algorithms whose keys it cannot keep. }
+        busy: { type: integer, minimum: 0, description: The number of PKCS#11 sessions in use. }
+        sessions: { type: integer, minimum: 0, description: The total number of PKCS#11 sessions. }
+        median_us: { type: integer, minimum: 0, description: "The median HSM call latency over the last hour in microseconds, or 0 if there were no calls." }
+        within_us: { type: integer, minimum: 0, description: The p99 HSM call latency in microseconds. }
+        lacks: { type: array, items: { type: string }, description: The algorithms for which the HSM cannot hold keys. }
     Backups:
       type: object
       additionalProperties: false
       required: [targets, backups, runs]
       properties:
         targets: { type: array, items: { $ref: "#/components/schemas/BackupTarget" } }
-        backups: { type: array, items: { $ref: "#/components/schemas/Backup" }, description: Newest first. }
-        runs: { type: array, items: { $ref: "#/components/schemas/BackupRun" }, description: Oldest first. }
+        backups: { type: array, items: { $ref: "#/components/schemas/Backup" }, description: "The versions, newest first." }
+        runs: { type: array, items: { $ref: "#/components/schemas/BackupRun" }, description: "Recent backup runs, oldest first." }
         schedule: { $ref: "#/components/schemas/BackupSchedule", description: Absent if no backups are scheduled. }
-        problem: { type: string, description: "What is wrong with the scheduled backups, and what to do; absent is nothing." }
+        problem: { type: string, description: "The problem with scheduled backups, if any, and how to fix it." }
     BackupTarget:
       type: object
       additionalProperties: false
@@ -8453,22 +8490,22 @@ components:
       properties:
         name: { type: string }
         place: { type: string }
-        problem: { type: string, description: Why it cannot be looked at. }
+        problem: { type: string, description: Why the target cannot be read. }
     Backup:
-      description: One backup in a target. Without a problem its manifest was proved under the key of this cluster.
+      description: A backup in a target. Unless problem is set, its manifest was verified with this cluster's key.
       type: object
       additionalProperties: false
       required: [id, target, bytes, stored_at]
       properties:
         id: { type: string }
         target: { type: string }
-        node: { type: string, description: Whose directory has it; absent when a target of the node that answers does. }
+        node: { type: string, description: The node whose directory holds the backup. Absent if it is in one of the responding node's targets. }
         bytes: { type: integer, minimum: 0 }
         stored_at: { type: string, format: date-time }
         manifest: { $ref: "#/components/schemas/BackupManifest" }
-        problem: { type: string, description: Why it cannot be restored here. }
+        problem: { type: string, description: Why the backup cannot be restored on this cluster. }
         rehearsed_at: { type: string, format: date-time }
-        rehearsal_failed: { type: string, description: Why the newest rehearsal failed. }
+        rehearsal_failed: { type: string, description: Why the latest rehearsal failed. }
     BackupManifest:
       type: object
       additionalProperties: false
@@ -8500,26 +8537,26 @@ components:
         bytes: { type: integer, minimum: 0 }
         index: { type: integer, minimum: 0 }
         scheduled: { type: boolean }
-        reason: { type: string, description: Why it failed. }
-        warning: { type: string, description: "For who made the backup, such as that no copy of a token is known that opens it." }
+        reason: { type: string, description: Why the run failed. }
+        warning: { type: string, description: "A warning, for example that no known HSM copy can decrypt the backup." }
     CreateBackupRequest:
       type: object
       additionalProperties: false
       properties:
-        target: { type: string, maxLength: 64, description: "Absent is the only one, or that of the schedule." }
+        target: { type: string, maxLength: 64, description: "The backup target. The default is the only configured target, or the schedule's target." }
     RehearseBackupRequest:
       type: object
       additionalProperties: false
       properties:
-        target: { type: string, maxLength: 64, description: Absent looks in all. }
+        target: { type: string, maxLength: 64, description: "The backup target. By default, all targets are searched." }
     RestoreBackupRequest:
       type: object
       additionalProperties: false
       required: [reason]
       properties:
-        target: { type: string, maxLength: 64, description: Absent looks in all. }
-        force: { type: boolean, description: "Restores although the present state is newer, or the backup was restored before." }
-        new_cluster: { type: boolean, description: Says that the backup is of another cluster that is gone. }
+        target: { type: string, maxLength: 64, description: "The backup target. By default, all targets are searched." }
+        force: { type: boolean, description: Restores even if the current state is newer or the backup has been restored before. }
+        new_cluster: { type: boolean, description: Confirms that the backup comes from another cluster that no longer exists. }
         reason: { type: string, maxLength: 256 }
     BackupReport:
       type: object
@@ -8540,60 +8577,62 @@ components:
               name: { type: string }
               records: { type: integer, minimum: 0 }
         problems_found: { type: integer, minimum: 0 }
-        problems: { type: array, items: { type: string }, description: The first 100. }
+        problems: { type: array, items: { type: string }, description: The first 100 problems found. }
         took_ms: { type: integer, minimum: 0 }
-        before: { type: string, description: The backup that was made of the state that was there. }
-        replaced: { type: integer, minimum: 0, description: How many records of that state were changed or dropped. }
+        before: { type: string, description: "The backup of the previous state, taken before the restore." }
+        replaced: { type: integer, minimum: 0, description: The number of records in the previous state that were changed or deleted. }
         kept:
           type: array
           items: { type: string }
-          description: The safeguards and keys of the present state that a restore keeps, because the backup is laxer or lacks them. The first hundred.
-        kept_found: { type: integer, minimum: 0, description: How many there are. }
+          description: >-
+            The first 100 current safeguards and keys that a restore preserves because the backup lacks them or is less
+            strict.
+        kept_found: { type: integer, minimum: 0, description: The total number of preserved safeguards and keys. }
         changed:
           type: array
           items: { type: string }
-          description: The records of the present state that a restore changes or drops. The first hundred.
-        changed_found: { type: integer, minimum: 0, description: How many there are. }
-        tokens: { type: string, description: "Whose tokens open the backup, as far as a rehearsal knows, and what to do." }
+          description: The first 100 current records that a restore changes or deletes.
+        changed_found: { type: integer, minimum: 0, description: The total number of preserved safeguards and keys. }
+        tokens: { type: string, description: "Which HSMs can decrypt the backup, as far as a rehearsal can determine, with the next step." }
     BackupSchedule:
       type: object
       additionalProperties: false
       required: [every_minutes, target, keep, days, weeks, months, rehearse_minutes, revision]
       properties:
-        every_minutes: { type: integer, minimum: 0, maximum: 4294967295, description: 0 is never. }
+        every_minutes: { type: integer, minimum: 0, maximum: 4294967295, description: The key age in days that triggers rotation. 0 means never. }
         target: { type: string, maxLength: 64 }
-        keep: { type: integer, minimum: 0, maximum: 4294967295, description: How many of the newest. }
+        keep: { type: integer, minimum: 0, maximum: 4294967295, description: The number of most recent backups to retain. }
         days: { type: integer, minimum: 0, maximum: 4294967295 }
         weeks: { type: integer, minimum: 0, maximum: 4294967295 }
         months: { type: integer, minimum: 0, maximum: 4294967295 }
-        rehearse_minutes: { type: integer, minimum: 0, maximum: 4294967295, description: How often the newest is rehearsed; 0 is never. }
-        revision: { type: integer, minimum: 0, maximum: 4294967295, description: The one that was seen; 0 before there is a schedule. }
+        rehearse_minutes: { type: integer, minimum: 0, maximum: 4294967295, description: The interval between rehearsals of the latest backup. 0 disables rehearsals. }
+        revision: { type: integer, minimum: 0, maximum: 4294967295, description: "The revision that a change is based on, or 0 if no schedule has been set." }
     MemberState:
-      description: How a node is now, as the node that answers sees it. A removed node has none.
+      description: A node's current status, as seen by the responding node. Absent for a removed node.
       type: object
       additionalProperties: false
       required: [reachable, healthy, leader, voter, applied, last_index, term, lease_ms, skew_ms, log_write_us]
       properties:
         reachable: { type: boolean }
         healthy: { type: boolean }
-        reason: { type: string, description: Why it is not. }
+        reason: { type: string, description: Why the node is unreachable or unhealthy. }
         leader: { type: boolean }
-        voter: { type: boolean, description: One without a vote is catching up. }
-        applied: { type: integer, minimum: 0, description: The index of the last entry in the node's state. }
-        last_index: { type: integer, minimum: 0, description: The index of the last entry in the node's log. }
+        voter: { type: boolean, description: Whether the node is a voter. A non-voter is still catching up. }
+        applied: { type: integer, minimum: 0, description: The index of the last applied Raft log entry. }
+        last_index: { type: integer, minimum: 0, description: The index of the last entry in the node's Raft log. }
         term: { type: integer, minimum: 0 }
-        lease_ms: { type: integer, minimum: -1, description: "How long it may still serve from its state; -1 is without end, for a cluster of one." }
-        skew_ms: { type: integer, description: Of its clock. }
-        log_write_us: { type: integer, minimum: 0, description: Its slowest recent write to the log. }
+        lease_ms: { type: integer, minimum: -1, description: "The time left on the node's read lease in milliseconds, or -1 (unlimited) in a single-node cluster." }
+        skew_ms: { type: integer, description: The node's clock skew in milliseconds. }
+        log_write_us: { type: integer, minimum: 0, description: The duration of the node's slowest recent Raft log write in microseconds. }
     HexDigest:
-      description: SHA-256, in hexadecimal digits.
+      description: A SHA-256 digest in hexadecimal.
       type: string
       pattern: "^[0-9a-f]{64}$"
     SealRequest:
       type: object
       additionalProperties: false
       properties:
-        node: { type: string, maxLength: 64, description: The id of a node; absent is the one that answers. }
+        node: { type: string, maxLength: 64, description: The node ID. The default is the responding node. }
         all: { type: boolean }
     SealResponse:
       type: object
@@ -8610,7 +8649,7 @@ components:
               id: { type: string }
               name: { type: string }
               sealed: { type: boolean }
-              reason: { type: string, description: Why it is not sealed. }
+              reason: { type: string, description: Why the node was not sealed. }
     ShutdownResponse:
       type: object
       additionalProperties: false
@@ -8631,24 +8670,22 @@ components:
       type: object
       additionalProperties: false
       properties:
-        node: { type: string, maxLength: 64, description: The id of a node; absent is the one that answers. }
-        interrupt: { type: boolean, description: "Restart even if nothing can be changed, or nobody is served, meanwhile." }
+        node: { type: string, maxLength: 64, description: The node ID. The default is the responding node. }
+        interrupt: { type: boolean, description: Restarts even if that interrupts writes or all service. }
     UpgradedNode:
       type: object
-      description: >-
-        A node that restarts, with the version that it runs and the one that it will run. If they are equal it does not
-        restart.
+      description: The running and installed versions of a node. The node restarts unless they are equal.
       additionalProperties: false
       required: [id, from, to]
       properties:
         id: { type: string }
-        from: { type: string, description: The version of the program that it ran. }
-        to: { type: string, description: The version that it goes on with. }
+        from: { type: string, description: The version before the restart. }
+        to: { type: string, description: The version after the restart. }
     InviteMemberRequest:
       type: object
       additionalProperties: false
       properties:
-        expires_minutes: { type: integer, minimum: -2147483648, maximum: 2147483647, description: 1 to 1440; absent or 0 is 60. }
+        expires_minutes: { type: integer, minimum: -2147483648, maximum: 2147483647, description: "The invitation lifetime in minutes, from 1 to 1440. If 0 or omitted, 60 is used." }
     InvitedMember:
       type: object
       additionalProperties: false
@@ -8659,7 +8696,7 @@ components:
           created_by: { type: string }
           created_at: { type: string, format: date-time }
           expires_at: { type: string, format: date-time }
-        code: { type: string, pattern: "^csj1_[A-Za-z0-9_-]+$", description: "For the new node: cryptoserved join --config FILE CODE." }
+        code: { type: string, pattern: "^csj1_[A-Za-z0-9_-]+$", description: "The join code. On the new node, run cryptoserved join --config FILE CODE." }
     JoinInvitation:
       type: object
       description: A single-use invitation for one node to request to join.
@@ -8682,8 +8719,8 @@ components:
       properties:
         id: { type: string }
         state: { enum: [waiting, approved, denied, done] }
-        fingerprint: { type: string, pattern: "^[0-9a-f]{4}( [0-9a-f]{4}){15}$", description: The node shows the same. }
-        node: { type: string, description: The id that it will have. }
+        fingerprint: { type: string, pattern: "^[0-9a-f]{4}( [0-9a-f]{4}){15}$", description: The fingerprint to compare with the one that the joining node displays. }
+        node: { type: string, description: The ID that the node will have as a member. }
         name: { type: string }
         address: { type: string }
         api: { type: string }
@@ -8721,13 +8758,13 @@ components:
       type: object
       additionalProperties: false
       properties:
-        force: { type: boolean, description: Even if the rest cannot write then. }
+        force: { type: boolean, description: Removes the node even if the remaining nodes would lose quorum. }
         reason: { type: string, maxLength: 512 }
     TransferRequest:
       type: object
       additionalProperties: false
       properties:
-        to: { type: string, maxLength: 64, description: The id of the node that is to lead; absent is any that is up to date. }
+        to: { type: string, maxLength: 64, description: The ID of the new leader. The default is any up-to-date node. }
     ClusterDigest:
       type: object
       additionalProperties: false
@@ -8735,7 +8772,9 @@ components:
       properties:
         agreement:
           enum: [equal, different, unknown]
-          description: Unknown when not all nodes told theirs at one index. Different must never be.
+          description: >-
+            Whether the digests match. It is unknown unless all nodes reported a digest at the same index. The value
+            different indicates divergence and should never occur.
         nodes:
           type: array
           items: { $ref: "#/components/schemas/NodeDigest" }
@@ -8748,7 +8787,7 @@ components:
         id: { type: string }
         applied: { type: integer, minimum: 0 }
         digest: { $ref: "#/components/schemas/HexDigest" }
-        reason: { type: string, description: Why it is not known. }
+        reason: { type: string, description: Why the digest is unavailable. }
     FinaliseRequest:
       type: object
       additionalProperties: false
@@ -8767,7 +8806,7 @@ components:
       properties:
         use:
           type: boolean
-          description: Has the nodes use the CA that was made.
+          description: Switches the nodes to the previously created CA.
     RotateCAResponse:
       type: object
       additionalProperties: false
@@ -8775,7 +8814,7 @@ components:
       properties:
         ca_certificate:
           type: string
-          description: The certificates that programs must trust, PEM.
+          description: The PEM CA certificates that clients must trust.
         next_step: { type: string }
     RotateMasterKeyRequest:
       type: object
@@ -8783,13 +8822,15 @@ components:
       properties:
         rotate_keys:
           type: boolean
-          description: Gives every context and named key a new version once the master key is active, or those of the tenant.
+          description: >-
+            Rotates every context and named key once the master key is active. If tenant is set, only that tenant's keys
+            are rotated.
         tenant:
           type: string
           maxLength: 64
           description: >-
-            The name or id of a tenant: the master key is its own, and no other tenant's keys are made under it. Without it the master key is
-            the cluster's.
+            The name or ID of a tenant that gets a dedicated master key. If omitted, the cluster's master key is
+            rotated.
         generation:
           type: integer
           minimum: 0
@@ -8803,7 +8844,7 @@ components:
       properties:
         lose_backups:
           type: boolean
-          description: Deletes it although there are backups that need it, or may.
+          description: Deletes the master key even if backups require it or might require it.
         delete_inherited:
           type: boolean
           description: Confirms the deletion of a master key that another cluster created, or may have.
@@ -8819,14 +8860,14 @@ components:
           type: integer
           minimum: 1
           maximum: 4294967295
-          description: The generation under which new keys are made, but for tenants with a master key of their own.
+          description: The generation used for new keys, except in tenants with a dedicated master key.
         generations:
           type: array
-          description: Oldest first.
+          description: Recent backup runs, oldest first.
           items: { $ref: "#/components/schemas/MasterKey" }
         next_step:
           type: string
-          description: What waits for a person, or for which node.
+          description: The required operator action, or the node that the rotation is waiting for.
     MasterKey:
       type: object
       description: One generation of the master key and the wrapping keys.
@@ -8836,40 +8877,42 @@ components:
         generation: { type: integer, minimum: 1, maximum: 4294967295 }
         kcv:
           type: string
-          description: The check value of the master key. It is absent until the key is made.
+          description: The key check value of the master key. Absent until the key is generated.
         tenant:
           type: string
-          description: The name of the tenant whose own it is. It is absent for the cluster's, and when the tenant was deleted.
+          description: >-
+            The name of the tenant that the key is dedicated to. Absent for a cluster master key or a deleted tenant.
         tenant_id:
           type: string
-          description: The id of that tenant.
+          description: The ID of the tenant that the key is dedicated to.
         protects:
           type: boolean
-          description: Whether new keys are made under it, of the cluster or of the tenant.
+          description: Whether new keys in the cluster or tenant are created under this generation.
         began_at: { type: string, format: date-time }
         active_at: { type: string, format: date-time }
         retired_at:
           type: string
           format: date-time
-          description: Since when the nodes delete it from their tokens. It is absent while it is kept.
+          description: >-
+            When the generation was retired and nodes began deleting it from their HSMs. Absent if it is not retired.
         abandoned:
           type: boolean
           description: Whether it was retired without being deleted. retired_at without active_at is a canceled rotation.
         key_versions:
           type: integer
           minimum: 0
-          description: How many key versions need it.
+          description: The number of key versions that depend on this generation.
         needed_by:
           type: array
           items: { $ref: "#/components/schemas/MasterKeyNeed" }
-          description: What needs it, counted by kind, key versions among that. It is absent when nothing does.
+          description: The dependent records, including key versions, counted by kind. Absent if there are none.
         nodes:
           type: array
           items: { $ref: "#/components/schemas/MasterKeyNode" }
         removed:
           type: array
           items: { type: string }
-          description: Nodes that were removed from the cluster and whose tokens may still have it.
+          description: Removed nodes whose HSMs may still hold this generation.
     MasterKeyNeed:
       type: object
       description: The number of records of one kind that need a master key.
@@ -8879,15 +8922,15 @@ components:
         what:
           type: string
           enum: [data-key, token-key, sealed-key, import, ca-key, node-ca-key, refresh-token, log, disk]
-          description: What kind of record it is.
+          description: The kind of record.
         state:
           type: string
           enum: [pre-activation, active, suspended, deactivated, compromised]
-          description: The state of key versions. It is absent for anything else.
+          description: The key version state. Absent for other kinds of record.
         count: { type: integer, minimum: 1 }
         ends:
           type: string
-          description: What has to happen until these records do not need the master key any more.
+          description: What must happen before these records stop depending on the master key.
     MasterKeyNode:
       type: object
       description: Whether a node's HSM holds the keys.
@@ -8899,14 +8942,14 @@ components:
         holds: { type: boolean }
         trouble:
           type: string
-          description: Why the keys do not come on.
+          description: Why the node has not received the keys.
     Settings:
       type: object
       additionalProperties: false
       required: [address_rate, subject_rate, context_rate, approvals, destroy_wait_days, revision]
       properties: &settings
-        address_rate: { $ref: "#/components/schemas/Rate", description: Per network address. }
-        subject_rate: { $ref: "#/components/schemas/Rate", description: Per application and user. }
+        address_rate: { $ref: "#/components/schemas/Rate", description: The rate limit per client address. }
+        subject_rate: { $ref: "#/components/schemas/Rate", description: The rate limit per application or user. }
         context_rate: { $ref: "#/components/schemas/Rate" }
         decrypt_budget:
           $ref: "#/components/schemas/Budget"
@@ -8914,11 +8957,11 @@ components:
         approvals:
           type: array
           items: { $ref: "#/components/schemas/ApprovalRule" }
-        destroy_wait_days: { type: integer, minimum: -2147483648, maximum: 2147483647, description: 0 means 7. }
+        destroy_wait_days: { type: integer, minimum: -2147483648, maximum: 2147483647, description: "The waiting period before a key version is destroyed, in days. 0 means 7." }
         passkey_roles:
           type: array
           items: { type: string, maxLength: 64 }
-          description: Roles whose people need a passkey. In a change, absent leaves them as they are.
+          description: The roles that require a passkey. If omitted from an update, the list is unchanged.
         revision: { type: integer, minimum: 0, maximum: 4294967295, description: The revision that a change is based on. }
     ChangeSettingsRequest:
       type: object
@@ -8936,7 +8979,7 @@ components:
         per_second: { type: integer, minimum: 0, maximum: 4294967295 }
         burst: { type: integer, minimum: 0, maximum: 4294967295 }
     Budget:
-      description: Records and bytes of plaintext in any window of so many seconds. 0 is no bound.
+      description: A limit on the records and plaintext bytes decrypted in a sliding window. 0 means no limit.
       type: object
       additionalProperties: false
       properties:
@@ -8949,7 +8992,7 @@ components:
       additionalProperties: false
       required: [act, approvers]
       properties:
-        act: { type: string, maxLength: 64, description: "key.destroy, tenant.delete or settings.change" }
+        act: { type: string, maxLength: 64, description: "The operation: key.destroy, tenant.delete or settings.change." }
         approvers: { type: integer, minimum: -2147483648, maximum: 2147483647 }
     ApprovalsResponse:
       type: object

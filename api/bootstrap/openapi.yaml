@@ -2,15 +2,18 @@ openapi: 3.1.0
 info:
   title: CryptoServe Appliance, a node that is closed
   version: "1"
-  summary: What a node answers while it has no keys, before its first run and while it is sealed.
+  summary: The API that a node serves before initial setup and while it is sealed.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
   description: |
-    A node without keys knows no users, so it answers those who have its setup code, which stands in `setup.json` of its data directory, for
-    root and the user of the node. The code is sent as a bearer token. It has 100 bits and holds for a day.
-    Browsers find pages for the first run at `/console`. All other paths are refused with status 503, and `/health/state` says what to do. The form of requests, answers and problems is that of
-    the API, of which `/openapi.yaml` of an open node is the document.
+    A node without keys cannot authenticate users, so requests use the setup code as a bearer token. The code is stored
+    in `setup.json` in the data directory, readable by root and the service account. It has 100 bits of entropy and is
+    valid for one day.
+
+    The setup pages for browsers are at `/console`. All other paths return 503, and `/health/state` reports the next
+    step. Requests, responses and errors follow the conventions of the main API, which a running node documents at
+    `/openapi.yaml`.
 servers:
   - url: /
 security:
@@ -19,8 +22,10 @@ paths:
   /api/v1/setup/check:
     post:
       operationId: checkFirstRun
-      summary: Tries the answers of a first run and keeps nothing
-      description: The token is logged in to once, ports are opened for a moment, and a file is written to each place for backups and removed.
+      summary: Validates the setup answers without applying them
+      description: >-
+        The node logs in to the HSM once, briefly binds its ports, and writes and deletes a test file in each backup
+        target.
       x-states: [unprovisioned]
       requestBody: &answers
         required: true
@@ -29,37 +34,37 @@ paths:
             schema: { $ref: "#/components/schemas/FirstRun" }
       responses:
         "200":
-          description: All answers can be taken.
+          description: All answers are valid.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/FirstRunCheck" }
         default: &problem
-          description: A problem. Status 400 names each answer that is wrong.
+          description: An error. Status 400 lists each invalid answer.
           content:
             application/problem+json: {}
   /api/v1/setup:
     get:
       operationId: setupPlace
-      summary: Tells about the machine, for those who are asked about it
+      summary: Returns host information for the setup questions
       x-states: [unprovisioned]
       responses:
         "200":
-          description: What the defaults of the questions come from.
+          description: The host information from which default answers are derived.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/SetupPlace" }
         default: *problem
     post:
       operationId: firstRun
-      summary: Makes the first node of a cluster
+      summary: Sets up the first node of a new cluster
       description: >-
-        Until it is confirmed nothing is kept: the same answers give the same record, and others begin again. It can take minutes, as some tokens
-        are slow to make keys.
+        The setup is provisional until it is confirmed. Repeating the same answers returns the same record, and
+        different answers restart the setup. The request can take minutes, because some HSMs generate keys slowly.
       x-states: [unprovisioned]
       requestBody: *answers
       responses:
         "200":
-          description: The record, which is not shown again once it is confirmed.
+          description: The setup record, which cannot be retrieved after confirmation.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/FirstRunRecord" }
@@ -67,7 +72,7 @@ paths:
   /api/v1/setup/confirm:
     post:
       operationId: confirmFirstRun
-      summary: Says that the record was kept; then the node serves
+      summary: Confirms that the setup record was saved and starts the node
       x-states: [unprovisioned]
       requestBody:
         required: true
@@ -76,7 +81,7 @@ paths:
             schema: { $ref: "#/components/schemas/ConfirmFirstRun" }
       responses:
         "200":
-          description: The node opens its API.
+          description: The node is starting its API.
           content:
             application/json:
               schema: { type: object, additionalProperties: false }
@@ -84,10 +89,10 @@ paths:
   /api/v1/setup/join:
     post:
       operationId: joinCluster
-      summary: Makes the node one of a cluster that there is
+      summary: Joins the node to an existing cluster
       description: >-
-        The first call begins. Each further one with the same invitation says how far it has come; an operator of the cluster compares the
-        fingerprint and approves. When the node has joined it opens its API.
+        The first request starts the join, and repeating it with the same invitation reports progress. A cluster
+        operator must verify the fingerprint and approve the join. The node then starts its API.
       x-states: [unprovisioned]
       requestBody:
         required: true
@@ -96,7 +101,7 @@ paths:
             schema: { $ref: "#/components/schemas/JoinCluster" }
       responses:
         "200":
-          description: How far it has come.
+          description: The join progress.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/JoinProgress" }
@@ -104,8 +109,8 @@ paths:
   /api/v1/unseal:
     post:
       operationId: unseal
-      summary: Opens the token; then the node serves
-      description: A token allows few wrong PINs in a row and then locks, so a refused one is never tried again.
+      summary: Logs in to the HSM and starts the node
+      description: A rejected PIN is never retried, because an HSM locks after a few consecutive wrong PINs.
       x-states: [sealed]
       requestBody:
         required: true
@@ -114,7 +119,7 @@ paths:
             schema: { $ref: "#/components/schemas/UnsealRequest" }
       responses:
         "200":
-          description: The node opens its API.
+          description: The node is starting its API.
           content:
             application/json:
               schema: { type: object, additionalProperties: false }
@@ -135,18 +140,18 @@ components:
         version: { type: integer, const: 1 }
         config:
           type: object
-          description: Settings of the node, with the names that they have in its configuration file. What that file says need not be here.
+          description: Node settings, named as in the configuration file. Settings already in that file can be omitted.
         owners:
           type: array
           minItems: 1
           uniqueItems: true
           items: { type: string, minLength: 1, maxLength: 64 }
-          description: The first people who manage the appliance. With one alone nobody can approve.
+          description: The initial owners of the appliance. Approvals require at least two.
         custodians:
           type: string
           description: >-
-            "3 of 5", or other numbers, for shares that the first run makes; the text of a ceremony.pem, whose shares custodians hold; or
-            "none, I accept the loss".
+            The custodian scheme: a threshold such as "3 of 5" to generate shares during setup, the contents of a
+            ceremony.pem whose shares the custodians already hold, or "none, I accept the loss".
     SetupPlace:
       type: object
       description: The facts about the host that the setup questions depend on.
@@ -158,10 +163,10 @@ components:
         said:
           type: array
           items: { type: string }
-          description: Settings that the configuration file of the node has, such as hsm.module.
+          description: The settings present in the node's configuration file, such as hsm.module.
     AnswerNotes:
       type: array
-      description: What a person should know about their answers.
+      description: Notes about the setup answers.
       items:
         type: object
         description: A remark about one of the setup answers.
@@ -186,9 +191,9 @@ components:
         name: { type: string }
         cluster: { type: string }
         made_at: { type: string, format: date-time }
-        server: { type: string, format: uri, description: Where programs reach the node. }
-        ca: { type: string, description: "The certificate that programs trust, PEM." }
-        master_kcv: { type: string, description: "The check value of the master key, hexadecimal." }
+        server: { type: string, format: uri, description: The address at which clients reach the node. }
+        ca: { type: string, description: The PEM CA certificate for clients to trust. }
+        master_kcv: { type: string, description: The key check value of the master key in hexadecimal. }
         fips: { type: string, enum: [disabled, preferred, enabled] }
         backups:
           type: array
@@ -202,7 +207,7 @@ components:
         shares:
           type: array
           items: { type: string }
-          description: The papers of the custodians, one for each, if the first run made them.
+          description: One printable share per custodian, if shares were generated during setup.
         owners:
           type: array
           items:
@@ -212,8 +217,8 @@ components:
             required: [name, password]
             properties:
               name: { type: string }
-              password: { type: string, description: To be changed at the first sign-in. }
-        invitation: { type: string, description: Lets the next node join. Absent without a cluster port. }
+              password: { type: string, description: "The initial password, to be changed at the first sign-in." }
+        invitation: { type: string, description: An invitation for the next node to join. Absent if there is no cluster port. }
         invitation_ends: { type: string, format: date-time }
         notes: { $ref: "#/components/schemas/AnswerNotes" }
     ConfirmFirstRun:
@@ -221,29 +226,31 @@ components:
       additionalProperties: false
       required: [node]
       properties:
-        node: { type: string, description: As the record names it. }
+        node: { type: string, description: The node ID from the setup record. }
         cluster:
           type: string
-          description: As the record names it. With it a record is refused after which the node was made anew.
+          description: >-
+            The cluster ID from the setup record. If set, confirmation fails when the setup has been restarted since
+            that record was issued.
     JoinCluster:
       type: object
       additionalProperties: false
       required: [version, code]
       properties:
         version: { type: integer, const: 1 }
-        config: { type: object, description: As in FirstRun. }
-        code: { type: string, description: "What 'cryptoserve cluster invite' prints." }
-        method: { type: string, enum: [wrap, shared, preloaded], description: How the keys come into the token; absent is wrap. }
+        config: { type: object, description: "Node settings, as in FirstRun." }
+        code: { type: string, description: The join code printed by 'cryptoserve cluster invite'. }
+        method: { type: string, enum: [wrap, shared, preloaded], description: How the node's HSM obtains the cluster keys. The default is wrap. }
     JoinProgress:
       type: object
       additionalProperties: false
       required: [state]
       properties:
         state: { type: string, enum: [asking, waiting, joined] }
-        join: { type: string, description: "The join that an operator approves, together with the fingerprint." }
+        join: { type: string, description: "The ID of the join request, which an operator approves together with the fingerprint." }
         fingerprint: { type: string }
     UnsealRequest:
       type: object
       additionalProperties: false
       properties:
-        pin: { type: string, description: The PIN of the token. Absent is the one that the node has in a file or a credential. }
+        pin: { type: string, description: "The HSM PIN. If omitted, the node uses its configured PIN file or credential." }
