@@ -18,7 +18,6 @@ const (
 	invitationsPath = "/api/v1/invitations"
 )
 
-// accountRoutes are the routes of accounts.
 func accountRoutes(l Limits) []route {
 	user := usersPath + "/:user"
 	return append(append(signInRoutes(l), passkeyRoutes(l)...),
@@ -54,7 +53,7 @@ func wireUser(u *directory.User) wire.User {
 	return out
 }
 
-// parseRoles returns the role names of a body. The engine validates them.
+// parseRoles converts role names without checking them. The engine validates them.
 func parseRoles(names []string) []directory.Role {
 	roles := make([]directory.Role, 0, len(names))
 	for _, name := range names {
@@ -106,7 +105,7 @@ var changePasswordFields = []codec.Field{
 	{Name: "new", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
 }
 
-// changePassword keeps the passwords in memory that is overwritten.
+// changePassword decodes the passwords into buffers that are zeroized after the request.
 func (s *Server) changePassword(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, changePasswordFields); err != nil {
 		return err
@@ -139,7 +138,7 @@ func (x *exchange) respondUser(u *directory.User, err error) error {
 	switch {
 	case err != nil:
 		return err
-	case u == nil: // gone since
+	case u == nil: // deleted concurrently
 		return errUserNotFound
 	}
 	return x.respond(wireUser(u))

@@ -12,7 +12,6 @@ import (
 
 const applicationsPath = "/api/v1/applications"
 
-// applicationRoutes are the routes of applications.
 func applicationRoutes(l Limits) []route {
 	one := applicationsPath + "/:application"
 	register := withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath+"/sdk/register",
@@ -67,7 +66,7 @@ func wireApplication(a *directory.Application) wire.Application {
 	return out
 }
 
-// parseGrants reads grants. What they may be is the engine's decision.
+// parseGrants converts grants without checking them. The engine validates them.
 func parseGrants(list []wire.Grant) []directory.Grant {
 	grants := make([]directory.Grant, 0, len(list))
 	for _, g := range list {

@@ -21,7 +21,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// parseApplicationKey reads the credential of an application that keeps its own key.
+// parseApplicationKey parses the credential of an application that holds its own private key.
 func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
 	var key iam.ApplicationKey
 	if in.PublicKey != "" {
@@ -47,7 +47,7 @@ func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
 	return key, nil
 }
 
-// parseKeyProofs reads certificate requests in PEM, each signed by the key in it.
+// parseKeyProofs parses PEM certificate requests and verifies their self-signatures.
 func parseKeyProofs(text string) (proofs []iam.KeyProof, problem string) {
 	for rest := []byte(strings.TrimSpace(text)); len(rest) > 0; rest = bytes.TrimSpace(rest) {
 		var block *pem.Block
@@ -72,8 +72,7 @@ func parseKeyProofs(text string) (proofs []iam.KeyProof, problem string) {
 	return proofs, ""
 }
 
-// parseEd25519Key reads a public key: SubjectPublicKeyInfo in PEM (RFC 8410), or standard base64 of the 32 bytes (RFC
-// 8032).
+// parseEd25519Key parses a PEM SubjectPublicKeyInfo (RFC 8410) or a 32-byte key in standard base64 (RFC 8032).
 func parseEd25519Key(text string) (ed25519.PublicKey, bool) {
 	if !strings.HasPrefix(text, "-----") {
 		raw, err := base64.StdEncoding.Strict().DecodeString(text)
@@ -91,7 +90,7 @@ func parseEd25519Key(text string) (ed25519.PublicKey, bool) {
 	return public, ok
 }
 
-// parseClientCertificate reads a certificate in PEM, or says what is wrong with it.
+// parseClientCertificate parses a PEM certificate. If the certificate is unacceptable, problem describes why.
 func parseClientCertificate(text string) (certificate *x509.Certificate, problem string) {
 	block, rest := pem.Decode([]byte(text))
 	if block == nil || block.Type != "CERTIFICATE" || len(strings.TrimSpace(string(rest))) != 0 {
@@ -141,7 +140,7 @@ func (s *Server) getApplicationTokens(x *exchange) error {
 	return x.respond(resp)
 }
 
-// rotateTokens takes no body for an application whose key is kept here.
+// rotateTokens rotates an application's signing key. The body is needed only if the application holds its own key.
 func (s *Server) rotateTokens(x *exchange, in *wire.ApplicationKey) error {
 	key, err := parseApplicationKey(in)
 	if err != nil {
@@ -188,7 +187,7 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 	return x.respond(resp)
 }
 
-// grantedContexts returns the contexts that an application may use, in order of name.
+// grantedContexts returns the sorted names of the contexts that an application may use.
 func grantedContexts(app *directory.Application) []string {
 	names := make([]string, 0, len(app.Grants))
 	for _, g := range app.Grants {
@@ -198,7 +197,7 @@ func grantedContexts(app *directory.Application) []string {
 	return names
 }
 
-// verifyToken verifies an access token. Those of other tenants are reported as invalid.
+// verifyToken verifies an access token. Tokens from other tenants are reported as invalid.
 func (s *Server) verifyToken(x *exchange, in *wire.TokenVerifyRequest) error {
 	verified, err := s.config.Auth.Verify(in.AccessToken)
 	if err != nil {
@@ -220,7 +219,7 @@ func (s *Server) verifyToken(x *exchange, in *wire.TokenVerifyRequest) error {
 	})
 }
 
-// revokeToken revokes the token that the caller presents (RFC 7009). An unknown token gets the same answer.
+// revokeToken revokes the token that the caller presents (RFC 7009). The response is the same for an unknown token.
 func (s *Server) revokeToken(x *exchange, in *wire.TokenRevokeRequest) error {
 	return x.respondEmpty(s.config.Tokens.Revoke(x.r.Context(), &x.call, in.Token))
 }
@@ -229,7 +228,7 @@ var refreshFields = []codec.Field{
 	{Name: "refresh_token", Kind: codec.Text, Required: true, Max: auth.MaxTokenBytes},
 }
 
-// refreshToken takes a refresh token, which is the credential, and gives new tokens.
+// refreshToken exchanges a refresh token for new tokens. The refresh token is the request's only credential.
 func (s *Server) refreshToken(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, refreshFields); err != nil {
 		return err

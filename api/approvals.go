@@ -9,7 +9,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// wireApproval shows a request for approval. One that nobody decided in time is still pending in the records.
+// wireApproval converts an approval request. An expired request is still stored as pending, so expiry is computed from
+// now.
 func wireApproval(a *directory.Approval, now time.Time) wire.Approval {
 	out := wire.Approval{
 		ID: a.ID, Act: string(a.Act), Resource: a.Resource, State: a.State.String(), Required: int(a.Required),
@@ -60,7 +61,6 @@ func decideApproval(approve bool) handler {
 	})
 }
 
-// cancelApproval takes no body, or an empty object.
 func (s *Server) cancelApproval(x *exchange) error {
 	return x.respondApproval(s.config.Engine.CancelApproval(x.r.Context(), &x.call, x.params.ByName("approval")))
 }

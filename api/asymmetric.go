@@ -5,7 +5,7 @@ import (
 	"cryptoserve/engine"
 )
 
-// Encapsulation, agreement and encryption with key objects.
+// Handlers for key encapsulation, key agreement and encryption with named keys.
 
 func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
 	res, err := s.config.Engine.Encapsulate(x.r.Context(), &x.call, in.Key)

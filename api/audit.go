@@ -101,7 +101,7 @@ func (s *Server) listAuditLogs(x *exchange) error {
 	return x.respond(resp)
 }
 
-// ndjson is JSON with a value on each line, for which no media type is registered.
+// ndjson is the media type for newline-delimited JSON, which has no registered type.
 var ndjson = []string{"application/x-ndjson"}
 
 func (s *Server) getAuditLines(x *exchange) error {
@@ -124,7 +124,6 @@ func (s *Server) getAuditLines(x *exchange) error {
 	return nil
 }
 
-// parseAuditSearch reads the query of a search.
 func parseAuditSearch(raw string) (*auditquery.SearchRequest, error) {
 	w := new(auditquery.SearchRequest)
 	return w, parseQuery(raw, &queryParams{

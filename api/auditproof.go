@@ -14,8 +14,8 @@ func auditProofRoutes(l Limits) []route {
 
 var textPlain = []string{"text/plain; charset=utf-8"}
 
-// getInclusionProof returns a proof in the format of c2sp.org/tlog-proof. The path ends with the receipt as the header
-// Audit-Receipt has it.
+// getInclusionProof returns a proof in the c2sp.org/tlog-proof format. The path ends with the value of an Audit-Receipt
+// header.
 func (s *Server) getInclusionProof(x *exchange) error {
 	receipt := x.params.ByName("node") + "/" + x.params.ByName("sequence") + "/" + x.params.ByName("hash")
 	proof, err := s.config.Engine.ProveRecord(x.r.Context(), &x.call, receipt)
@@ -46,6 +46,6 @@ func (s *Server) getAuditFile(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	x.contentType, x.out, x.outShared = applicationOctetStream, file, true // the node may keep it
+	x.contentType, x.out, x.outShared = applicationOctetStream, file, true // the node may cache file
 	return nil
 }

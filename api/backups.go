@@ -15,11 +15,10 @@ import (
 const (
 	backupsPath        = "/api/v1/backups"
 	backupSchedulePath = "/api/v1/backup-schedule"
-	// backupTimeout bounds what walks the whole state. It stands for the timeouts of the connection too.
+	// backupTimeout limits operations that read or write the entire state. It also replaces the connection timeouts.
 	backupTimeout = 30 * time.Minute
 )
 
-// backupRoutes are the routes of backups.
 func backupRoutes(l Limits) []route {
 	list := withBackupTimeout(getRoute(l, backupsPath, rbac.ListBackups, (*Server).listBackups))
 	return []route{
@@ -46,7 +45,7 @@ func withBackupTimeout(r route) route {
 	r.timeout = backupTimeout
 	r.handle = func(s *Server, x *exchange) error {
 		control, end := http.NewResponseController(x.w), time.Now().Add(backupTimeout)
-		// Errors come from writers of tests, which have no deadlines.
+		// Only test response writers, which do not support deadlines, return errors here.
 		_ = control.SetReadDeadline(end)
 		_ = control.SetWriteDeadline(end.Add(time.Minute))
 		return handle(s, x)
@@ -139,12 +138,12 @@ func (s *Server) createBackup(x *exchange, in *wire.CreateBackupRequest) error {
 	return x.respond(resp)
 }
 
-// downloadBackup streams a backup file. Whether it is whole stands behind it, as with streams.
+// downloadBackup streams a backup file. As with other streams, a trailer marks the response as complete.
 func (s *Server) downloadBackup(x *exchange) error {
 	if !x.r.ProtoAtLeast(1, 1) {
 		return errStreamOverHTTP10
 	}
-	if err := x.readBody(); err != nil { // there is none
+	if err := x.readBody(); err != nil { // rejects any request body
 		return err
 	}
 	release, err := x.acquireStreamSlot()

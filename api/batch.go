@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// frameOverhead is what a frame is usually longer than its plaintext.
+// frameOverhead is the typical size difference between a frame and its plaintext.
 const frameOverhead = 320
 
 func (s *Server) encryptBatch(x *exchange) error {
@@ -29,8 +29,8 @@ func (s *Server) rewrapBatch(x *exchange) error {
 	return x.runBatch(codec.BatchDecryptFields, 0, s.config.Engine.RewrapBatch, (*exchange).respondCiphertexts)
 }
 
-// runBatch reads a batch, has an operation done on it and appends the answer. overhead is what a result is longer than
-// its item.
+// runBatch decodes a batch, calls operate and writes the response with resp. overhead is the expected number of bytes
+// by which a result exceeds its input item.
 func (x *exchange) runBatch(
 	fields []codec.Field, overhead int,
 	operate func(context.Context, *usecase.Call, *engine.BatchRequest) (engine.BatchResult, error),
@@ -58,11 +58,11 @@ func (x *exchange) runBatch(
 	return nil
 }
 
-// respondCiphertexts writes a wire.BatchEncryptResponse. Like all answers with data it is made by hand, and tests hold
-// it equal to what its wire type encodes to.
+// respondCiphertexts writes a wire.BatchEncryptResponse. Like all data responses it is encoded manually; tests check
+// that the output matches the wire type's encoding.
 func (x *exchange) respondCiphertexts(res *engine.BatchResult) {
 	out := x.beginBatch(res)
-	var same *engine.BatchItemResult // an item whose answer ended with tail; the next one usually ends so too
+	var same *engine.BatchItemResult // the item that tail was built for; consecutive items usually share it
 	var tail []byte
 	var failure itemErrorCache
 	for i := range res.Items {
@@ -118,13 +118,13 @@ func (x *exchange) respondPlaintexts(res *engine.BatchResult) {
 	x.out = append(appendCounts(out, res), '}')
 }
 
-// itemOverhead is room for all of an item in an answer but its data, its reference and the text of its error.
+// itemOverhead is the space reserved for a response item, excluding its data, reference and error text.
 const itemOverhead = 256
 
 // maxEscapeBytes is the maximum length of one byte after JSON escaping.
 const maxEscapeBytes = 6
 
-// beginBatch makes room for the answer, so that it is seldom moved.
+// beginBatch starts a batch response in a buffer sized to make reallocation rare.
 func (x *exchange) beginBatch(res *engine.BatchResult) []byte {
 	size := responseOverhead
 	for i := range res.Items {
@@ -133,8 +133,8 @@ func (x *exchange) beginBatch(res *engine.BatchResult) []byte {
 	return append(codec.Grow(x.out, size), `{"results":[`...)
 }
 
-// beginItem makes sure of the room for an item, so that no plaintext is left behind where an answer moved away from,
-// and begins it.
+// beginItem starts a response item. It grows the buffer with codec.Extend first, because a reallocation by append would
+// leave plaintext in the old buffer.
 func (x *exchange) beginItem(out []byte, item *engine.BatchItemResult, i int) []byte {
 	out = codec.Extend(out,
 		itemOverhead+codec.Base64.EncodedLen(len(item.Data))+maxEscapeBytes*len(x.decoder.References[i].Text))
@@ -158,7 +158,7 @@ type itemErrorCache struct {
 	text []byte
 }
 
-// append appends why an item failed, as a problem would tell it, and ends the item.
+// append appends an item's error, with the same code and detail as a problem document, and closes the item.
 func (f *itemErrorCache) append(out []byte, err error) []byte {
 	e, ok := err.(*fault.Error) //nolint:errorlint // only the very same error has the same text for sure
 	if !ok || e != f.err {

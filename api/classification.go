@@ -5,7 +5,7 @@ import (
 	"cryptoserve/engine/record/classify"
 )
 
-// parseLayers converts the data classification of a request. Whether the words are known is the engine's decision.
+// parseLayers converts a request's data classification. The engine validates the values.
 func parseLayers(in *wire.Layers) *classify.Layers {
 	if in == nil {
 		return nil

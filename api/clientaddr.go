@@ -9,11 +9,11 @@ import (
 	"github.com/realclientip/realclientip-go"
 )
 
-// forwardedFor is the header in which proxies say whom they speak for, each at the end of the list.
+// forwardedFor is the header to which each proxy appends the address of its client.
 const forwardedFor = "X-Forwarded-For"
 
-// clientAddress returns the network address of the client: of the peer of the connection, or, if that is a proxy that
-// the configuration names, the last address before the proxies. What others say in the header is ignored.
+// clientAddress returns the client's network address. This is the connection's peer, unless the peer is a trusted
+// proxy, in which case it is the rightmost untrusted address in X-Forwarded-For. The header is ignored for other peers.
 func (s *Server) clientAddress(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {

@@ -30,11 +30,10 @@ const (
 	quantile50 = 0.5
 )
 
-// clusterRoutes are the routes of the cluster.
 func clusterRoutes(l Limits) []route {
 	approve := writeRoute(l, http.MethodPost, joinsPath+"/:join/approve", rbac.DecideJoin,
 		withBody((*Server).approveJoin))
-	approve.timeout = l.KeyTimeout // the token wraps its keys, and the security officer signs in for it
+	approve.timeout = l.KeyTimeout // wrapping the keys in the HSM needs a security officer login
 	return []route{
 		getRoute(l, clusterPath, rbac.ReadCluster, (*Server).getCluster),
 		withSecretResponse(writeRoute(l, http.MethodPost, joinInvitationsPath, rbac.InviteMember,
@@ -119,7 +118,7 @@ func (s *Server) getCluster(x *exchange) error {
 			})
 		}
 		if n := m.Status; n != nil {
-			one.Program = cmp.Or(n.Program, one.Program) // what a node says itself is newer than its record
+			one.Program = cmp.Or(n.Program, one.Program) // a node's own report is newer than its record
 			one.Now = &wire.MemberState{
 				Reachable: n.Reachable, Healthy: n.Healthy, Reason: n.Reason, Leader: n.ID == status.Leader,
 				Voter: n.Voter, Applied: n.Applied, LastIndex: n.LastIndex, Term: n.Term, LeaseMS: n.Lease,
@@ -209,7 +208,6 @@ func (s *Server) approveJoin(x *exchange, in *wire.ApproveJoinRequest) error {
 		in.Fingerprint))
 }
 
-// denyJoin takes no body, or an empty object.
 func (s *Server) denyJoin(x *exchange) error {
 	return respondAs(x, wireJoin)(s.config.Engine.DenyJoin(x.r.Context(), &x.call, x.params.ByName("join")))
 }

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/crypto/kdf"
 )
 
-// What follows uses no key of the appliance: it computes with what the request holds.
+// The handlers in this file operate only on request data and use no stored keys.
 
 func (s *Server) hash(x *exchange, in *wire.HashRequest) error {
 	res, err := s.config.Engine.Hash(x.r.Context(), &x.call, in.Algorithm, in.Data, in.OutputBytes)
@@ -57,8 +57,8 @@ func (s *Server) random(x *exchange, in *wire.RandomRequest) error {
 // maxPasswordHashBytes is the maximum length of an encoded password hash.
 const maxPasswordHashBytes = 1 << 10
 
-// The fields of the password bodies, and their places. The shapes are wire.PasswordHashRequest and
-// wire.PasswordVerifyRequest, whose strings nobody could overwrite.
+// Field indexes for password requests. The bodies have the shape of wire.PasswordHashRequest and
+// wire.PasswordVerifyRequest, but those types are not used because Go strings cannot be zeroized.
 const (
 	passwordField = iota
 	passwordAlgorithmField

@@ -55,8 +55,7 @@ func (s *Server) createContext(x *exchange, in *wire.CreateContextRequest) error
 	return x.respond(resp)
 }
 
-// parseContextSpec converts a request to create a context. What the names and numbers mean together is the engine's
-// decision.
+// parseContextSpec converts a request to create a context. The engine validates the combination of values.
 func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error) {
 	spec := engine.ContextSpec{
 		Name: in.Name, Description: in.Description, Algorithm: algs.Canonical(in.Algorithm),
@@ -98,7 +97,6 @@ func parseClientKeySeconds(spec *engine.ContextSpec, seconds int) error {
 	return nil
 }
 
-// rotateContext takes no body, or an empty object.
 func (s *Server) rotateContext(x *exchange) error {
 	res, err := s.config.Engine.RotateContext(x.r.Context(), &x.call, x.params.ByName("context"))
 	if err != nil {
@@ -197,8 +195,7 @@ func parseFormatAndRotation(spec *engine.ContextSpec, format int, days *int) err
 	return nil
 }
 
-// parseAlgorithmPolicy converts a context's algorithm policy. What the names and numbers mean together is the engine's
-// decision.
+// parseAlgorithmPolicy converts a context's algorithm policy. The engine validates the combination of values.
 func parseAlgorithmPolicy(spec *engine.ContextSpec, p *wire.AlgorithmPolicy) error {
 	if p == nil {
 		return nil

@@ -24,7 +24,7 @@ func formatOptionalTime(unix int64) string {
 	return formatUnixMilli(unix)
 }
 
-// parseTime reads a time in a field of a body.
+// parseTime parses the RFC 3339 value of a request field.
 func parseTime(field, text string) (time.Time, error) {
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
@@ -42,7 +42,7 @@ func toStrings[T ~string](list []T) []string {
 	return out
 }
 
-// nonNil returns a list that is never null.
+// nonNil returns list, or an empty slice if list is nil.
 func nonNil(list []string) []string {
 	if list == nil {
 		return []string{}

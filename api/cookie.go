@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// sessionCookie holds the token of a browser's session. The prefix makes browsers refuse one that another host or plain
-// HTTP set (RFC 6265bis section 4.1.3.2).
+// sessionCookie holds a browser's session token. The __Host- prefix makes browsers reject the cookie if it was set by
+// another host or over plain HTTP (RFC 6265bis section 4.1.3.2).
 const sessionCookie = "__Host-session"
 
 // setSessionCookie sets the session cookie, or clears it if the token is empty.
@@ -26,8 +26,8 @@ func (x *exchange) setSessionCookie(token string, expires time.Time) {
 	})
 }
 
-// authenticateBrowser returns the user whose session the browser's cookie is. It holds for what a page of this node
-// asks for: a page of another site makes the browser send the cookie too.
+// authenticateBrowser authenticates a request by its session cookie. It also checks the origin, because browsers attach
+// the cookie to cross-site requests.
 func (x *exchange) authenticateBrowser() (*rbac.Subject, error) {
 	cookies := x.r.CookiesNamed(sessionCookie)
 	if len(cookies) != 1 || !strings.HasPrefix(cookies[0].Value, auth.SessionPrefix) {
@@ -44,8 +44,8 @@ func (x *exchange) authenticateBrowser() (*rbac.Subject, error) {
 // application.
 const upstreamSDKCookie = "access_token"
 
-// hasSDKCookie reports whether a program brings that cookie. A browser never sends it: this node sets no such cookie,
-// and one that another host has set for it would come with one of the header fields that only browsers send.
+// hasSDKCookie reports whether a non-browser client sent upstreamSDKCookie. This node never sets that cookie, and a
+// browser that received it from another host would also send Origin or Sec-Fetch-Site.
 func (x *exchange) hasSDKCookie() bool {
 	h := x.r.Header
 	return len(h["Origin"]) == 0 && len(h["Sec-Fetch-Site"]) == 0 && len(x.r.CookiesNamed(upstreamSDKCookie)) > 0
@@ -59,8 +59,8 @@ func (x *exchange) authenticateSDK() (*rbac.Subject, error) {
 	return x.server.config.Auth.Authenticate("Bearer " + cookies[0].Value)
 }
 
-// checkSameOrigin refuses a request that changes something and that a browser sends for a page of another site.
-// Programs send neither Sec-Fetch-Site nor Origin, and pass.
+// checkSameOrigin rejects cross-origin browser requests that can change state. Non-browser clients send neither
+// Sec-Fetch-Site nor Origin and are allowed.
 func (x *exchange) checkSameOrigin() error {
 	if x.server.origins.Check(x.r) != nil {
 		return problem.ErrCrossOrigin

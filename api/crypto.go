@@ -12,8 +12,8 @@ import (
 // not reallocated.
 const responseOverhead = 1 << 10
 
-// The answers of encrypt, decrypt and of batches are appended by hand: they are most of what this server does, and
-// their base64 goes straight to where it is sent from. Tests hold them equal to what wire's types encode to.
+// Encrypt, decrypt and batch responses are encoded manually because they are the hot path: base64 is written directly
+// into the output buffer. Tests check that the output matches the encoding of the wire types.
 
 func (s *Server) encrypt(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, codec.EncryptFields); err != nil {
@@ -53,7 +53,7 @@ func (x *exchange) respondCiphertext(res *engine.EncryptResult) {
 	x.out = append(codec.AppendStrings(out, res.Warnings), '}')
 }
 
-// rewrap takes what decrypt takes and answers as encrypt does.
+// rewrap accepts a decrypt request and returns an encrypt response.
 func (s *Server) rewrap(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, codec.DecryptFields); err != nil {
 		return err

@@ -1,35 +1,35 @@
-// Package api serves the appliance to programs over HTTPS: it is the only package that knows HTTP for them.
+// Package api implements the appliance's REST API over HTTPS.
 //
-// A request goes through one path, the same for each row of the route table (routes.go):
+// Every route in the route table (routes.go) uses the same pipeline:
 //
-//	router -> request id, source -> subject (api/auth) -> body, within its limit -> strict JSON -> engine -> answer
+//	router -> request ID, source -> subject (api/auth) -> size-limited body -> strict JSON -> engine -> response
 //
-// Package internal/codec decodes JSON, by hand for the most frequent bodies and into the types of package wire for the
-// rest, with the same strictness and the same errors. Package internal/conn has the connection plumbing, and package
-// bootstrap serves a node that is unprovisioned or sealed.
+// Package internal/codec decodes JSON, using field tables for the most frequent bodies and the types of package wire
+// for the rest, with the same strictness and errors. Package internal/conn manages connections, and package bootstrap
+// serves a node that is unprovisioned or sealed.
 //
-// Package engine decides and writes the audit record of the operation. A request that is refused before it gets there
-// is recorded through Engine.Refuse, so that each request to an audited route has its record before its answer leaves.
-// Every failure becomes one application/problem+json body by one table (package internal/problem).
+// Package engine authorizes each operation and writes its audit record. A request that fails before it reaches the
+// engine is recorded through Engine.Reject, so every request to an audited route is recorded before its response is
+// sent. Package internal/problem maps every error to an application/problem+json document.
 //
 // # Buffers
 //
-// All memory of a request comes from one pooled exchange: the body, the decoded byte strings, the engine's result and
-// the answer. What was secret in it is overwritten before it goes back, and buffers that grew large are left to the
-// collector. Copies inside net/http and crypto/tls are out of reach.
+// A pooled exchange owns all of a request's memory: the body, the decoded byte strings, the engine's result and the
+// response. Secrets are zeroized before the exchange returns to the pool, and large buffers are not retained with it.
+// Copies inside net/http and crypto/tls cannot be zeroized.
 //
 // # Streams
 //
-// A stream (streams.go) has no body in memory: the engine reads from the connection and writes to it, a segment at a
-// time. Its limits are how many run at once and how long each may stand still, in the place of the timeouts of a whole
-// request. An error before the answer has begun is a problem like any other; after that the connection is broken off,
-// and the trailer that tells a whole answer is missing.
+// A stream (streams.go) is not buffered in memory: the engine reads from and writes to the connection one segment at a
+// time. A concurrency limit and an idle timeout replace the per-request timeouts. An error before the response starts
+// is returned as a problem document. A later error aborts the connection without sending the completion trailer.
 //
 // # Shutdown
 //
-// Server.Shutdown first tells everybody: /health/ready answers 503 and each answer closes its connection. Then it stops
-// accepting, gives idle connections a moment to bring a last request, and waits for what is running.
+// Server.Shutdown first starts draining: /health/ready returns 503 and each response closes its connection. It then
+// stops accepting connections, gives idle connections a short grace period for a final request, and waits for in-flight
+// requests.
 //
-// Requests that net/http itself refuses, such as one with headers above the limit, are answered by it in plain text and
-// leave no audit record: they never become a request.
+// Requests that net/http rejects itself, such as those with oversized headers, never reach a handler. They get a plain
+// text response and no audit record.
 package api

@@ -22,7 +22,8 @@ import (
 
 var connectionClose = []string{"close"}
 
-// exchange is one request and its answer, with all the memory they need. It belongs to one goroutine and is pooled.
+// exchange holds the state and buffers of one request and its response. It is pooled and used by one goroutine at a
+// time.
 type exchange struct {
 	server *Server
 	w      http.ResponseWriter
@@ -33,34 +34,34 @@ type exchange struct {
 
 	body    []byte // the request's body
 	decoder codec.Decoder
-	result  []byte // what the engine appends its result to
+	result  []byte // destination buffer for the engine's result
 	encrypt engine.EncryptRequest
 	decrypt engine.DecryptRequest
 	batch   engine.BatchRequest
 
-	transfer   *transfer // of a stream that is running
-	bodyUnread bool      // there is a body that was not read to its end
-	outShared  bool      // out is a document that all answers share
+	transfer   *transfer // set while a stream is running
+	bodyUnread bool      // the request body was not fully read
+	outShared  bool      // out is shared between responses and must not be modified
 
-	reservation   quota.Hold   // what the request holds of Server.memory
-	reservedBytes int64        // bytes of the body that are counted there
+	reservation   quota.Hold   // the request's share of Server.memory
+	reservedBytes int64        // body bytes included in reservation
 	interrupter   *interrupter // nil until the request has to wait for its client
 
-	listStarted      bool // a long list is on its way
-	hasListSlot      bool // one of Server.listSlots is taken
-	connBusy         bool // the node works for the request: setBusy
-	hasAnonymousSlot bool // one of Server.anonymousSlots is taken
+	listStarted      bool // part of a long list has been sent
+	hasListSlot      bool // holds one of Server.listSlots
+	connBusy         bool // see setBusy
+	hasAnonymousSlot bool // holds one of Server.anonymousSlots
 
 	status      int
 	contentType []string
-	out         []byte // the answer's body
-	problemCode string // code of the problem in the answer, if it is one
-	err         error  // why, for the log
+	out         []byte // the response body
+	problemCode string // the error code of the response, if any
+	err         error  // the cause of the error, for logging
 	responded   bool
-	reusable    bool // nothing holds the memory any more, which is not sure after a panic
+	reusable    bool // false after a panic, when the buffers may still be referenced
 }
 
-// serve answers one request.
+// serve handles one request.
 func (s *Server) serve(row *route, w http.ResponseWriter, r *http.Request, p httprouter.Params) {
 	if row.stream != nil && isStream(r.Header) {
 		row = row.stream
@@ -73,7 +74,7 @@ func (s *Server) serve(row *route, w http.ResponseWriter, r *http.Request, p htt
 	x.call.Source = s.clientAddress(r)
 	x.call.UserAgent = r.UserAgent()
 	x.reusable, x.bodyUnread = true, r.ContentLength != 0
-	// A panic beyond run ends the connection and nothing else: what is held comes back.
+	// A panic outside run only closes the connection, so release resources with defer.
 	defer x.finish()
 
 	err := x.run()
@@ -103,7 +104,8 @@ func (x *exchange) finish() {
 	}
 }
 
-// run does everything up to the answer. A panic becomes an error of kind Internal.
+// run authenticates and handles the request, but does not write the buffered response. It converts a panic to an error
+// of kind Internal.
 func (x *exchange) run() (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -112,7 +114,7 @@ func (x *exchange) run() (err error) {
 		}
 	}()
 	if !x.hasCredential() {
-		if x.r.ProtoMajor > 1 { // a connection has many
+		if x.r.ProtoMajor > 1 { // HTTP/2 multiplexes many requests on one connection
 			if err := x.reserveRequest(); err != nil {
 				return err
 			}
@@ -131,7 +133,7 @@ func (x *exchange) run() (err error) {
 			return err
 		}
 	}
-	if x.route.audited() && !x.reservation.Acquired() { // a probe holds next to nothing, and must not fail because of others
+	if x.route.audited() && !x.reservation.Acquired() { // health probes use little memory and must not fail under load
 		if err := x.reserveRequest(); err != nil {
 			return err
 		}
@@ -144,7 +146,7 @@ func (x *exchange) run() (err error) {
 			return err
 		}
 	}
-	if !x.route.streams { // a stream that stands still waits for its client
+	if !x.route.streams { // a stream may be waiting for its client, so it is not marked busy
 		x.setBusy(true)
 		defer x.setBusy(false)
 	}
@@ -161,7 +163,7 @@ func (x *exchange) run() (err error) {
 			return err
 		}
 	}
-	if x.route.audited() { // it may wait for others
+	if x.route.audited() { // the handler may block
 		x.releaseAnonymousSlot()
 	}
 	return x.route.handle(x.server, x)
@@ -172,9 +174,9 @@ func (x *exchange) hasCredential() bool {
 	return len(h["Authorization"]) > 0 || len(h["Cookie"]) > 0 || x.r.TLS != nil && len(x.r.TLS.PeerCertificates) > 0
 }
 
-// acquireAnonymousSlot limits how many requests without a credential use the CPU concurrently. A thousand of them at
-// once would keep everybody else waiting for theirs. The turn ends with releaseAnonymousSlot, and before anything that
-// waits.
+// acquireAnonymousSlot limits how many requests without credentials use the CPU concurrently, so that a flood of them
+// cannot starve authenticated requests. The slot must be released with releaseAnonymousSlot before any blocking
+// operation.
 func (x *exchange) acquireAnonymousSlot() {
 	x.server.anonymousSlots <- struct{}{}
 	x.hasAnonymousSlot = true
@@ -187,8 +189,8 @@ func (x *exchange) releaseAnonymousSlot() {
 	}
 }
 
-// authenticate returns who makes the request. A credential may have been made on another node a moment ago: one that is
-// not known is looked up once more.
+// authenticate returns the request's subject. An unknown credential is looked up a second time, because another node
+// may have just created it.
 func (x *exchange) authenticate() (*rbac.Subject, error) {
 	subject, err := x.verifyCredential()
 	if !auth.IsUnknownCredential(err) {
@@ -209,24 +211,24 @@ func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 	case len(values) == 0 && len(x.r.CookiesNamed(sessionCookie)) > 0:
 		return x.authenticateBrowser()
 	case len(values) == 0 && x.r.TLS != nil && len(x.r.TLS.PeerCertificates) > 0:
-		// Any page can make a browser send its certificate.
+		// Browsers also present client certificates on cross-site requests.
 		if err := x.checkSameOrigin(); err != nil {
 			return nil, err
 		}
 		return x.server.config.Auth.Certificate(x.r.TLS.PeerCertificates[0])
 	}
 	if len(values) != 1 {
-		// None, or several that a proxy and this node could read differently.
+		// The header is missing, or is repeated, which a proxy and this node could interpret differently.
 		return x.server.config.Auth.Authenticate("")
 	}
 	return x.server.config.Auth.Authenticate(values[0])
 }
 
-// acceptsInput reports whether query and body are looked at. Probes ignore theirs, and what no route takes is refused
-// anyhow.
+// acceptsInput reports whether the query and body are checked and read. Health probes ignore them, and unmatched
+// requests are rejected regardless.
 func (x *exchange) acceptsInput() bool { return x.route.known() && x.route.audited() }
 
-// resource is what a refused request was about, as far as its path tells.
+// resource derives the audit resource of a rejected request from its path.
 func (x *exchange) resource() string {
 	if !x.route.known() {
 		return x.r.Method + " " + x.r.URL.Path
@@ -290,18 +292,18 @@ func (x *exchange) writeResponse() {
 	}
 	if x.route.streams && x.r.ProtoMajor == 1 && x.r.ContentLength != 0 &&
 		(x.transfer == nil || !x.transfer.body.EOF()) {
-		// What the client still sends is not read, however much it is.
+		// Close the connection instead of draining an upload of unbounded size.
 		h["Connection"] = connectionClose
 	}
 	x.w.WriteHeader(x.status)
 	if err := x.writeBody(); err != nil {
-		// The HTTP/2 server may still be writing from the buffer when it reports that the stream has ended, so the
-		// buffer is neither wiped nor used again.
+		// The HTTP/2 server may still be reading the buffer after it reports that the stream is closed, so do not
+		// zeroize or reuse it.
 		x.out = nil
 	}
 }
 
-// setCommonHeaders sets the headers that every response has. id is where the request id has room.
+// setCommonHeaders sets the headers that every response has. id is a one-element slice that stores the request ID value.
 func (x *exchange) setCommonHeaders(h http.Header, id []string) {
 	h["Content-Type"] = x.contentType
 	h["Cache-Control"] = conn.NoStore
@@ -313,11 +315,11 @@ func (x *exchange) setCommonHeaders(h http.Header, id []string) {
 	}
 }
 
-// log reports what an operator should look at. The audit log is the record of each request.
+// log records traffic statistics and logs server errors and slow requests. Other requests appear only in the audit log.
 func (x *exchange) log() {
 	took := time.Since(x.call.Start)
 	x.recordTraffic(took)
-	// How long a stream or a long list takes is its client's doing.
+	// The duration of a stream or long list depends on the client.
 	slow := took >= x.server.config.Limits.SlowRequest && !x.route.streams && !x.listStarted
 	if x.status < http.StatusInternalServerError && !slow {
 		return
@@ -328,8 +330,8 @@ func (x *exchange) log() {
 	case x.problemCode == fault.Internal.Code():
 		log.Error("request failed", "code", x.problemCode, "error", x.err)
 	case x.problemCode != "" && x.status >= http.StatusInternalServerError:
-		// While the token or the disk is away every request is refused: a line a second says it. The audit log has them
-		// all.
+		// During an HSM or disk outage every request fails, so log at most one line per second. The audit log has the
+		// individual requests.
 		x.server.rejectionLog.Do(func() { log.Warn("request refused", "code", x.problemCode, "error", x.err) })
 	case slow:
 		x.server.slowLog.Do(func() { log.Warn("slow request") })

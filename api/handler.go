@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// handler answers the request of an exchange.
+// handler handles the request of an exchange.
 type handler func(*Server, *exchange) error
 
 // withBody returns a handler that reads the body into a wire type first.
@@ -89,7 +89,7 @@ func (x *exchange) setCreated(path string) {
 	x.w.Header()["Location"] = []string{path}
 }
 
-// redirect sends a browser elsewhere.
+// redirect responds with an HTTP redirect.
 func (x *exchange) redirect(status int, to string) error {
 	x.status = status
 	x.w.Header()["Location"] = []string{to}
@@ -108,11 +108,12 @@ func (x *exchange) newObjectWriter(size int) codec.ObjectWriter {
 	return append(codec.Grow(x.out, codec.Base64.EncodedLen(size)+responseOverhead), '{')
 }
 
-// respondError makes an error the response. It is recorded first unless a use case of the engine has already done so.
+// respondError sets the response to err's problem document. It first writes an audit record, unless the engine has
+// already done so.
 func (x *exchange) respondError(err error) {
 	s := x.server
 	if x.route.audited() && x.call.Receipt.Sequence == 0 && !x.call.AuditCoalesced && fault.Of(err) != fault.AuditUnavailable {
-		// The record is written even when the caller has gone.
+		// Write the record even if the client has disconnected.
 		ctx := context.WithoutCancel(x.r.Context())
 		if resp := s.config.Engine.Reject(ctx, &x.call, x.route.action, x.resource(), err); resp != nil {
 			err = resp
@@ -133,7 +134,7 @@ func (x *exchange) respondError(err error) {
 	}
 	body, err := json.Marshal(p)
 	if err != nil {
-		panic(err) // a struct of strings, numbers and booleans
+		panic(err) // unreachable: a Problem always encodes
 	}
 	x.out = append(x.out[:0], body...)
 	x.status, x.contentType = p.Status, conn.ProblemJSON

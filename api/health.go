@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// live reports that the process answers. It checks nothing else: a node must not be restarted because its HSM is
-// unavailable.
+// live reports that the process is alive. It checks nothing else, so that an HSM outage does not cause the node to be
+// restarted.
 func (s *Server) live(x *exchange) error { return x.respond(wire.Health{Status: "ok"}) }
 
 // ready reports whether the node can serve requests.
@@ -34,12 +34,12 @@ func (s *Server) ready(x *exchange) error {
 	return x.respond(resp)
 }
 
-// getState describes the node's state, the reason and the next step, for people.
+// getState returns the node's state with human-readable reasons and next steps.
 func (s *Server) getState(x *exchange) error {
 	return x.respond(s.health())
 }
 
-// health is the state with everything that needs a person.
+// health returns the node's state, including all findings that require operator action.
 func (s *Server) health() wire.State {
 	read := s.config.State
 	if s.config.Health != nil {

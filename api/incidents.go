@@ -10,7 +10,6 @@ import (
 
 const incidentsPath = "/api/v1/incidents"
 
-// incidentRoutes are the routes of incidents.
 func incidentRoutes(l Limits) []route {
 	return []route{
 		writeRoute(l, "POST", incidentsPath+"/application", rbac.ContainApplication,

@@ -16,7 +16,6 @@ const (
 	legacyPath  = "/api/v1/legacy-imports"
 )
 
-// createImport takes an empty body as it takes an empty object.
 func (s *Server) createImport(x *exchange, in *wire.CreateImportRequest) error {
 	protection := keys.Host
 	if in.Protection != "" {

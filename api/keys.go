@@ -91,7 +91,8 @@ func wireKey(info engine.KeyInfo) wire.Key {
 	return out
 }
 
-// keyFIPS tells apart what is approved and what computes. Of a token nobody here can show whether it is validated.
+// keyFIPS reports the FIPS status of a key's algorithm and implementation. An HSM is never reported as validated,
+// because the node cannot determine that.
 func keyFIPS(o *keys.Object) wire.KeyFIPS {
 	row, _ := algs.Lookup(o.Algorithm)
 	f := wire.KeyFIPS{ApprovedAlgorithm: row.Approval.String(), RunsIn: row.Runs.String()}
@@ -121,8 +122,7 @@ func (s *Server) getPublicKey(x *exchange) error {
 	return fault.New(fault.NotFound, "api.key", "the key has no such version")
 }
 
-// parseVersionQuery parses the query of getPublicKey, which is empty or version=N. It is 0 for the version that
-// protects.
+// parseVersionQuery parses the query of getPublicKey, which is empty or version=N. It returns 0 for the active version.
 func parseVersionQuery(query string) (uint32, error) {
 	if query == "" {
 		return 0, nil
@@ -147,7 +147,7 @@ func (x *exchange) respondPublicKey(v *keys.Version) error {
 		return fault.New(fault.NotFound, "api.key", "the key is secret: it has no public half")
 	}
 	resp := wire.PublicKeyResponse{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), PublicKey: v.Public}
-	// Both say fault.Malformed of an algorithm that has no such form.
+	// PEM and JWK return fault.Malformed if the algorithm has no such encoding.
 	text, err := keyenc.PEM(v.Algorithm, v.Public)
 	if err != nil && fault.Of(err) != fault.Malformed {
 		return err

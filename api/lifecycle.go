@@ -16,7 +16,6 @@ const (
 	usagePath    = "/api/v1/key-usage"
 )
 
-// lifecycleRoutes are the routes of key lifecycles.
 func lifecycleRoutes(l Limits) []route {
 	act := func(name string, action rbac.Action, handle handler) route {
 		return writeRoute(l, http.MethodPost, versionsPath+"/:version/"+name, action, handle)
@@ -58,7 +57,8 @@ func (s *Server) listKeyUsage(x *exchange) error {
 	return x.respondVersions(s.config.Engine.KeyUsage, "", "context")
 }
 
-// respondVersions lists versions of what has the name, or the query's context.
+// respondVersions responds with the key versions of the context or key called name. If name is empty, the context query
+// parameter is used.
 func (x *exchange) respondVersions(
 	use func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[engine.VersionInfo], error),
 	name string, extraParams ...string,
@@ -72,7 +72,7 @@ func (x *exchange) respondVersions(
 	}, wireVersion)
 }
 
-// versionChange is the handler of an act that may have a reason.
+// versionChange returns a handler for a key version state change that takes an optional reason.
 func versionChange(
 	act func(*engine.Engine, context.Context, *usecase.Call, string, string) (engine.VersionInfo, error),
 ) handler {

@@ -13,14 +13,14 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPageSize is the largest limit that a list takes.
+// maxPageSize is the maximum value of the limit parameter.
 const maxPageSize = 1000
 
 // listChunkBytes is the approximate number of bytes of a list that are buffered before they are sent. A shorter list is
-// an answer like any other.
+// sent as an ordinary response.
 const listChunkBytes = 64 << 10
 
-// fullListWait is how long a request for a whole list waits until the subject's last one has been sent.
+// fullListWait is how long an unpaginated list request waits for the same subject's previous one to finish.
 const fullListWait = 5 * time.Second
 
 var errFullListBusy = &fault.Error{
@@ -28,14 +28,14 @@ var errFullListBusy = &fault.Error{
 	Detail: "another whole list is on its way to this subject: ask for pages with limit and after, or try again later",
 }
 
-// page is what a query wants of a list.
+// page holds the query parameters of a list request.
 type page struct {
 	usecase.Range
-	limit   int // 0 is the whole list
+	limit   int // 0 means no limit
 	context string
 }
 
-// parsePage reads the query of a list: limit and after, and of prefix and context those that the list takes.
+// parsePage parses limit and after, plus the parameters in extraParams ("prefix", "context").
 func (x *exchange) parsePage(extraParams ...string) (page, error) {
 	var p page
 	if x.r.URL.RawQuery == "" {
@@ -59,7 +59,7 @@ func (x *exchange) parsePage(extraParams ...string) (page, error) {
 	return p, nil
 }
 
-// respondList responds with the part of a list that the query selects. The name is that of the list in the answer.
+// respondList responds with the part of a list that the query selects. name is the JSON member that holds the items.
 func respondList[T, W any](
 	x *exchange, name string, use func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 	convert func(T) W,
@@ -72,8 +72,8 @@ func respondList[T, W any](
 	return respondPage(x, &p, name, use, convert)
 }
 
-// respondPage responds with one page of a list, encoding it item by item. The field next of the answer is where the
-// list goes on.
+// respondPage responds with one page of a list, encoding it item by item. The response's next member is the cursor for
+// the following page.
 func respondPage[T, W any](
 	x *exchange, p *page, name string, use func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 	convert func(T) W,

@@ -11,11 +11,11 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// LogFilesPath is where the files of the signed audit logs begin, /tlog/NODE/FILE, if everybody may read them.
+// LogFilesPath is the path prefix of the signed audit log files (/tlog/NODE/FILE), if they are public.
 const LogFilesPath = "/tlog/"
 
-// serveLogFile serves a checkpoint or a tile of a node's audit log. They have hashes alone. What is whole never
-// changes.
+// serveLogFile serves a checkpoint or tile of a node's audit log. These files contain only hashes, and tiles are
+// immutable.
 func (s *Server) serveLogFile(w http.ResponseWriter, q *http.Request) {
 	if q.Method != http.MethodGet && q.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
@@ -42,12 +42,11 @@ func (s *Server) serveLogFile(w http.ResponseWriter, q *http.Request) {
 	_, _ = w.Write(file) // #nosec G705 -- hashes, and no browser takes them for a page; who has gone asks again
 }
 
-// logFileTimeout bounds the wait for a turn and the reading of a file.
+// logFileTimeout limits the total time spent queuing for and reading a file.
 const logFileTimeout = 5 * time.Second
 
-// readLogFile reads a file when it is the turn of the network that asks. A tile may have to be made from the log, or
-// fetched from another node: that goes on beside all other requests, one after the other for each network and few at
-// once for all.
+// readLogFile reads an audit log file. A tile may have to be computed from the log or fetched from another node, so
+// reads are serialized per client network and limited overall.
 func (s *Server) readLogFile(q *http.Request, node, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), logFileTimeout)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// PagesPath is where the pages for people begin.
+// PagesPath is the path prefix of the web console.
 const PagesPath = conn.PagesPath
 
 // serveHTTP dispatches a request to the console, the public audit log files or the route table.
@@ -25,11 +25,11 @@ func (s *Server) serveHTTP(w http.ResponseWriter, q *http.Request) {
 	s.dispatch(w, q)
 }
 
-// pageBytes is what a page holds at most besides what every request does: a form that was sent, and what is made of it.
+// pageBytes is the extra memory reserved for a console form submission and its processing.
 const pageBytes = 96 << 10
 
-// servePage reserves memory for a console page and serves it. Nobody knows yet who asks, so it counts for their
-// network; the calls that the page makes count for the person.
+// servePage reserves memory for a console page and serves it. The user is not authenticated yet, so the memory is
+// charged to the client's network. The API calls that the page makes are charged to the user.
 func (s *Server) servePage(w http.ResponseWriter, q *http.Request) {
 	size, hold := int64(quota.RequestBytes), new(quota.Hold)
 	if q.ContentLength != 0 {

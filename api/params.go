@@ -67,8 +67,8 @@ func invalidHeader(name, detail string) error {
 	}
 }
 
-// parseRange reads the header Range: nothing, or one range of bytes that begins at its first byte (RFC 9110 section
-// 14.1.2). Where a plaintext ends only the engine knows, so a range that is counted from there is refused.
+// parseRange parses an optional Range header that has a single byte range (RFC 9110 section 14.1.2). Suffix ranges are
+// rejected because only the engine knows the plaintext length.
 func parseRange(values []string) (*engine.ByteRange, error) {
 	if len(values) == 0 {
 		return nil, nil
@@ -99,7 +99,8 @@ func parseRange(values []string) (*engine.ByteRange, error) {
 	return &part, nil
 }
 
-// parseBytePosition reads a number of any length. One that no plaintext reaches becomes one that none reaches either.
+// parseBytePosition parses a decimal byte offset of any length. Values that overflow are clamped to an offset beyond
+// any plaintext.
 func parseBytePosition(digits string) (int64, bool) {
 	if strings.Trim(digits, "0123456789") != "" {
 		return 0, false

@@ -19,7 +19,6 @@ const (
 	maxAuthenticatorResponseBytes = 16 << 10
 )
 
-// passkeyRoutes are the routes of passkeys.
 func passkeyRoutes(l Limits) []route {
 	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rbac.BeginPasskeyLogin,
 		withBody((*Server).beginPasskeySignIn))
@@ -37,7 +36,7 @@ func passkeyRoutes(l Limits) []route {
 	}
 }
 
-// relyingParty returns what checks the answers of authenticators, or refuses where passkeys cannot be used.
+// relyingParty returns the WebAuthn relying party, or an error if passkeys are disabled.
 func (s *Server) relyingParty() (*passkey.RelyingParty, error) {
 	if s.config.Passkeys == nil {
 		return nil, iam.ErrNoPasskeys
@@ -86,8 +85,7 @@ var passkeyResponseFields = []codec.Field{
 	{Name: "answer", Kind: codec.Text, Required: true, Max: maxAuthenticatorResponseBytes},
 }
 
-// signInWithPasskey makes a new session. It takes the place of the one that the request brings where that is what the
-// ceremony was for.
+// signInWithPasskey creates a session. For a confirmation ceremony, the new session replaces the request's session.
 func (s *Server) signInWithPasskey(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, passkeyResponseFields); err != nil {
 		return err

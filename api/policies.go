@@ -15,7 +15,6 @@ const (
 	policyPath   = policiesPath + "/:policy"
 )
 
-// policyRoutes are the routes of policies.
 func policyRoutes(l Limits) []route {
 	return []route{
 		getRoute(l, contextPath, rbac.ListContexts, (*Server).getContext),

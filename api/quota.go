@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// baseBodyBytes is the largest body that is part of what each request holds, quota.RequestBytes. Larger ones are
-// counted as they arrive.
+// baseBodyBytes is the largest body covered by the base reservation, quota.RequestBytes. Larger bodies are charged as
+// they arrive.
 const baseBodyBytes = 8 << 10
 
 // reserveRequest reserves the request's base memory, after authentication and before its body is read.
@@ -44,8 +44,8 @@ func (x *exchange) reserveBody(n int64) error {
 	return nil
 }
 
-// interrupter ends a request from outside that waits for its client: only the request, as an HTTP/2 connection may have
-// good ones too.
+// interrupter lets another goroutine abort a request that is blocked on its client. It aborts only that request,
+// because an HTTP/2 connection may carry healthy ones too.
 type interrupter struct {
 	mu      sync.Mutex
 	control *http.ResponseController // nil when the request has ended
@@ -65,8 +65,8 @@ func (c *interrupter) interrupt() {
 	}
 }
 
-// awaitClient says that the client is to send or to take something. While others need the room, it must not stand
-// still.
+// awaitClient marks the request as waiting for the client to send data or, if writes is true, to receive it. A request
+// that stalls in this state can be evicted under memory pressure.
 func (x *exchange) awaitClient(writes bool) {
 	x.releaseAnonymousSlot()
 	if x.interrupter == nil {
@@ -104,14 +104,14 @@ func (x *exchange) releaseReservation() {
 	x.reservation.Evict, x.interrupter, x.reservedBytes = nil, nil, 0
 }
 
-// readBodyIncrementally reads a body of length bytes, or of an unknown number when length is negative, and takes room
-// for it as it arrives: for four times of what is there.
+// readBodyIncrementally reads a body of length bytes, or of unknown size if length is negative. It reserves memory as
+// data arrives, at most four times the amount received so far.
 func (x *exchange) readBodyIncrementally(length, limit int64) error {
 	x.awaitClient(false)
 	defer x.reservation.Working()
 	maxBytes := length
 	if length < 0 {
-		maxBytes = limit + 1 // one more tells that there is more
+		maxBytes = limit + 1 // the extra byte detects an oversized body
 	}
 	x.body = codec.Grow(x.body, 0)
 	for room := int64(baseBodyBytes); int64(len(x.body)) != length; {
@@ -148,7 +148,7 @@ func (x *exchange) readBodyIncrementally(length, limit int64) error {
 
 // checkHeaderSize rejects a request whose request line and headers together exceed the limit.
 func (x *exchange) checkHeaderSize() error {
-	if !x.route.audited() { // a probe looks at none
+	if !x.route.audited() { // health probes ignore headers
 		return nil
 	}
 	n := len(x.r.RequestURI)
@@ -166,13 +166,14 @@ func (x *exchange) checkHeaderSize() error {
 // writeChunkBytes is the size of each write of a response, so that the client's progress is visible.
 const writeChunkBytes = 64 << 10
 
-// http2ConnBufferBytes is what net/http buffers of the bodies of an HTTP/2 connection while nobody reads them.
+// http2ConnBufferBytes is the amount of unread request body data that net/http buffers per HTTP/2 connection.
 const http2ConnBufferBytes = 1 << 20
 
-// writeBody writes the response body. What the client takes late is counted until it has it.
+// writeBody writes the response body, which stays charged to the caller until it has been sent.
 //
-// HTTP/1.1 has one answer at a time for each connection, and a small one is in the buffers that the connection has
-// anyway. Of HTTP/2 net/http would write the end of the answer when nothing counts the request any more.
+// Small HTTP/1.1 responses are not charged, because a connection has one response at a time and it fits in the
+// connection's buffers. HTTP/2 responses are flushed, because net/http would otherwise send the remainder after the
+// reservation is released.
 func (x *exchange) writeBody() error {
 	if x.r.ProtoMajor == 1 && len(x.out) <= baseBodyBytes {
 		_, err := x.w.Write(x.out)
@@ -200,10 +201,10 @@ func (x *exchange) writeBody() error {
 // reserveResponse replaces the reservation for the request body with one for the response, so that a slow client does
 // not hold both.
 func (x *exchange) reserveResponse() error {
-	if !x.reservation.Acquired() { // refused before it was counted, or a probe
+	if !x.reservation.Acquired() { // rejected before reserving memory, or a health probe
 		if err := x.reserveRequest(); err != nil && len(x.out) <= baseBodyBytes {
 			caller := x.call.Caller()
-			return x.server.errorResponses.Acquire(&x.reservation, &caller, 1) // so that the caller gets the error
+			return x.server.errorResponses.Acquire(&x.reservation, &caller, 1) // so that the error still reaches the caller
 		} else if err != nil {
 			return err
 		}
@@ -226,5 +227,5 @@ func (x *exchange) reserveResponse() error {
 	if err := x.reservation.Resize(quota.RequestBytes + n); err != nil && x.call.Receipt.Sequence == 0 {
 		return err
 	}
-	return nil // what was done is answered: only what comes next has to wait
+	return nil // the operation was executed, so respond even if over quota
 }

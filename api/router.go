@@ -10,8 +10,8 @@ import (
 	"cryptoserve/api/internal/problem"
 )
 
-// newRouter returns a router over the table that never redirects: a client that is sent elsewhere may drop its token,
-// or send it.
+// newRouter returns a router for the route table. It never redirects, because a redirected client may drop or leak its
+// access token.
 func (s *Server) newRouter() *httprouter.Router {
 	r := httprouter.New()
 	r.RedirectTrailingSlash = false
@@ -37,7 +37,7 @@ func (s *Server) newRouter() *httprouter.Router {
 	return r
 }
 
-// dispatch answers a request: by a row that is found by its path, or else by what the router finds.
+// dispatch routes a request, trying exact path matches before the router.
 func (s *Server) dispatch(w http.ResponseWriter, q *http.Request) {
 	if path := canonicalPath(q.URL.Path); path != q.URL.Path {
 		address := *q.URL
@@ -80,12 +80,12 @@ func canonicalPath(path string) string {
 func (s *Server) notFound(*exchange) error { return problem.ErrNoRoute }
 
 func (s *Server) methodNotAllowed(x *exchange) error {
-	// The router counts OPTIONS among what is allowed, which it is not.
+	// Replace the router's Allow header, which wrongly includes OPTIONS.
 	x.w.Header()["Allow"] = []string{s.allowedMethods(x.r.URL.Path)}
 	return problem.ErrNoMethod
 }
 
-// routeMethods returns the methods of a table, each once and in order.
+// routeMethods returns the sorted, distinct methods of a route table.
 func routeMethods(table []route) []string {
 	var list []string
 	for _, r := range table {
@@ -95,7 +95,7 @@ func routeMethods(table []route) []string {
 	return slices.Compact(list)
 }
 
-// allowedMethods returns the methods that the table has for a path, as the header Allow lists them.
+// allowedMethods returns the Allow header value for a path.
 func (s *Server) allowedMethods(path string) string {
 	var list []string
 	for _, row := range s.exactRoutes[path] {

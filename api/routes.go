@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// access says who may call a route at all. The engine authorizes subjects.
+// access specifies whether a route requires authentication. Authorization is up to the engine.
 type access uint8
 
 const (
@@ -16,40 +16,41 @@ const (
 	accessAuthenticated
 )
 
-// route is one row of the API.
+// route is an entry in the route table.
 type route struct {
 	method, path string
-	// action is what a refusal is recorded as. A route without one is not audited: its answer is public.
+	// action is the audit action recorded for rejected requests. A route without an action is public and not audited.
 	action rbac.Action
 	access access
-	// bodyBytes is the largest body; 0 means that the route takes none.
+	// bodyBytes is the maximum body size. Zero means that the route accepts no body.
 	bodyBytes int64
-	// timeout bounds the engine's work. 0 leaves it to the bounded waits inside the engine: operations with data are
-	// too many to arm a timer for each.
+	// timeout limits the engine's work. Data operations use zero and rely on the engine's own bounded waits, to avoid a
+	// timer per request.
 	timeout time.Duration
-	// secretResponse marks an answer that must not stay in a pooled buffer.
+	// secretResponse marks a response that must be zeroized before its buffer is reused.
 	secretResponse bool
-	// query marks a route that reads its query. All others refuse one.
+	// query marks a route that accepts query parameters. Other routes reject them.
 	query bool
-	// sdkCookie lets programs, and no browser, bring their session in the cookie upstreamSDKCookie.
+	// sdkCookie lets non-browser clients send their session token in upstreamSDKCookie.
 	sdkCookie bool
-	// exact marks a row that is found by its whole path, before the router is asked: httprouter has no place for a
-	// fixed segment beside a parameter.
+	// exact marks a route that is matched by its full path before the router runs. httprouter does not allow a fixed
+	// segment and a parameter at the same position.
 	exact  bool
 	handle handler
-	// stream, if set, is what serves a request that brings a stream instead of JSON.
+	// stream, if set, handles requests whose body is a stream instead of JSON.
 	stream *route
-	// streams marks such a route: it reads query and body itself, in constant memory, and its answer can break off.
+	// streams marks a streaming route. It reads its own query and body in constant memory, and its response can be
+	// aborted midway.
 	streams bool
-	// stats counts its answers; a server makes one for each row.
+	// stats counts the route's responses. New allocates it.
 	stats *routeStats
 }
 
 // audited reports whether each request to the route has a record in the audit log.
 func (r *route) audited() bool { return r.action != "" }
 
-// methods returns the methods that the row answers: HEAD too where there is GET (RFC 9110 section 9.1). Package http
-// leaves the body of its answer out.
+// methods returns the route's HTTP methods. A GET route also serves HEAD (RFC 9110 section 9.1), for which net/http
+// omits the body.
 func (r *route) methods() []string {
 	if r.method == http.MethodGet {
 		return []string{http.MethodGet, http.MethodHead}
@@ -57,16 +58,16 @@ func (r *route) methods() []string {
 	return []string{r.method}
 }
 
-// known reports whether the route is a row of the table.
+// known reports whether the route is in the route table.
 func (r *route) known() bool { return r.path != "" }
 
-// The rows that catch what the table has no row for. They are the two that have no path.
+// Fallback routes for unmatched requests. They are the only routes without a path.
 var (
 	notFoundRoute         = route{action: rbac.Request, access: accessPublic, handle: (*Server).notFound}
 	methodNotAllowedRoute = route{action: rbac.Request, access: accessPublic, handle: (*Server).methodNotAllowed}
 )
 
-// routes returns the route table. Each row is an operation of openapi.yaml, and the other way round.
+// routes returns the route table, whose entries correspond one-to-one to the operations in openapi.yaml.
 func routes(l Limits) []route {
 	return slices.Concat(dataRoutes(l), keyUseRoutes(l), computeRoutes(l), managementRoutes(l),
 		tenantRoutes(l), applicationRoutes(l), accountRoutes(l), policyRoutes(l), lifecycleRoutes(l), settingsRoutes(l),
@@ -84,7 +85,7 @@ func routes(l Limits) []route {
 		})
 }
 
-// dataRoutes protect data in contexts.
+// dataRoutes returns the routes that encrypt and decrypt data in contexts.
 func dataRoutes(l Limits) []route {
 	limit := l.CryptoBodyBytes
 	encrypt := withStream(cryptoRoute("encrypt", rbac.Encrypt, limit, (*Server).encrypt), rbac.EncryptStream,
@@ -106,7 +107,7 @@ func dataRoutes(l Limits) []route {
 	}
 }
 
-// keyUseRoutes work with key objects.
+// keyUseRoutes returns the routes that use named keys.
 func keyUseRoutes(l Limits) []route {
 	limit := l.CryptoBodyBytes
 	return []route{
@@ -124,7 +125,7 @@ func keyUseRoutes(l Limits) []route {
 	}
 }
 
-// computeRoutes compute with what the request holds.
+// computeRoutes returns the cryptographic routes that use no stored key.
 func computeRoutes(l Limits) []route {
 	return []route{
 		cryptoRoute("hash", rbac.Hash, l.CryptoBodyBytes, withBody((*Server).hash)),
@@ -135,7 +136,7 @@ func computeRoutes(l Limits) []route {
 	}
 }
 
-// managementRoutes list and change what there is.
+// managementRoutes returns the routes for system information, contexts, named keys and key imports.
 func managementRoutes(l Limits) []route {
 	imports := func(r route) route {
 		r.bodyBytes = l.ImportBodyBytes

@@ -34,46 +34,46 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Authenticator returns the subject that a credential proves; errors are fault.Unauthenticated. It is auth.Verifier.
+// Authenticator maps credentials to subjects. Its errors have kind fault.Unauthenticated. auth.Verifier implements it.
 type Authenticator interface {
-	// Authenticate takes the value of an Authorization header, Verify an access token alone.
+	// Authenticate takes the value of an Authorization header; Verify takes a bare access token.
 	Authenticate(authorization string) (*rbac.Subject, error)
 	Verify(token string) (*rbac.Subject, error)
-	// Certificate takes a client certificate whose private key the TLS handshake has proved.
+	// Certificate takes a client certificate for which the TLS handshake has verified possession of the private key.
 	Certificate(certificate *x509.Certificate) (*rbac.Subject, error)
 }
 
-// TokenIssuer makes the tokens of applications. It is auth.Issuer.
+// TokenIssuer issues and revokes application tokens. auth.Issuer implements it.
 type TokenIssuer interface {
-	// Refresh trades a refresh token for new tokens.
+	// Refresh exchanges a refresh token for new tokens.
 	Refresh(ctx context.Context, call *usecase.Call, presented string) (auth.Tokens, error)
-	// Issue gives an application first tokens.
+	// Issue issues an application's initial access and refresh tokens.
 	Issue(ctx context.Context, call *usecase.Call, app *directory.Application) (auth.Tokens, error)
-	// Revoke ends what a refresh token or a session token stands for.
+	// Revoke revokes a refresh token or session token.
 	Revoke(ctx context.Context, call *usecase.Call, token string) error
 }
 
-// Limits bounds what a client may take of the node. A zero field means its default.
+// Limits bounds the resources that clients can use. A zero field takes the default shown in its comment.
 type Limits struct {
-	CryptoBodyBytes   int64         // body that brings data to work on; 16 MiB. Streams have no limit
-	ImportBodyBytes   int64         // body that imports keys; 1 MiB
+	CryptoBodyBytes   int64         // data operation body, except streams; 16 MiB
+	ImportBodyBytes   int64         // key import body; 1 MiB
 	BodyBytes         int64         // any other body; 64 KiB
-	RequestMemory     int64         // what all requests hold at once; 192 MiB. While one is worked on it may hold three times its body more
+	RequestMemory     int64         // total for all requests; 192 MiB. Processing may use three times a body's size on top
 	HeaderBytes       int           // request line and headers; 16 KiB
-	ReadHeaderTimeout time.Duration // also bounds the TLS handshake; 15 s, since virtual machines of programs begin slowly
+	ReadHeaderTimeout time.Duration // also bounds the TLS handshake; 15 s, to allow for client runtimes that start slowly
 	ReadTimeout       time.Duration // from the first byte of a request to the last of its body; 30 s
-	WriteTimeout      time.Duration // from the end of the headers to the end of the answer; 60 s
-	IdleTimeout       time.Duration // between two requests of a connection; 2 min
-	ChangeTimeout     time.Duration // work that waits for the cluster; 10 s
-	KeyTimeout        time.Duration // work that makes a key, which takes a while for RSA; 25 s
-	Streams           int           // streams that run at once; 256. Each holds about 200 KiB
-	StreamIdle        time.Duration // a stream that does not move for so long breaks off. It stands for both timeouts above; 60 s
-	ShutdownGrace     time.Duration // how long idle connections may bring a last request at shutdown; 500 ms
-	SlowRequest       time.Duration // requests that take as long are logged; 1 s
-	Connections       int           // open connections; 4096. For a further one the longest idle one of the greediest ends
-	HTTP2Streams      int           // concurrent requests of one HTTP/2 connection; 128
+	WriteTimeout      time.Duration // from the end of the request headers to the end of the response; 60 s
+	IdleTimeout       time.Duration // between requests on a connection; 2 min
+	ChangeTimeout     time.Duration // operations that wait for the cluster; 10 s
+	KeyTimeout        time.Duration // key generation, which is slow for RSA; 25 s
+	Streams           int           // concurrent streams, about 200 KiB each; 256
+	StreamIdle        time.Duration // idle timeout that replaces ReadTimeout and WriteTimeout for streams; 60 s
+	ShutdownGrace     time.Duration // time for idle connections to send a final request at shutdown; 500 ms
+	SlowRequest       time.Duration // threshold for logging slow requests; 1 s
+	Connections       int           // open connections; 4096. When full, the heaviest user's longest-idle one is closed
+	HTTP2Streams      int           // concurrent requests per HTTP/2 connection; 128
 
-	linger time.Duration // over HTTP/1.1; longer for tests
+	linger time.Duration // how long to drain a rejected HTTP/1.1 stream; tests increase it
 }
 
 // DefaultLimits returns the defaults.
@@ -100,37 +100,40 @@ func DefaultLimits() Limits {
 	}
 }
 
-// Config says what a Server works with. Every field down to TLS is required.
+// Config configures a Server. Engine, Auth, Tokens, State, Ready, Log and TLS are required.
 type Config struct {
 	Engine *engine.Engine
 	Auth   Authenticator
 	Tokens TokenIssuer
-	// State is the node's state; it is read for each problem. It must be quick and call nothing remote.
+	// State returns the node's state. It is called for every error response, so it must be fast and make no remote
+	// calls.
 	State func() wire.State
-	// Health is the state with everything that needs a person, for /health/state and the overview; nil is State.
+	// Health returns the state with all findings, for /health/state and the overview. If nil, State is used.
 	Health func() wire.State
-	// Ready says why requests should not be sent here; nil when they should. It must be quick and call nothing remote.
+	// Ready returns nil if the node can serve requests, or the reason that it cannot. It must be fast and make no
+	// remote calls.
 	Ready  func() error
 	Log    *slog.Logger
-	TLS    *tls.Config // as TLSConfig makes it
+	TLS    *tls.Config // see TLSConfig
 	Limits Limits
-	// SignIn are the identity providers; nil means that there are none. Rules says, by a provider's name, what it may
-	// decide.
+	// SignIn provides single sign-on and is nil if there are no identity providers. Rules holds each provider's rules
+	// by provider name.
 	SignIn SignIn
 	Rules  map[string]iam.ProviderRules
-	// Passkeys speaks WebAuthn; nil means that there are no passkeys.
+	// Passkeys is the WebAuthn relying party. If nil, passkeys are disabled.
 	Passkeys *passkey.RelyingParty
-	// SpoolDir is a folder for what clients send of streams while they do not take the answer. Empty means that they
-	// must take it.
+	// SpoolDir is the directory that buffers stream uploads while the client is not reading the response. If empty,
+	// clients must read while they send.
 	SpoolDir string
-	// Proxies are the networks whose word counts about the address that a request comes from.
+	// Proxies lists the networks whose X-Forwarded-For header is trusted.
 	Proxies []net.IPNet
-	// BaseURL is what people reach this node under, without a slash at the end. Empty means the host of each request.
+	// BaseURL is the node's external URL, without a trailing slash. If empty, each request's host is used.
 	BaseURL string
-	// Pages makes what browsers are shown, below PagesPath and at the address for user codes. It gets the API, to ask
-	// it without a connection. Nil is none.
+	// Pages builds the web console, which is served under PagesPath and at the device login URL. It receives the API
+	// handler for in-process calls. If nil, there is no console.
 	Pages func(api http.Handler) (http.Handler, error)
-	// LogFiles reads files of the signed audit logs, which everybody may read below LogFilesPath. Nil is nobody.
+	// LogFiles reads the signed audit log files that are served without authentication under LogFilesPath. If nil, they
+	// are not served.
 	LogFiles func(ctx context.Context, node, path string) ([]byte, error)
 	// Now is the engine's clock, which decides whether a record is shown as expired. If nil, time.Now is used.
 	Now func() time.Time
@@ -139,44 +142,43 @@ type Config struct {
 // spoolMinFreeBytes is the disk space that the spool leaves free, because the audit log may share the disk.
 const spoolMinFreeBytes = 2 << 30
 
-// streamWindow is how much a client may send of one HTTP/2 request before its window is renewed. Package http does that
-// behind the answer's data, which waits while the client takes none, so a client that writes all before it reads would
-// never learn it. What is in memory is bounded by the window of the connection, 1 MiB. TestWriteAllThenRead shows that
-// the package takes a value above those that it documents.
+// streamWindow is the HTTP/2 flow control window for each request. net/http queues window updates behind response data,
+// so a client that sends its whole body before reading would deadlock with a small window. The 1 MiB connection window
+// still bounds memory. The value exceeds the documented maximum; TestWriteAllThenRead checks that net/http accepts it.
 const streamWindow = math.MaxInt32
 
-// Server is the API's HTTPS server. Goroutines share it.
+// Server is the API's HTTPS server. It is safe for concurrent use.
 type Server struct {
 	config      Config
 	routes      []route
-	methods     []string // of the routes
+	methods     []string // all methods in the route table
 	router      *httprouter.Router
-	exactRoutes map[string][]*route // of the rows that the router has no place for, by path
-	unmatched   *routeStats         // of requests that no row takes
+	exactRoutes map[string][]*route // routes that bypass the router, by path
+	unmatched   *routeStats         // requests that match no route
 	http        *http.Server
 	exchanges   sync.Pool
 	requestIDs  conn.RequestIDs
 	origins     *http.CrossOriginProtection
 	forwarded   realclientip.RightmostTrustedRangeStrategy
-	pages       http.Handler // nil for none
+	pages       http.Handler // nil if there is no console
 
-	// What callers hold.
+	// Resource quotas.
 	connections, memory, streams, spoolQuota *quota.Pool
 
-	errorResponses *quota.Pool        // answers to those who got no memory
-	spool          *spool.Store       // nil for none
-	fullListLocks  *usecase.KeyedLock // one for each subject at a time
-	logFileLocks   *usecase.KeyedLock // one for each network at a time
-	logFileSlots   chan struct{}      // a token for each file of an audit log that a stranger reads
-	listSlots      chan struct{}      // a token for each long list that is being written
-	anonymousSlots chan struct{}      // a token for each request without a credential that takes a processor
+	errorResponses *quota.Pool        // error responses to callers that were denied memory
+	spool          *spool.Store       // nil if spooling is disabled
+	fullListLocks  *usecase.KeyedLock // one unpaginated list per subject
+	logFileLocks   *usecase.KeyedLock // one audit log file read per network
+	logFileSlots   chan struct{}      // semaphore for unauthenticated audit log file reads
+	listSlots      chan struct{}      // semaphore for encoding long lists
+	anonymousSlots chan struct{}      // semaphore for CPU use by requests without credentials
 
-	rejectionLog rate.Sometimes // lines about refusals that pass
-	slowLog      rate.Sometimes // lines about slow requests
+	rejectionLog rate.Sometimes // limits logging of transient failures
+	slowLog      rate.Sometimes // limits logging of slow requests
 
 	draining  atomic.Bool
-	openConns atomic.Int64  // connections
-	drained   chan struct{} // gets a token when the last connection closes while draining
+	openConns atomic.Int64  // number of open connections
+	drained   chan struct{} // signaled when the last connection closes while draining
 	stopped   chan struct{} // closed when Shutdown is done
 
 	mu        sync.Mutex
@@ -253,17 +255,18 @@ func New(c Config) (*Server, error) {
 		ReadTimeout:       c.Limits.ReadTimeout,
 		WriteTimeout:      c.Limits.WriteTimeout,
 		IdleTimeout:       c.Limits.IdleTimeout,
-		// Up to there an answer can say why: net/http has no words of ours.
+		// Exceed our own limit, so that checkHeaderSize can usually return a problem document instead of net/http's
+		// plain text error.
 		MaxHeaderBytes: 2 * c.Limits.HeaderBytes,
 		ErrorLog:       ServerLog(c.Log),
 		ConnState:      s.connState,
 		ConnContext:    conn.NewContext,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: c.Limits.HTTP2Streams, MaxReceiveBufferPerStream: streamWindow,
-			// A connection holds a buffer of the largest frame that it was ever told of.
+			// A connection retains a buffer as large as the largest frame it has received.
 			MaxReadFrameSize: 16 << 10,
 		},
-		// "OPTIONS *" is a request like any other: refused and recorded.
+		// Reject and audit "OPTIONS *" like any other unknown request.
 		DisableGeneralOptionsHandler: true,
 	}
 	return s, nil
@@ -302,8 +305,8 @@ func orDefault[T comparable](field *T, value T) {
 // Handler returns the API without its listener, for tests and for other servers of the node.
 func (s *Server) Handler() http.Handler { return s.http.Handler }
 
-// Serve answers connections of a listener until Shutdown, which it then waits for, and returns nil. Any other end is an
-// error. It closes the listener.
+// Serve accepts connections on l and closes l before returning. After Shutdown is called, it waits for the shutdown to
+// finish and returns nil. Otherwise it always returns an error.
 func (s *Server) Serve(l net.Listener) error {
 	l = conn.NewListener(l, s.connections, s.logRejectedConn)
 	s.mu.Lock()
@@ -323,8 +326,8 @@ func (s *Server) Serve(l net.Listener) error {
 	return fmt.Errorf("serve %s: %w", l.Addr(), err)
 }
 
-// Shutdown ends the server and loses no request that reached it. It returns when the last answer is written, or with
-// the context's error when that takes too long; then what still ran was cut off. A second call is an error.
+// Shutdown stops the server gracefully, finishing every request that it has received. If ctx is done first, it aborts
+// the remaining requests and returns ctx's error. A second call returns an error.
 func (s *Server) Shutdown(ctx context.Context) error {
 	if !s.stopAccepting() {
 		return http.ErrServerClosed
@@ -339,7 +342,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-// waitForStreams gives streams whose connection was cut a moment to notice it and to have their end recorded.
+// waitForStreams gives aborted streams a short time to notice the closed connection and write their final audit records.
 func (s *Server) waitForStreams() {
 	const step = 5 * time.Millisecond
 	for end := time.Now().Add(s.config.Limits.ShutdownGrace); s.streams.Held() > 0 && time.Now().Before(end); {
@@ -347,7 +350,7 @@ func (s *Server) waitForStreams() {
 	}
 }
 
-// stopAccepting tells clients that the server is going and closes the listeners. It reports false the second time.
+// stopAccepting starts draining and closes the listeners. It returns false if the server is already draining.
 func (s *Server) stopAccepting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -362,8 +365,8 @@ func (s *Server) stopAccepting() bool {
 	return true
 }
 
-// waitForIdle gives idle connections the grace to bring a last request, whose answer closes them. http.Server.Shutdown
-// closes them at once, and a request may be on its way.
+// waitForIdle gives idle connections a grace period to send a final request, whose response closes them.
+// http.Server.Shutdown would close them immediately and lose requests in transit.
 func (s *Server) waitForIdle(ctx context.Context) {
 	timer := time.NewTimer(s.config.Limits.ShutdownGrace)
 	defer timer.Stop()
@@ -400,8 +403,8 @@ func (s *Server) connState(c net.Conn, state http.ConnState) {
 	}
 }
 
-// handlePanic logs a panic of a handler and returns the error to respond with. Its value is logged only when the
-// runtime made it: any other may hold anything.
+// handlePanic logs a handler's panic and returns the error to respond with. The panic value is logged only for runtime
+// errors, because other values may contain secrets.
 func (s *Server) handlePanic(x *exchange, v any) error {
 	what := fmt.Sprintf("%T", v)
 	if e, ok := v.(runtime.Error); ok {

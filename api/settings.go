@@ -17,7 +17,6 @@ const (
 	approvalPath  = approvalsPath + "/:approval"
 )
 
-// settingsRoutes are the routes of settings.
 func settingsRoutes(l Limits) []route {
 	return []route{
 		getRoute(l, settingsPath, rbac.ReadSettings, (*Server).getSettings),
@@ -93,7 +92,7 @@ func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 	next.Revision++
 	changed := wireSettings(&next)
 	if in.PasskeyRoles == nil {
-		changed.PasskeyRoles = nil // they are what they were
+		changed.PasskeyRoles = nil // unchanged
 	}
 	return x.respond(changed)
 }

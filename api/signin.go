@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// SignIn lets people prove who they are at an identity provider. It is signin.SignIn.
+// SignIn authenticates users through external identity providers. signin.SignIn implements it.
 type SignIn interface {
 	Providers() []signin.Info
 	Begin(ctx context.Context, provider string, o signin.BeginOptions) (redirectURL string, state signin.State, err error)
@@ -33,11 +33,11 @@ var (
 
 const (
 	loginPath = "/auth/login/"
-	// CallbackPath is where identity providers send people back to; the provider's name follows.
+	// CallbackPath is the path prefix of the identity provider callback. The provider's name follows it.
 	CallbackPath = "/auth/callback/"
 )
 
-// signInRoutes lead to a session.
+// signInRoutes returns the routes that create sessions.
 func signInRoutes(l Limits) []route {
 	open := func(r route) route {
 		r.access = accessPublic
@@ -46,7 +46,7 @@ func signInRoutes(l Limits) []route {
 	browser := func(path string, action rbac.Action, handle handler) route {
 		r := open(getRoute(l, path, action, handle))
 		r.query = true
-		// The provider is asked first, then the cluster.
+		// Allow time for the identity provider as well as the cluster.
 		r.timeout += signin.DefaultTimeout
 		return r
 	}
@@ -87,8 +87,8 @@ var loginFields = []codec.Field{
 	{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
 }
 
-// login always makes a new session, whatever cookie comes with the request. A page of another site must not sign its
-// visitor in as somebody else.
+// login always creates a new session, regardless of any cookie in the request. It checks the origin to prevent login
+// CSRF.
 func (s *Server) login(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, loginFields); err != nil {
 		return err
@@ -107,7 +107,7 @@ func (s *Server) login(x *exchange) error {
 	return x.respondSessionWithCookie(token, info)
 }
 
-// maxCodeLength is above the length of every code that this node makes.
+// maxCodeLength exceeds the length of every code that this node generates.
 const maxCodeLength = 64
 
 var acceptFields = []codec.Field{
@@ -156,7 +156,7 @@ func (s *Server) listProviders(x *exchange) error {
 	return x.respond(resp)
 }
 
-// beginSignIn sends a browser to an identity provider. The query may hold where it goes afterwards, and an invitation.
+// beginSignIn redirects a browser to an identity provider. The query may contain a return path and an invitation code.
 func (s *Server) beginSignIn(x *exchange) error {
 	provider := x.params.ByName("provider")
 	options, err := parseSignInOptions(x.r.URL.RawQuery)
@@ -201,8 +201,8 @@ func parseSignInOptions(raw string) (signin.BeginOptions, error) {
 	return o, nil
 }
 
-// finishSignIn takes a browser back from an identity provider and gives it a session. What its query holds beyond what
-// is needed is the provider's business.
+// finishSignIn handles the identity provider's callback and creates a session. Unknown query parameters are ignored,
+// because providers add their own.
 func (s *Server) finishSignIn(x *exchange) error {
 	http.SetCookie(x.w, signin.ClearCookie())
 	query, err := url.ParseQuery(x.r.URL.RawQuery)

@@ -21,10 +21,10 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Streams: a body of any size goes through the engine and out again, in constant memory and in both directions at once.
+// Streams pass a body of any size through the engine in constant memory, reading and writing concurrently.
 //
-// An answer without a range is always chunked and ends with trailer fields, so that a truncated answer is recognized
-// twice: by the end that the protocol has for it, and by X-Stream-Status. A range has a Content-Length for that.
+// A response without a range is always chunked and ends with trailers, so a client can detect truncation both from the
+// HTTP framing and from X-Stream-Status. A range response has a Content-Length instead.
 
 const (
 	octetStream = "application/octet-stream"
@@ -64,12 +64,13 @@ func (s *Server) decryptStream(x *exchange) error {
 		return err
 	}
 	if part != nil && x.r.ContentLength < 0 {
-		return problem.ErrLengthRequired // without it nobody knows where the plaintext ends, which Content-Range has to tell
+		return problem.ErrLengthRequired // Content-Range needs the total plaintext length
 	}
 	return x.runStream(&transfer{decrypts: true, byteRange: part}, s.config.Engine.DecryptStream)
 }
 
-// runStream has an operation done on the body. Once the answer has begun, an error breaks it off (serve).
+// runStream calls operate on the request body. If an error occurs after the response has started, serve aborts the
+// response.
 func (x *exchange) runStream(
 	t *transfer, operate func(context.Context, *usecase.Call, *engine.StreamRequest, io.Reader, engine.Begin) error,
 ) error {
@@ -133,7 +134,7 @@ func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {
 	return in, nil
 }
 
-// parseStreamQuery reads the query of a stream.
+// parseStreamQuery returns the context name from a stream request's query.
 func parseStreamQuery(query string) (string, error) {
 	values, err := url.ParseQuery(query)
 	given := values["context"]
@@ -146,24 +147,24 @@ func parseStreamQuery(query string) (string, error) {
 	return given[0], nil
 }
 
-// transfer is a stream that is running: where the engine reads from and writes to. It keeps the deadlines of the
-// connection ahead of a stream that moves, in the place of those that bound a whole request.
+// transfer is the engine's reader and writer for a running stream. It extends the connection deadlines as long as the
+// stream makes progress, replacing the per-request timeouts.
 type transfer struct {
 	decrypts  bool
-	byteRange *engine.ByteRange // nil for all of it
+	byteRange *engine.ByteRange // nil for the whole stream
 
 	x             *exchange
 	control       *http.ResponseController
 	idle          time.Duration
-	deadlineSetAt atomic.Int64 // when the deadlines were set, in nanoseconds
+	deadlineSetAt atomic.Int64 // when the deadlines were last set, in Unix nanoseconds
 	body          conn.ReadAhead
-	bytesRead     int64  // bytes of the body that the engine has
-	started       bool   // the answer has begun
+	bytesRead     int64  // body bytes passed to the engine
+	started       bool   // the response has started
 	lastByte      []byte // the last byte of a range
 }
 
-// Read reads from the body. What is read before the answer begins is held in memory by the engine, which is little for
-// a stream and all of a frame that is none: that much is counted like a body.
+// Read reads from the request body. The engine buffers everything that it reads before the response starts, which is a
+// small prefix of a stream but all of a non-streaming frame, so those bytes are charged like a request body.
 func (t *transfer) Read(p []byte) (int, error) {
 	t.extendDeadlines()
 	n, err := t.body.Read(p)
@@ -177,7 +178,7 @@ func (t *transfer) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write writes to the answer. Of a range it holds the last byte back for finishRange.
+// Write writes to the response. For a range, it holds back the last byte for finishRange.
 func (t *transfer) Write(p []byte) (int, error) {
 	t.extendDeadlines()
 	defer t.body.WatchWrite()()
@@ -195,8 +196,9 @@ func (t *transfer) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// extendDeadlines resets the deadlines, unless that has just been done: for HTTP/2 it costs a turn of the connection's
-// loop. So a stream breaks off after the idle time or up to an eighth of it before.
+// extendDeadlines resets the connection deadlines. It skips the reset if one happened recently, because on HTTP/2 each
+// reset goes through the connection's event loop. A stream can therefore time out up to one eighth of the idle timeout
+// early.
 func (t *transfer) extendDeadlines() {
 	const part = 8
 	now := time.Now()
@@ -204,26 +206,26 @@ func (t *transfer) extendDeadlines() {
 		return
 	}
 	t.deadlineSetAt.Store(now.UnixNano())
-	// Errors come from writers of tests, which have no deadlines.
-	if !t.body.EOF() { // else the server watches the connection, and that nothing more comes must not end the request
+	// Only test response writers, which do not support deadlines, return errors here.
+	if !t.body.EOF() { // after EOF, a read timeout would cancel the request
 		_ = t.control.SetReadDeadline(now.Add(t.idle))
 	}
-	// Later, so that an upload that stalls can be answered.
+	// The write deadline is later so that a stalled upload can still get an error response.
 	_ = t.control.SetWriteDeadline(now.Add(t.idle + t.idle/4))
 }
 
 // setWriteTimeout overrides the write deadline that extendDeadlines set.
 func (t *transfer) setWriteTimeout(d time.Duration) {
 	_ = t.control.SetWriteDeadline(time.Now().Add(d))
-	t.deadlineSetAt.Store(0) // after it, so that no earlier extendDeadlines takes the deadline for its own
+	t.deadlineSetAt.Store(0) // reset last, so that extendDeadlines does not assume its deadline is still set
 }
 
-// begin begins the answer. It is engine.Begin.
+// begin sends the response headers. It implements engine.Begin.
 func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 	x := t.x
 	if t.bytesRead == 0 && (x.r.ProtoMajor != 1 || len(x.r.Header["Expect"]) > 0) {
-		// The client may wait to be asked for the body, which is read after the answer has begun. Of HTTP/2 the server
-		// does not tell; a client that does not wait ignores it.
+		// The client may be waiting for 100 Continue, and the body is read only after the response starts. The HTTP/2
+		// server hides the Expect header, so always send it there; other clients ignore it.
 		x.w.WriteHeader(http.StatusContinue)
 	}
 	h := x.w.Header()
@@ -253,12 +255,12 @@ func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 	}
 	x.contentType = applicationOctetStream
 	x.setCommonHeaders(h, make([]string, 1))
-	// Without it an HTTP/1 server reads the whole body before it writes.
+	// Otherwise the HTTP/1 server consumes the request body before writing the response.
 	_ = t.control.EnableFullDuplex()
 	t.started = true
 	t.extendDeadlines()
 	x.w.WriteHeader(x.status)
-	// At once: the client may wait for it before it sends more.
+	// Flush now, because the client may wait for the headers before sending more.
 	return t, t.control.Flush()
 }
 
@@ -271,9 +273,9 @@ func (t *transfer) setTrailers() {
 	}
 }
 
-// finishRange drains the request body beyond the requested range, then sends the last byte of the response. Ending an
-// HTTP/1 connection with data on its way could take the answer with it; and there are clients that read nothing more,
-// and so can send nothing more over HTTP/2, once they have the whole answer (curl 7.88).
+// finishRange drains the request body beyond the requested range, then sends the last byte of the response. Closing an
+// HTTP/1 connection with unread data could discard the response. Also, some clients (curl 7.88) stop reading once they
+// have the full response, which blocks their HTTP/2 upload.
 func (t *transfer) finishRange() error {
 	var err error
 	if !t.body.EOF() {
@@ -291,14 +293,14 @@ func (t *transfer) finishRange() error {
 	return nil
 }
 
-// How long a refused stream is read on. In HTTP/2 the answer ends only when that does.
+// How long to drain the body of a rejected stream. Over HTTP/2, the response does not end until draining does.
 const (
 	defaultLinger = 2 * time.Second
 	lingerHTTP2   = 100 * time.Millisecond
 )
 
-// linger reads for a moment what a client still sends whose stream was refused, so that it gets to know why. One that
-// waits to be asked for its stream is not asked.
+// linger briefly drains the body of a rejected stream so that the client receives the error. It does not send 100
+// Continue to a client that is waiting for it.
 func (x *exchange) linger() {
 	asked := x.transfer != nil && x.transfer.bytesRead > 0 || len(x.r.Header["Expect"]) == 0
 	if !asked || x.r.ContentLength == 0 || (x.transfer != nil && x.transfer.body.EOF()) {
@@ -314,13 +316,12 @@ func (x *exchange) linger() {
 	}
 }
 
-// abort breaks off a response that has started, so that the client cannot mistake it for a complete one. It does not
-// return.
+// abort aborts a response that has started, so that the client cannot mistake it for a complete one. It does not return.
 func (x *exchange) abort(err error) {
 	x.problemCode = problem.Of(err).Code
 	x.recordTraffic(0)
 	if !x.reusable && x.route.audited() {
-		// After a panic the record of the end is missing.
+		// After a panic, the engine has not written the final audit record.
 		_ = x.server.config.Engine.Reject(context.WithoutCancel(x.r.Context()), &x.call, x.route.action, x.resource(),
 			err)
 	}

@@ -12,7 +12,6 @@ import (
 
 const tenantsPath = "/api/v1/tenants"
 
-// tenantRoutes are the routes of tenants.
 func tenantRoutes(l Limits) []route {
 	one := tenantsPath + "/:tenant"
 	return []route{
@@ -76,7 +75,7 @@ func setTenantStatus(status directory.Status) handler {
 	})
 }
 
-// deleteTenant answers with the tenant and the time of its deletion, or with the request for approval.
+// deleteTenant responds with the tenant and its scheduled deletion time, or with the pending approval request.
 func (s *Server) deleteTenant(x *exchange, in *wire.DeleteTenantRequest) error {
 	tenant, waiting, err := s.config.Engine.DeleteTenant(x.r.Context(), &x.call, x.params.ByName("tenant"), iam.TenantDeletion{
 		Reason: in.Reason, WaitDays: in.WaitDays,

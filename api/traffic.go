@@ -13,9 +13,9 @@ import (
 
 // routeStats counts the responses of a route.
 type routeStats struct {
-	latency  latency.Histogram // of answers without a problem
-	untimed  atomic.Uint64     // such answers whose time is their client's doing
-	rejected []atomic.Uint64   // by place in problem.Codes()
+	latency  latency.Histogram // successful responses
+	untimed  atomic.Uint64     // successful responses whose duration depends on the client
+	rejected []atomic.Uint64   // indexed like problem.Codes()
 }
 
 func newRouteStats() *routeStats {
@@ -27,7 +27,7 @@ func (t *routeStats) recordRejection(code string) { t.rejected[problem.Index(cod
 // recordTraffic counts the response in the route's statistics.
 func (x *exchange) recordTraffic(took time.Duration) {
 	t := x.route.stats
-	if t == nil { // of a row that catches what the table has none for
+	if t == nil { // fallback route
 		t = x.server.unmatched
 	}
 	switch {
@@ -40,19 +40,19 @@ func (x *exchange) recordTraffic(took time.Duration) {
 	}
 }
 
-// Traffic is what a server has answered on one route since it started.
+// Traffic holds one route's response statistics since the server started.
 type Traffic struct {
-	// Route is method and path as in openapi.yaml, with " (stream)" for requests that bring one; "other" is what no
-	// route takes.
+	// Route is the method and path as in openapi.yaml, with the suffix " (stream)" for streaming requests. It is
+	// "other" for unmatched requests.
 	Route string
-	// Operation is what a route that works with data does, such as "encrypt" or "mac/verify"; empty for others.
+	// Operation names a data operation, such as "encrypt" or "mac/verify". It is empty for other routes.
 	Operation string
 	Answered  uint64
-	Refused   map[string]uint64 // by the code of the problem; only those that there were
-	Took      latency.Counts    // of answers without a problem, except streams and long lists
+	Refused   map[string]uint64 // by error code; zero counts are omitted
+	Took      latency.Counts    // latency of successful responses, except streams and long lists
 }
 
-// Traffic returns what the server has answered, in the order of the routes.
+// Traffic returns the response statistics in route table order.
 func (s *Server) Traffic() []Traffic {
 	list := make([]Traffic, 0, len(s.routes)+1)
 	for i := range s.routes {
@@ -88,14 +88,13 @@ var signInMethods = map[rbac.Action]string{
 	rbac.FinishPasskeyLogin: "passkey",
 }
 
-// SignIns are the sign-ins of people in one way since the server started.
+// SignIns counts the user sign-ins by one method since the server started.
 type SignIns struct {
 	Way                  string // password, provider, device, invitation or passkey
-	Good, Denied, Failed uint64 // Failed by the fault of this node or cluster
+	Good, Denied, Failed uint64 // Failed counts server errors
 }
 
-// SignIns returns how people signed in, or tried to. Programs that ask whether their sign-in was approved by now are
-// not counted.
+// SignIns returns the sign-in counts for each method. Polls of a pending device login are not counted.
 func (s *Server) SignIns() []SignIns {
 	var list []SignIns
 	for i := range s.routes {
@@ -131,7 +130,7 @@ func (r *route) displayName() string {
 	return r.method + " " + strings.Join(parts, "/")
 }
 
-// CryptoPath begins the path of each route that works with data.
+// CryptoPath is the path prefix of all data operations.
 const CryptoPath = "/api/v1/crypto/"
 
 func operationOf(path string) string {
@@ -142,13 +141,13 @@ func operationOf(path string) string {
 	return name
 }
 
-// Held is how much callers hold of a limited thing.
+// Held reports the current usage (Held) and capacity (Sum) of a limited resource.
 type Held struct {
 	Resource  string
 	Held, Sum int64
 }
 
-// Held returns what callers hold of the server.
+// Held returns the usage of the server's limited resources.
 func (s *Server) Held() []Held {
 	of := func(name string, p *quota.Pool) Held { return Held{name, p.Held(), p.Capacity} }
 	return []Held{

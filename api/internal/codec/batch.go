@@ -51,7 +51,7 @@ func (d *Decoder) readItems(f *Field) error {
 	return nil
 }
 
-// addItem appends a decoded item to the batch. It returns false for one with two names.
+// addItem appends a decoded item to the batch. It returns false if the item has both reference and id.
 func (d *Decoder) addItem(f *Field, values *[maxFields]Value) bool {
 	named := itemReference
 	if values[itemID].present {

@@ -16,10 +16,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// wireField is a field of a wire type as a body has it.
+// wireField describes a JSON member of a wire type.
 type wireField struct {
 	name     string
-	index    []int // of the field in its struct: reflect.Value.FieldByIndex
+	index    []int // for reflect.Value.FieldByIndex
 	required bool
 }
 
@@ -44,11 +44,11 @@ func wireFieldsOf(t reflect.Type) []wireField {
 	return list
 }
 
-// maxLengths maps member names to the maximum length of their strings, in characters as OpenAPI counts them. All others
-// are names of things, which MaxNameLength bounds; 0 means that only the body is a bound.
+// maxLengths maps member names to their maximum string length, in characters as OpenAPI counts them. Unlisted members
+// are limited to MaxNameLength. Zero means that only the body size limit applies.
 var maxLengths = map[string]int{
-	"description":         iam.ApplicationDescriptionMax, // the longest; the engine knows the others
-	"name":                directory.ApplicationNameMax,  // the longest too
+	"description":         iam.ApplicationDescriptionMax, // the longest; the engine checks shorter limits
+	"name":                directory.ApplicationNameMax,  // likewise
 	"app_name":            directory.ApplicationNameMax,
 	"owner_email":         directory.EmailMax,
 	"access_token":        auth.MaxTokenBytes,
@@ -68,11 +68,11 @@ var maxLengths = map[string]int{
 	"public_key":          8 << 10,
 	"peer_public_key_pem": 8 << 10,
 	"fingerprint":         128,
-	"after":               4 << 10, // it has a place for each node
+	"after":               4 << 10, // the cursor holds a position per node
 }
 
-// DecodeInto decodes a body into a wire type that it points to. It may change the body. Errors are those of
-// DecodeFields, and fields of inner objects are named by their place, such as keys[2].version. Byte strings stay in the
+// DecodeInto decodes body into the wire type that to points to. It may modify body. It returns the same errors as
+// DecodeFields, naming nested fields by path, such as keys[2].version. Decoded byte strings point into the decoder's
 // arena.
 func (d *Decoder) DecodeInto(body []byte, to any) error {
 	if err := d.begin(body); err != nil {
@@ -115,7 +115,7 @@ func (d *Decoder) bindText(v reflect.Value, name string) error {
 	if err != nil {
 		return err
 	}
-	list, _, _ := strings.Cut(name, "[") // an item is bounded as its list says
+	list, _, _ := strings.Cut(name, "[") // list items use the list's limit
 	limit, ok := maxLengths[list]
 	if !ok {
 		limit = MaxNameLength
@@ -152,7 +152,7 @@ func (d *Decoder) bindNumber(v reflect.Value, name string) error {
 	switch {
 	case err == nil && v.CanUint() && n >= 0 && !v.OverflowUint(uint64(n)):
 		v.SetUint(uint64(n))
-	case err == nil && v.CanInt() && n >= math.MinInt32 && n <= math.MaxInt32: // no integer of this API is longer
+	case err == nil && v.CanInt() && n >= math.MinInt32 && n <= math.MaxInt32: // signed integers in this API fit in 32 bits
 		v.SetInt(n)
 	case err == nil || errors.Is(err, strconv.ErrRange):
 		return InvalidField(name, "is out of range")
@@ -169,7 +169,7 @@ func (d *Decoder) bindList(v reflect.Value, name string) error {
 	if _, err := d.reader.ReadToken(); err != nil {
 		return syntaxError(err)
 	}
-	if v.IsNil() { // an empty list says something else than none
+	if v.IsNil() { // distinguish an empty list from an absent one
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	}
 	v.SetLen(0)
@@ -187,7 +187,7 @@ func (d *Decoder) bindList(v reflect.Value, name string) error {
 	return nil
 }
 
-// bindObject reads an object, whose name is empty for the body itself.
+// bindObject decodes an object. name is empty for the top-level object.
 func (d *Decoder) bindObject(v reflect.Value, name string, optional bool) error {
 	if err := d.expect('{', name, "an object"); err != nil {
 		return err

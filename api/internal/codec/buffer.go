@@ -6,18 +6,18 @@ import (
 )
 
 const (
-	// MaxRetainedBytes is the capacity of the largest buffer that a pooled request keeps. Whoever sends a small request
-	// slowly holds it, and is counted for little more.
+	// MaxRetainedBytes is the capacity of the largest buffer that a pooled request keeps. A slow client can pin that
+	// much memory, so it must stay within a request's base reservation.
 	MaxRetainedBytes = 16 << 10
 	// MaxPooledBytes is the capacity of the largest buffer that is reused at all.
 	MaxPooledBytes = 1 << maxSizeClass
 	maxSizeClass   = 21
 )
 
-// largeBuffers are for requests that need them, by the power of two for which they have room.
+// largeBuffers pools large buffers, indexed by the base-2 logarithm of their capacity.
 var largeBuffers [maxSizeClass + 1]sync.Pool
 
-// Grow returns an empty buffer with room for n bytes: b when it is large enough. It never copies.
+// Grow returns an empty buffer with capacity for n bytes, reusing b if it is large enough. It never copies.
 func Grow(b []byte, n int) []byte {
 	if cap(b) >= n {
 		return b[:0]
@@ -32,7 +32,7 @@ func Grow(b []byte, n int) []byte {
 	return make([]byte, 0, 1<<class)
 }
 
-// Extend returns b with room for n more bytes. What it copies away from is overwritten.
+// Extend returns b with capacity for n more bytes. If it reallocates, it zeroizes the old buffer.
 func Extend(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
@@ -43,8 +43,8 @@ func Extend(b []byte, n int) []byte {
 	return longer
 }
 
-// Recycle returns b emptied if it is small enough to keep. A larger one goes to whoever needs it next: nobody may use
-// it any more.
+// Recycle returns b[:0] if b is small enough to retain. Otherwise it releases b for reuse and returns nil, and the
+// caller must not use b again.
 func Recycle(b []byte) []byte {
 	if b = b[:0]; cap(b) <= MaxRetainedBytes {
 		return b

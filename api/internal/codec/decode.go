@@ -20,21 +20,21 @@ type FieldKind uint8
 
 const (
 	Text   FieldKind = iota + 1 // a JSON string
-	Secret                      // a JSON string that may be a secret: it is kept as bytes, which are overwritten
+	Secret                      // a JSON string that is stored as bytes so that it can be zeroized
 	Binary                      // a JSON string in standard base64 with padding (RFC 4648 section 4)
-	Items                       // a list of the items of a batch (batch.go)
+	Items                       // a list of batch items (batch.go)
 )
 
-// Field describes one member of a request body. A null counts as absent, and so is refused where the field is required.
+// Field describes one member of a request body. A null is treated as absent, so it is rejected for a required field.
 type Field struct {
 	Name       string
 	Kind       FieldKind
 	Required   bool
-	Max        int     // longest text in bytes; byte strings are bounded by the body
-	itemFields []Field // the fields of an item of a batch
+	Max        int     // maximum text length in bytes; only the body size limits byte strings
+	itemFields []Field // the fields of each batch item
 }
 
-// maxFields is the most fields that a body has.
+// maxFields is the maximum number of fields in a body.
 const maxFields = 5
 
 // Value is the decoded value of a Field.
@@ -44,22 +44,22 @@ type Value struct {
 	Bytes   []byte // valid until the exchange ends
 }
 
-// Decoder reads JSON objects. It refuses what a lenient reader would guess at: unknown and repeated members, other
-// letter case, null for what is required, trailing data and text that is not UTF-8 (RFC 8725 asks the same of tokens).
-// Byte strings are decoded straight from the body, without a copy of their base64 text.
+// Decoder decodes JSON objects strictly. It rejects unknown and duplicate members, names in the wrong case, null for a
+// required member, trailing data and invalid UTF-8 (as RFC 8725 requires for JWTs). Byte strings are decoded directly
+// from the body without copying their base64 text.
 //
-// DecodeFields reads flat bodies and batches, which are the most frequent, without allocating per field, and has a
-// fast path for typical input (scan.go). DecodeInto (bind.go) reads all other bodies into their wire types by the same
-// rules. The zero value is ready to use. Call Wipe after each body.
+// DecodeFields handles flat bodies and batches, the most frequent requests, without allocating per field, and has a
+// fast path for typical input (scan.go). DecodeInto (bind.go) decodes all other bodies into their wire types by the
+// same rules. The zero value is ready to use. Call Wipe after each body.
 type Decoder struct {
 	reader    jsontext.Decoder
 	source    bytes.Buffer
 	Values    [maxFields]Value
-	arena     []byte // the decoded byte strings, one after the other
-	unescaped []byte // a string without its escapes
+	arena     []byte // backing storage for decoded byte strings
+	unescaped []byte // scratch space for unescaping strings
 
 	Batch      []engine.BatchItem
-	References []ItemReference // of the items of the batch
+	References []ItemReference // parallel to Batch
 }
 
 // DecodeFields decodes a body with the given fields into d.Values. It may change the body. Errors are fault.Malformed
@@ -77,11 +77,11 @@ func (d *Decoder) DecodeFields(body []byte, fields []Field) error {
 	return d.end()
 }
 
-// begin gets ready to read a body, which must hold an object.
+// begin prepares to decode body, which must be a JSON object.
 func (d *Decoder) begin(body []byte) error {
 	d.source = *bytes.NewBuffer(body)
 	d.reader.Reset(&d.source)
-	// Decoded byte strings are shorter than their text, so the arena never moves.
+	// Decoded byte strings are shorter than their encoding, so the arena is never reallocated.
 	d.arena = Grow(d.arena, len(body))
 
 	if d.reader.PeekKind() == '{' {
@@ -93,7 +93,7 @@ func (d *Decoder) begin(body []byte) error {
 	return Malformed("the body is not a JSON object")
 }
 
-// end refuses what follows the object.
+// end rejects trailing data after the object.
 func (d *Decoder) end() error {
 	if _, err := d.reader.ReadToken(); !errors.Is(err, io.EOF) {
 		return Malformed("the body goes on after the JSON object")
@@ -101,7 +101,7 @@ func (d *Decoder) end() error {
 	return nil
 }
 
-// readMembers reads the object that comes next, which must hold the fields, into the values at their places.
+// readMembers decodes the next object, storing each of fields at the same index in values.
 func (d *Decoder) readMembers(fields []Field, values *[maxFields]Value) error {
 	if _, err := d.reader.ReadToken(); err != nil {
 		return syntaxError(err)
@@ -131,7 +131,7 @@ func (d *Decoder) readMembers(fields []Field, values *[maxFields]Value) error {
 	return checkRequired(fields, values)
 }
 
-// skipNull reads the null of an optional member. Many JSON libraries write an absent value so.
+// skipNull consumes the null value of an optional member. Many JSON libraries encode absent values as null.
 func (d *Decoder) skipNull() error {
 	if _, err := d.reader.ReadToken(); err != nil {
 		return syntaxError(err)
@@ -179,7 +179,7 @@ func (d *Decoder) storeSecret(content []byte) []byte {
 	return d.arena[start:len(d.arena):len(d.arena)]
 }
 
-// expect checks the kind of the next value. For the error, called names that kind with its article.
+// expect checks the kind of the next value. called describes that kind for the error message, such as "a string".
 func (d *Decoder) expect(kind jsontext.Kind, name, called string) error {
 	switch d.reader.PeekKind() {
 	case kind:
@@ -188,7 +188,7 @@ func (d *Decoder) expect(kind jsontext.Kind, name, called string) error {
 		return InvalidField(name, "must not be null")
 	case 't', 'f', '0', '{', '[', '"':
 		return InvalidField(name, "must be "+called)
-	default: // no value at all
+	default: // not a JSON value
 		_, err := d.reader.ReadToken()
 		return syntaxError(err)
 	}
@@ -206,7 +206,7 @@ func (d *Decoder) readString(name string) ([]byte, error) {
 	return d.unquote(quoted), nil
 }
 
-// readBytes reads the base64 of a member into the arena.
+// readBytes decodes a base64 member into the arena.
 func (d *Decoder) readBytes(name string) ([]byte, error) {
 	content, err := d.readString(name)
 	if err != nil {
@@ -223,8 +223,8 @@ func (d *Decoder) decodeBase64(content []byte) ([]byte, bool) {
 	start := len(d.arena)
 	end := start + Base64.DecodedLen(len(content))
 	n, err := Base64.Decode(d.arena[start:end], content)
-	if err != nil || Base64.EncodedLen(n) != len(content) { // line breaks are passed over, and are no part of the alphabet
-		clear(d.arena[start:end]) // what was decoded before the error is as secret as the rest
+	if err != nil || Base64.EncodedLen(n) != len(content) { // the length check rejects line breaks, which Decode skips
+		clear(d.arena[start:end]) // partial output may be secret
 		return nil, false
 	}
 	d.arena = d.arena[:start+n]
@@ -242,7 +242,7 @@ func checkRequired(fields []Field, values *[maxFields]Value) error {
 	return missingFields(list)
 }
 
-// unquote returns what a JSON string says, valid until the next call or the next read.
+// unquote returns the unescaped contents of a JSON string. The result is valid until the next call or read.
 func (d *Decoder) unquote(quoted []byte) []byte {
 	if bytes.IndexByte(quoted, '\\') < 0 {
 		return quoted[1 : len(quoted)-1]
@@ -263,7 +263,7 @@ func (d *Decoder) reset() {
 	d.arena, d.Batch, d.References = d.arena[:0], d.Batch[:0], d.References[:0]
 }
 
-// Wipe zeroizes everything that the decoder holds of the last body.
+// Wipe zeroizes all data that the decoder retains from the last body.
 func (d *Decoder) Wipe() {
 	d.reset()
 	clear(d.unescaped)
@@ -281,9 +281,9 @@ func indexOf(fields []Field, name []byte) int {
 	return -1
 }
 
-// CheckMediaType accepts JSON: application/json, no media type at all, and application/x-www-form-urlencoded, which
-// curl -d sends by default. There is no form to confuse it with: the body must be a JSON object either way, and
-// requests with a cookie must come from this site.
+// CheckMediaType accepts application/json, a missing media type, and application/x-www-form-urlencoded, which curl -d
+// sends by default. Accepting the form type is safe because the body must still be a JSON object, and
+// cookie-authenticated requests must be same-origin.
 func CheckMediaType(h http.Header) error {
 	if len(h["Content-Encoding"]) > 0 {
 		return problem.ErrMediaType

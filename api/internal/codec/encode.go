@@ -9,7 +9,7 @@ import (
 )
 
 // ObjectWriter appends the members of a JSON object directly to the response buffer, so that no library keeps a copy of
-// a secret. Tests hold each answer equal to what its wire type encodes to.
+// a secret. Tests check that each response matches the encoding of its wire type.
 type ObjectWriter []byte
 
 // Secret appends a byte string and then zeroizes it.
@@ -68,14 +68,14 @@ func AppendStrings(b []byte, list []string) []byte {
 	return append(b, ']')
 }
 
-// AppendQuoted appends s as a JSON string. What is not UTF-8 in it becomes U+FFFD.
+// AppendQuoted appends s as a JSON string. Invalid UTF-8 is replaced with U+FFFD.
 func AppendQuoted(b []byte, s string) []byte {
 	b, _ = jsontext.AppendQuote(b, s)
 	return b
 }
 
-// Base64 is the encoding of all byte strings in bodies: RFC 4648 section 4, with padding. The package does what the one
-// of Go does, with vector instructions.
+// Base64 is the encoding of all byte strings in bodies: RFC 4648 section 4, with padding. The imported package is a
+// SIMD implementation of encoding/base64.
 var Base64 = base64.StdEncoding.Strict()
 
 // AppendBase64 appends the base64 encoding of data to b.
