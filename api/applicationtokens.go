@@ -28,7 +28,7 @@ func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
 		public, ok := parseEd25519Key(in.PublicKey)
 		if !ok {
 			return key, codec.InvalidField("public_key",
-				"is neither an Ed25519 key in PEM (PUBLIC KEY) nor base64 of its 32 bytes")
+				"must be an Ed25519 public key, as PEM (PUBLIC KEY) or as 32 bytes in base64")
 		}
 		key.PublicKey = public
 	}
@@ -52,14 +52,14 @@ func parseKeyProofs(text string) (proofs []iam.KeyProof, problem string) {
 	for rest := []byte(strings.TrimSpace(text)); len(rest) > 0; rest = bytes.TrimSpace(rest) {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil || !strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") {
-			return nil, "is not a certificate request in PEM (CERTIFICATE REQUEST)"
+			return nil, "must be a PEM certificate request (CERTIFICATE REQUEST)"
 		}
 		request, err := x509.ParseCertificateRequest(block.Bytes)
 		if err != nil {
-			return nil, "is not a certificate request"
+			return nil, "is not a valid certificate request"
 		}
 		if request.CheckSignature() != nil {
-			return nil, "is not signed by the key in it"
+			return nil, "has a signature that does not match its public key"
 		}
 		proof := iam.KeyProof{
 			Key: sha256.Sum256(request.RawSubjectPublicKeyInfo), Application: request.Subject.CommonName,
@@ -94,21 +94,21 @@ func parseEd25519Key(text string) (ed25519.PublicKey, bool) {
 func parseClientCertificate(text string) (certificate *x509.Certificate, problem string) {
 	block, rest := pem.Decode([]byte(text))
 	if block == nil || block.Type != "CERTIFICATE" || len(strings.TrimSpace(string(rest))) != 0 {
-		return nil, "is not one PEM block CERTIFICATE"
+		return nil, "must be a single PEM CERTIFICATE block"
 	}
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
-		return nil, "is not a certificate"
+		return nil, "is not a valid certificate"
 	}
 	const leastRSA = 2048
 	switch key := certificate.PublicKey.(type) {
 	case *rsa.PublicKey:
 		if key.N.BitLen() < leastRSA {
-			return nil, "has an RSA key of less than 2048 bits"
+			return nil, "has an RSA key shorter than 2048 bits"
 		}
 	case *ecdsa.PublicKey, ed25519.PublicKey:
 	default:
-		return nil, "has a key of an unknown kind"
+		return nil, "has an unsupported key type; use RSA, ECDSA or Ed25519"
 	}
 	if time.Now().After(certificate.NotAfter) {
 		return nil, "has expired"
@@ -179,10 +179,11 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 		resp.Servers = append(resp.Servers, "https://"+address)
 	}
 	if !found.New {
-		resp.Message = "the application exists: it has new tokens, and those that it had go on working"
+		resp.Message = "the application is already registered; new tokens were issued and existing tokens remain " +
+			"valid"
 	}
 	if len(found.Missing) > 0 {
-		resp.Message += "; it may not use " + strings.Join(found.Missing, ", ") + ": ask an administrator to grant that"
+		resp.Message += "; it has no grant for " + strings.Join(found.Missing, ", ") + "; ask an administrator to grant access"
 	}
 	return x.respond(resp)
 }

@@ -131,8 +131,9 @@ func (s *Server) getCluster(x *exchange) error {
 }
 
 // removedNodeWarning is shown to the operator who removes a node.
-const removedNodeWarning = "its token still has the keys of the cluster: whoever has it and its PIN can decrypt the data of all tenants, and the backups. " +
-	"Clear or destroy the token and the disk, or replace the keys: 'cryptoserve cluster rotate-master-key --rotate-keys'"
+const removedNodeWarning = "the node's HSM still holds the cluster keys, so anyone with that HSM and its PIN can " +
+	"decrypt all tenants' data and the backups. Erase or destroy the HSM and the disk, or replace the keys with " +
+	"'cryptoserve cluster rotate-master-key --rotate-keys'"
 
 func wireMember(m *directory.Member) wire.ClusterMember {
 	out := wire.ClusterMember{
@@ -180,11 +181,12 @@ func (s *Server) listJoins(x *exchange) error {
 }
 
 // joinAccessWarning is shown to the operator who approves a join.
-const joinAccessWarning = "the node gets the keys of the cluster: whoever has it and the PIN of its token can decrypt the data of all tenants"
+const joinAccessWarning = "the node will receive the cluster keys, so anyone with the node and its HSM PIN can " +
+	"decrypt all tenants' data"
 
 // joinKeyWarning is shown to the operator who approves a key transfer.
-const joinKeyWarning = "nothing proves that the join key is in a token: the fingerprint says whose key it is, and the node's own operator " +
-	"must answer for where it is"
+const joinKeyWarning = "the cluster cannot verify that the join key is held in an HSM; the fingerprint only " +
+	"identifies the key, so confirm with the node's operator where it is stored"
 
 func wireJoin(info fleet.JoinInfo) wire.Join {
 	j := info.Record
@@ -299,7 +301,7 @@ func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) e
 	generation, err := strconv.ParseUint(x.params.ByName("generation"), 10, 32)
 	if err != nil {
 		return fault.New(fault.NotFound, "api.master-key",
-			"there is no such master key: its generation is a number such as 2")
+			"master key not found; specify a generation number, such as 2")
 	}
 	spec := fleet.RetirementSpec(*in)
 	return respondAs(x, wireMasterKeys)(s.config.Engine.RetireMasterKey(x.r.Context(), &x.call, uint32(generation),

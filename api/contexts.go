@@ -70,7 +70,7 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 	case directory.Deterministic.String():
 		spec.Derivation = directory.Deterministic
 	default:
-		return spec, codec.InvalidField("derivation", "is neither salted nor deterministic")
+		return spec, codec.InvalidField("derivation", "must be salted or deterministic")
 	}
 	if err := parseConsistency(&spec, in.Consistency); err != nil {
 		return spec, err
@@ -84,14 +84,14 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 func parseConsistency(spec *engine.ContextSpec, name string) error {
 	var known bool
 	if spec.Consistency, known = directory.ParseConsistency(name); !known {
-		return codec.InvalidField("consistency", "is neither lease nor strict")
+		return codec.InvalidField("consistency", "must be lease or strict")
 	}
 	return nil
 }
 
 func parseClientKeySeconds(spec *engine.ContextSpec, seconds int) error {
 	if seconds < 0 || seconds > directory.ClientKeySecondsMax {
-		return codec.InvalidField("client_key_seconds", "is not between 0 and 3600")
+		return codec.InvalidField("client_key_seconds", "must be between 0 and 3600")
 	}
 	spec.ClientKeySeconds = uint16(seconds)
 	return nil
@@ -182,7 +182,7 @@ func parseFormatAndRotation(spec *engine.ContextSpec, format int, days *int) err
 	case 0, 3, 4:
 		spec.Format = uint8(format)
 	default:
-		return codec.InvalidField("format", "is neither 3 nor 4")
+		return codec.InvalidField("format", "must be 3 or 4")
 	}
 	if days == nil {
 		return nil
@@ -218,7 +218,7 @@ func parseAlgorithmPolicy(spec *engine.ContextSpec, p *wire.AlgorithmPolicy) err
 func parseEnforcement(field, name string) (directory.Enforcement, error) {
 	e, known := directory.ParseEnforcement(name)
 	if !known {
-		return e, codec.InvalidField(field, "is none of none, warn, enforce")
+		return e, codec.InvalidField(field, "must be none, warn or enforce")
 	}
 	return e, nil
 }

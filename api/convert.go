@@ -28,7 +28,7 @@ func formatOptionalTime(unix int64) string {
 func parseTime(field, text string) (time.Time, error) {
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return at, codec.InvalidField(field, "is no time such as 2026-12-24T18:00:00Z")
+		return at, codec.InvalidField(field, "must be an RFC 3339 time, such as 2026-12-24T18:00:00Z")
 	}
 	return at, nil
 }

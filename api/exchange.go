@@ -139,7 +139,7 @@ func (x *exchange) run() (err error) {
 		}
 	}
 	if x.acceptsInput() && !x.route.query && x.r.URL.RawQuery != "" {
-		return &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "the route takes no query parameters"}
+		return &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "this route does not accept query parameters"}
 	}
 	if !x.route.streams {
 		if err := x.readBody(); err != nil {
@@ -248,7 +248,7 @@ func (x *exchange) readBody() error {
 	case limit == 0 && length == 0:
 		return nil
 	case limit == 0:
-		return codec.Malformed("the route takes no body")
+		return codec.Malformed("this route does not accept a request body")
 	case length > limit:
 		return codec.BodyTooLarge(limit)
 	case length == 0:
@@ -270,7 +270,7 @@ func (x *exchange) readBody() error {
 		err = x.readBodyIncrementally(length, limit)
 	}
 	if err != nil && fault.Of(err) == fault.Internal {
-		return fault.Wrap(fault.Malformed, "api.body", "the body could not be read to its end", err)
+		return fault.Wrap(fault.Malformed, "api.body", "failed to read the complete request body", err)
 	}
 	x.bodyUnread = err != nil
 	return err
@@ -332,7 +332,7 @@ func (x *exchange) log() {
 	case x.problemCode != "" && x.status >= http.StatusInternalServerError:
 		// During an HSM or disk outage every request fails, so log at most one line per second. The audit log has the
 		// individual requests.
-		x.server.rejectionLog.Do(func() { log.Warn("request refused", "code", x.problemCode, "error", x.err) })
+		x.server.rejectionLog.Do(func() { log.Warn("request rejected", "code", x.problemCode, "error", x.err) })
 	case slow:
 		x.server.slowLog.Do(func() { log.Warn("slow request") })
 	}

@@ -107,7 +107,7 @@ func (s *Server) listLegacyImports(x *exchange) error {
 func parseLegacyMasterNumber(x *exchange) (uint32, error) {
 	number, err := strconv.ParseUint(x.params.ByName("master"), 10, 32)
 	if err != nil {
-		return 0, fault.New(fault.NotFound, "api.legacy", "there is no imported master key with this number")
+		return 0, fault.New(fault.NotFound, "api.legacy", "imported master key not found; specify its number")
 	}
 	return uint32(number), nil
 }

@@ -54,14 +54,14 @@ func parseKeySpec(in *wire.CreateKeyRequest) (engine.KeySpec, error) {
 	}
 	switch {
 	case in.Purpose != "" && spec.Purpose == keys.PurposeUnknown:
-		return spec, codec.InvalidField("purpose", "is none of sign, mac, kem, agree, encrypt")
+		return spec, codec.InvalidField("purpose", "must be sign, mac, kem, agree or encrypt")
 	case in.Protection != "" && spec.Protection == keys.ProtectionUnknown:
 		return spec, invalidProtection()
 	}
 	return spec, nil
 }
 
-func invalidProtection() error { return codec.InvalidField("protection", "is neither host nor hsm") }
+func invalidProtection() error { return codec.InvalidField("protection", "must be host or hsm") }
 
 func (x *exchange) respondCreatedKey(info *engine.KeyInfo, err error) error {
 	if err != nil {
@@ -119,7 +119,7 @@ func (s *Server) getPublicKey(x *exchange) error {
 			return x.respondPublicKey(v)
 		}
 	}
-	return fault.New(fault.NotFound, "api.key", "the key has no such version")
+	return fault.New(fault.NotFound, "api.key", "key version not found")
 }
 
 // parseVersionQuery parses the query of getPublicKey, which is empty or version=N. It returns 0 for the active version.
@@ -130,13 +130,13 @@ func parseVersionQuery(query string) (uint32, error) {
 	values, err := url.ParseQuery(query)
 	given := values["version"]
 	if err != nil || len(values) != 1 || len(given) != 1 {
-		return 0, invalidQuery("version=N and nothing else")
+		return 0, invalidQuery("exactly one parameter, version=N")
 	}
 	n, err := strconv.ParseUint(given[0], 10, 32)
 	if err != nil || n == 0 || given[0][0] == '0' {
 		return 0, &fault.Error{
-			Kind: fault.Malformed, Op: "api.query", Detail: "a parameter of the query is not valid",
-			Fields: []fault.Field{{Name: "version", Detail: "is not the number of a version"}},
+			Kind: fault.Malformed, Op: "api.query", Detail: "invalid query parameter",
+			Fields: []fault.Field{{Name: "version", Detail: "must be a positive integer"}},
 		}
 	}
 	return uint32(n), nil
@@ -144,7 +144,7 @@ func parseVersionQuery(query string) (uint32, error) {
 
 func (x *exchange) respondPublicKey(v *keys.Version) error {
 	if len(v.Public) == 0 {
-		return fault.New(fault.NotFound, "api.key", "the key is secret: it has no public half")
+		return fault.New(fault.NotFound, "api.key", "a symmetric key has no public key")
 	}
 	resp := wire.PublicKeyResponse{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), PublicKey: v.Public}
 	// PEM and JWK return fault.Malformed if the algorithm has no such encoding.

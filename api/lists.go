@@ -25,7 +25,8 @@ const fullListWait = 5 * time.Second
 
 var errFullListBusy = &fault.Error{
 	Kind: fault.RateLimited, Op: "api.list", RetryAfter: time.Second,
-	Detail: "another whole list is on its way to this subject: ask for pages with limit and after, or try again later",
+	Detail: "this caller already has an unpaginated list request in progress; paginate with limit and after, or " +
+		"retry later",
 }
 
 // page holds the query parameters of a list request.
@@ -48,12 +49,12 @@ func (x *exchange) parsePage(extraParams ...string) (page, error) {
 		good = good && len(given) == 1 && slices.Contains(takes, name) && (name != "context" || given[0] != "")
 	}
 	if !good {
-		return p, invalidQuery(strings.Join(takes, ", ") + ", each once at most, and nothing else")
+		return p, invalidQuery(strings.Join(takes, ", ") + " as parameters, each at most once")
 	}
 	p.After, p.Prefix, p.context = values.Get("after"), values.Get("prefix"), values.Get("context")
 	if text, ok := values["limit"]; ok {
 		if p.limit, err = strconv.Atoi(text[0]); err != nil || p.limit < 1 || p.limit > maxPageSize {
-			return p, codec.InvalidField("limit", "is not 1 to "+strconv.Itoa(maxPageSize))
+			return p, codec.InvalidField("limit", "must be between 1 and "+strconv.Itoa(maxPageSize))
 		}
 	}
 	return p, nil
@@ -149,7 +150,7 @@ func (x *exchange) flushList() error {
 	x.reservation.Transferred(n)
 	if err != nil {
 		x.out = nil // see writeResponse
-		return fault.Wrap(fault.Malformed, "api.list", "the answer broke off", err)
+		return fault.Wrap(fault.Malformed, "api.list", "the response was interrupted", err)
 	}
 	x.reservation.Working()
 	x.setBusy(true)

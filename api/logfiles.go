@@ -19,18 +19,18 @@ const LogFilesPath = "/tlog/"
 func (s *Server) serveLogFile(w http.ResponseWriter, q *http.Request) {
 	if q.Method != http.MethodGet && q.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
-		http.Error(w, "The files of the audit log can only be read.", http.StatusMethodNotAllowed)
+		http.Error(w, "Audit log files are read-only. Use GET or HEAD.", http.StatusMethodNotAllowed)
 		return
 	}
 	node, path, _ := strings.Cut(strings.TrimPrefix(q.URL.Path, LogFilesPath), "/")
 	file, err := s.readLogFile(q, node, path)
 	switch {
 	case fault.Of(err) == fault.NotFound:
-		http.Error(w, "There is no such file of an audit log.", http.StatusNotFound)
+		http.Error(w, "Audit log file not found.", http.StatusNotFound)
 		return
 	case err != nil:
 		w.Header()["Retry-After"] = problem.DefaultRetryAfter
-		http.Error(w, "This file cannot be read now: try again in a moment.", http.StatusServiceUnavailable)
+		http.Error(w, "The audit log file is temporarily unavailable. Retry shortly.", http.StatusServiceUnavailable)
 		return
 	}
 	h := w.Header()
@@ -64,4 +64,4 @@ func (s *Server) readLogFile(q *http.Request, node, path string) ([]byte, error)
 	return s.config.LogFiles(ctx, node, path)
 }
 
-var errLogBusy = fault.New(fault.Unavailable, "api.tlog", "others are reading the audit log")
+var errLogBusy = fault.New(fault.Unavailable, "api.tlog", "too many concurrent reads of audit log files; retry later")

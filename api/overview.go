@@ -17,7 +17,7 @@ func (s *Server) getOverview(x *exchange) error {
 		Waiting: make([]wire.Waiting, 0, len(list)),
 	}
 	for _, w := range list {
-		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve' or 'reject' with the same id."
+		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve' or 'reject' with the same ID."
 		if w.Kind == engine.WaitingJoin {
 			next = "Run 'cryptoserve cluster joins' and compare the fingerprint with the one on the new node."
 		}

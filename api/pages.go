@@ -37,7 +37,7 @@ func (s *Server) servePage(w http.ResponseWriter, q *http.Request) {
 	}
 	if err := s.memory.Acquire(hold, &quota.Caller{Network: quota.NetworkOf(s.clientAddress(q))}, size); err != nil {
 		w.Header()["Retry-After"] = problem.DefaultRetryAfter
-		http.Error(w, "The node has too much to do. Nothing was done: try again in a moment.",
+		http.Error(w, "The node is overloaded and did not process the request. Retry shortly.",
 			http.StatusServiceUnavailable)
 		return
 	}

@@ -25,7 +25,7 @@ type queryParams struct {
 func parseQuery(raw string, q *queryParams) error {
 	query, err := url.ParseQuery(raw)
 	if err != nil {
-		return invalidQuery("parameters that can be read")
+		return invalidQuery("valid URL-encoded parameters")
 	}
 	for name, values := range query {
 		switch {
@@ -35,34 +35,34 @@ func parseQuery(raw string, q *queryParams) error {
 			*q.texts[name] = values[0]
 		case q.numbers[name] != nil:
 			if *q.numbers[name], err = strconv.ParseUint(values[0], 10, 62); err != nil {
-				return codec.InvalidField(name, "is no number of a record")
+				return codec.InvalidField(name, "must be a record sequence number")
 			}
 		case q.times[name] != nil:
 			if *q.times[name], err = time.Parse(time.RFC3339, values[0]); err != nil {
-				return codec.InvalidField(name, "is no time such as 2026-12-24T18:00:00Z")
+				return codec.InvalidField(name, "must be an RFC 3339 time, such as 2026-12-24T18:00:00Z")
 			}
 		case q.flags[name] != nil:
 			if *q.flags[name] = values[0] == "true"; !*q.flags[name] && values[0] != "false" {
-				return codec.InvalidField(name, "is neither true nor false")
+				return codec.InvalidField(name, "must be true or false")
 			}
 		case name == "limit" && q.limit != nil:
 			if *q.limit, err = strconv.Atoi(values[0]); err != nil || *q.limit < 1 {
-				return codec.InvalidField(name, "is not 1 to "+strconv.Itoa(auditquery.MaxLimit))
+				return codec.InvalidField(name, "must be between 1 and "+strconv.Itoa(auditquery.MaxLimit))
 			}
 		default:
-			return codec.InvalidField(codec.TruncateName([]byte(name)), "is not known")
+			return codec.InvalidField(codec.TruncateName([]byte(name)), "is not recognized")
 		}
 	}
 	return nil
 }
 
 func invalidQuery(takes string) error {
-	return fault.New(fault.Malformed, "api.query", "the query of this route is "+takes)
+	return fault.New(fault.Malformed, "api.query", "invalid query string; this route accepts only "+takes)
 }
 
 func invalidHeader(name, detail string) error {
 	return &fault.Error{
-		Kind: fault.Malformed, Op: "api.header", Detail: "a header field of the request is not valid",
+		Kind: fault.Malformed, Op: "api.header", Detail: "invalid request header",
 		Fields: []fault.Field{{Name: name, Detail: detail}},
 	}
 }
@@ -77,11 +77,11 @@ func parseRange(values []string) (*engine.ByteRange, error) {
 	from, to, dash := strings.Cut(set, "-")
 	switch {
 	case len(values) > 1 || strings.Contains(set, ","):
-		return nil, invalidHeader("Range", "must be one range")
+		return nil, invalidHeader("Range", "must specify a single range")
 	case !ok || !dash || !strings.EqualFold(unit, "bytes"):
 		return nil, invalidHeader("Range", "must be bytes=FIRST-LAST or bytes=FIRST-")
 	case from == "":
-		return nil, invalidHeader("Range", "must name its first byte: ranges from the end are not taken")
+		return nil, invalidHeader("Range", "must specify the first byte; suffix ranges are not supported")
 	}
 	part := engine.ByteRange{To: math.MaxInt64}
 	first, valid := parseBytePosition(from)
@@ -89,7 +89,7 @@ func parseRange(values []string) (*engine.ByteRange, error) {
 	if to != "" && valid {
 		var last int64
 		if last, valid = parseBytePosition(to); valid && last < first {
-			return nil, invalidHeader("Range", "ends before it begins")
+			return nil, invalidHeader("Range", "must not end before it starts")
 		}
 		part.To = last + 1
 	}

@@ -188,10 +188,10 @@ type Server struct {
 // New returns a Server that does not listen yet.
 func New(c Config) (*Server, error) {
 	if c.Engine == nil || c.Auth == nil || c.Tokens == nil || c.State == nil || c.Ready == nil || c.Log == nil {
-		return nil, errors.New("api: Config lacks Engine, Auth, Tokens, State, Ready or Log")
+		return nil, errors.New("api: Config requires Engine, Auth, Tokens, State, Ready and Log")
 	}
 	if c.TLS == nil || c.TLS.MinVersion < tls.VersionTLS12 {
-		return nil, errors.New("api: Config.TLS must be set and begin at TLS 1.2; TLSConfig makes one")
+		return nil, errors.New("api: Config.TLS must be set and require TLS 1.2 or later; use TLSConfig")
 	}
 	if c.Now == nil {
 		c.Now = time.Now
@@ -202,7 +202,7 @@ func New(c Config) (*Server, error) {
 		return nil, errors.New("api: Config.Limits has a negative size")
 	}
 	if l := c.Limits; l.RequestMemory < max(l.CryptoBodyBytes, l.ImportBodyBytes, l.BodyBytes)+quota.RequestBytes {
-		return nil, errors.New("api: Config.Limits.RequestMemory is below the largest body, which would never be read")
+		return nil, errors.New("api: Config.Limits.RequestMemory is too small for the largest allowed body")
 	}
 	table := routes(c.Limits)
 	for i := range table {
@@ -359,7 +359,7 @@ func (s *Server) stopAccepting() bool {
 	}
 	for _, l := range s.listeners {
 		if err := l.Close(); err != nil {
-			s.config.Log.Warn("close listener", "error", err)
+			s.config.Log.Warn("failed to close listener", "error", err)
 		}
 	}
 	return true
@@ -382,7 +382,7 @@ func (s *Server) waitForIdle(ctx context.Context) {
 }
 
 func (s *Server) logRejectedConn(err error) {
-	s.rejectionLog.Do(func() { s.config.Log.Warn("connection refused", "error", err) })
+	s.rejectionLog.Do(func() { s.config.Log.Warn("connection rejected", "error", err) })
 }
 
 func (s *Server) connState(c net.Conn, state http.ConnState) {
@@ -410,7 +410,7 @@ func (s *Server) handlePanic(x *exchange, v any) error {
 	if e, ok := v.(runtime.Error); ok {
 		what = e.Error()
 	}
-	s.config.Log.Error("panic in a request",
+	s.config.Log.Error("panic in request handler",
 		"request_id", x.call.RequestID, "route", x.route.path, "panic", what, "stack", string(debug.Stack()))
 	return fault.New(fault.Internal, "api.serve", "")
 }

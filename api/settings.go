@@ -76,7 +76,7 @@ func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 	}
 	for _, r := range in.Approvals {
 		if r.Approvers < 1 || r.Approvers > directory.MaxApprovers {
-			return codec.InvalidField("approvals.approvers", "is not 1 to 10")
+			return codec.InvalidField("approvals.approvers", "must be between 1 and 10")
 		}
 		next.Approvals = append(next.Approvals, directory.ApprovalRule{
 			Act: directory.ApprovalAction(r.Act), Approvers: uint8(r.Approvers),

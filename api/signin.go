@@ -26,9 +26,9 @@ type SignIn interface {
 }
 
 var (
-	errUserNotFound     = fault.New(fault.NotFound, "api.user", "there is no such user")
-	errProviderNotFound = fault.New(fault.NotFound, "api.sign-in", "there is no such sign-in provider")
-	errInvalidCode      = fault.New(fault.Unauthenticated, "api.sign-in", "the code is not one")
+	errUserNotFound     = fault.New(fault.NotFound, "api.user", "user not found")
+	errProviderNotFound = fault.New(fault.NotFound, "api.sign-in", "identity provider not found")
+	errInvalidCode      = fault.New(fault.Unauthenticated, "api.sign-in", "invalid code")
 )
 
 const (
@@ -181,7 +181,7 @@ func parseSignInOptions(raw string) (signin.BeginOptions, error) {
 	var o signin.BeginOptions
 	query, err := url.ParseQuery(raw)
 	if err != nil {
-		return o, &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "the query cannot be read"}
+		return o, &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "invalid query string"}
 	}
 	for name, values := range query {
 		switch {
@@ -191,11 +191,11 @@ func parseSignInOptions(raw string) (signin.BeginOptions, error) {
 			o.Redirect = values[0]
 		case name == "invitation":
 			if _, ok := auth.HashInvite(values[0]); !ok {
-				return o, codec.InvalidField(name, "is not the code of an invitation")
+				return o, codec.InvalidField(name, "is not a valid invitation code")
 			}
 			o.Invitation = values[0]
 		default:
-			return o, codec.InvalidField(codec.TruncateName([]byte(name)), "is not known")
+			return o, codec.InvalidField(codec.TruncateName([]byte(name)), "is not recognized")
 		}
 	}
 	return o, nil
@@ -207,7 +207,7 @@ func (s *Server) finishSignIn(x *exchange) error {
 	http.SetCookie(x.w, signin.ClearCookie())
 	query, err := url.ParseQuery(x.r.URL.RawQuery)
 	if err != nil {
-		return &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "the query cannot be read"}
+		return &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "invalid query string"}
 	}
 	if s.config.SignIn == nil {
 		return errInvalidCode

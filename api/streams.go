@@ -53,7 +53,7 @@ func isStream(h http.Header) bool {
 
 func (s *Server) encryptStream(x *exchange) error {
 	if len(x.r.Header["Range"]) > 0 {
-		return invalidHeader("Range", "is for decryption only")
+		return invalidHeader("Range", "is supported only for decryption")
 	}
 	return x.runStream(&transfer{}, s.config.Engine.EncryptStream)
 }
@@ -105,7 +105,7 @@ func (x *exchange) runStream(
 }
 
 var errStreamOverHTTP10 = fault.New(fault.Malformed, "api.stream",
-	"streams need HTTP/1.1 or HTTP/2: HTTP/1.0 cannot tell a whole answer from a cut one")
+	"streaming requires HTTP/1.1 or HTTP/2, because HTTP/1.0 cannot detect a truncated response")
 
 // parseStreamRequest parses the query and headers of a stream request.
 func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {
@@ -139,7 +139,7 @@ func parseStreamQuery(query string) (string, error) {
 	values, err := url.ParseQuery(query)
 	given := values["context"]
 	if err != nil || len(values) != 1 || len(given) != 1 {
-		return "", invalidQuery("context=NAME and nothing else")
+		return "", invalidQuery("exactly one parameter, context=NAME")
 	}
 	if len(given[0]) > directory.ContextNameMax {
 		return "", codec.TooLong("context", directory.ContextNameMax)
@@ -288,7 +288,7 @@ func (t *transfer) finishRange() error {
 		_, err = t.x.w.Write(t.lastByte)
 	}
 	if err != nil {
-		return fault.Wrap(fault.Malformed, "api.stream", "the stream broke off", err)
+		return fault.Wrap(fault.Malformed, "api.stream", "the stream was interrupted", err)
 	}
 	return nil
 }
@@ -329,7 +329,7 @@ func (x *exchange) abort(err error) {
 	if kind := fault.Of(err); kind == fault.Internal {
 		log.Error("stream failed", "code", kind.Code(), "error", err)
 	} else {
-		x.server.rejectionLog.Do(func() { log.Warn("stream broke off", "code", kind.Code(), "error", err) })
+		x.server.rejectionLog.Do(func() { log.Warn("stream interrupted", "code", kind.Code(), "error", err) })
 	}
 	x.responded = true
 	panic(http.ErrAbortHandler)

@@ -39,5 +39,5 @@ func (s *Server) getFIPSStatus(x *exchange) error {
 }
 
 // hsmValidationNotice is reported in place of the HSM's FIPS validation status, which PKCS#11 does not expose.
-const hsmValidationNotice = "the appliance cannot tell whether the HSM is a validated module; its maker's certificate and the " +
-	"settings it asks for say so"
+const hsmValidationNotice = "the appliance cannot determine whether the HSM is a validated module; check the " +
+	"vendor's certificate and the settings that it requires"

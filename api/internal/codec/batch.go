@@ -17,7 +17,7 @@ type ItemReference struct {
 var errBatchTooLarge = &fault.Error{
 	Kind: fault.TooLarge, Op: "api.batch",
 	Detail: "the batch has more than " + strconv.Itoa(engine.MaxBatch) + " items",
-	Fields: []fault.Field{{Name: "items", Detail: "at most " + strconv.Itoa(engine.MaxBatch) + " are taken at once"}},
+	Fields: []fault.Field{{Name: "items", Detail: "must have at most " + strconv.Itoa(engine.MaxBatch) + " items; split the batch"}},
 }
 
 // readItems reads the items of a batch into d.Batch and d.References.

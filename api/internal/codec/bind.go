@@ -215,7 +215,7 @@ func (d *Decoder) bindMembers(v reflect.Value, optional bool) error {
 			i++
 		}
 		if i == len(shape) {
-			return InvalidField(TruncateName(name), "is not known")
+			return InvalidField(TruncateName(name), "is not recognized")
 		}
 		if (optional || !shape[i].required) && d.reader.PeekKind() == 'n' {
 			if err := d.skipNull(); err != nil {

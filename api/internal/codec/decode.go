@@ -88,15 +88,15 @@ func (d *Decoder) begin(body []byte) error {
 		return nil
 	}
 	if len(bytes.TrimSpace(body)) == 0 {
-		return Malformed("the body is empty")
+		return Malformed("the request body is empty; send a JSON object")
 	}
-	return Malformed("the body is not a JSON object")
+	return Malformed("the request body must be a JSON object")
 }
 
 // end rejects trailing data after the object.
 func (d *Decoder) end() error {
 	if _, err := d.reader.ReadToken(); !errors.Is(err, io.EOF) {
-		return Malformed("the body goes on after the JSON object")
+		return Malformed("the request body has trailing data after the JSON object")
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (d *Decoder) readMembers(fields []Field, values *[maxFields]Value) error {
 		}
 		i := indexOf(fields, name)
 		if i < 0 {
-			return InvalidField(TruncateName(name), "is not known")
+			return InvalidField(TruncateName(name), "is not recognized")
 		}
 		if !fields[i].Required && d.reader.PeekKind() == 'n' {
 			if err := d.skipNull(); err != nil {
