@@ -1,8 +1,7 @@
-// Package apitest checks live requests and answers against the API's own document, for the tests of every package that
-// talks to a real server.
+// Package apitest validates requests and responses against the API's OpenAPI document, for tests that use a real server.
 //
-// Document knows the operations. Transport wraps a client's transport, so that each request of a test is checked without
-// the test saying so.
+// Document provides the operations and schemas. Transport wraps a client's transport to validate every response
+// automatically.
 package apitest
 
 import (
@@ -25,7 +24,7 @@ import (
 	"cryptoserve/api"
 )
 
-// base is the address under which the document is known to the schema compiler. Nothing is fetched from it.
+// base is the document's URI in the schema compiler. It is never fetched.
 const base = "urn:cryptoserve:openapi"
 
 // Operation is one operation of the document.
@@ -33,21 +32,21 @@ type Operation struct {
 	ID     string
 	Method string
 	Path   string // as in the document: /api/v1/contexts/{context}/rotate
-	Tag    string // of its area
+	Tag    string // the operation's OpenAPI tag
 	Roles  []string
 	States []string
 	// Anonymous operations need no credential.
 	Anonymous bool
 	HasBody   bool
-	Statuses  []int // of the answers, in order
+	Statuses  []int // documented response statuses, sorted
 }
 
-// Document is the API's OpenAPI document. Goroutines must not share it: schemas are compiled when they are first used.
+// Document is the API's OpenAPI document. It is not safe for concurrent use, because schemas are compiled on first use.
 type Document struct {
 	root       map[string]any
 	operations []Operation
 	compiler   *jsonschema.Compiler
-	schemas    map[string]*jsonschema.Schema // those that were used, by their place
+	schemas    map[string]*jsonschema.Schema // compiled schemas, by path
 }
 
 // Load reads the document that the server serves.
@@ -80,10 +79,11 @@ func Load() (*Document, error) {
 	return d, nil
 }
 
-// base64Pattern is the document's for bytes. Package regexp takes seconds for a text of some megabytes, under the race detector.
+// base64Pattern is the document's pattern for byte strings. Under the race detector, package regexp takes seconds to
+// match it against a few megabytes.
 const base64Pattern = "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$"
 
-// base64Text matches what base64Pattern does.
+// base64Text is a fast matcher for base64Pattern.
 type base64Text struct{}
 
 func (base64Text) String() string { return base64Pattern }
@@ -100,10 +100,10 @@ func pattern(text string) (jsonschema.Regexp, error) {
 	return regexp.Compile(text)
 }
 
-// Operations returns the operations in order of path and method.
+// Operations returns the operations, sorted by path and method.
 func (d *Document) Operations() []Operation { return slices.Clone(d.operations) }
 
-// SchemaNames returns the names of the schemas in the document's components, in order.
+// SchemaNames returns the sorted names of the document's component schemas.
 func (d *Document) SchemaNames() []string {
 	return slices.Sorted(maps.Keys(object(object(d.root["components"])["schemas"])))
 }
@@ -145,7 +145,7 @@ func statuses(operation map[string]any) []int {
 	return list
 }
 
-// Find returns the operation that a request is for.
+// Find returns the operation that matches a request's method and path.
 func (d *Document) Find(method, path string) (*Operation, bool) {
 	for i, op := range d.operations {
 		if op.Method == method && matches(op.Path, path) {
@@ -171,7 +171,7 @@ func (d *Document) RequestSchema(method, path string) (*jsonschema.Schema, error
 	return d.schema("paths", op.Path, strings.ToLower(op.Method), "requestBody", "content", "application/json", "schema")
 }
 
-// BodyMayBeAbsent reports whether a request needs no body.
+// BodyMayBeAbsent reports whether an operation's request body is optional.
 func (d *Document) BodyMayBeAbsent(method, path string) bool {
 	op, ok := d.Find(method, path)
 	if !ok {
@@ -181,7 +181,7 @@ func (d *Document) BodyMayBeAbsent(method, path string) bool {
 	return err != nil || body["required"] != true
 }
 
-// CheckRequest reports what the document says against a request body.
+// CheckRequest validates a request body against the document.
 func (d *Document) CheckRequest(method, path string, body []byte) error {
 	s, err := d.RequestSchema(method, path)
 	if err != nil {
@@ -190,8 +190,8 @@ func (d *Document) CheckRequest(method, path string, body []byte) error {
 	return validate(s, body)
 }
 
-// CheckAnswer reports what the document says against an answer: its status, its headers with its trailer, its media type and
-// its body. A request that the document has no operation for must be answered with a problem.
+// CheckAnswer validates a response's status, headers (including trailers), media type and body against the document.
+// The response to an undocumented operation must be a problem document.
 func (d *Document) CheckAnswer(method, path string, status int, h http.Header, body []byte) error {
 	place := []string{"components", "responses", "NotFound"}
 	if op, ok := d.Find(method, path); ok {
@@ -254,7 +254,7 @@ func (d *Document) checkHeader(place []string, values []string) error {
 	if err != nil {
 		return err
 	}
-	if text(object(header["schema"])["type"]) == "array" { // a line for each element
+	if text(object(header["schema"])["type"]) == "array" { // one header line per element
 		list := make([]any, len(values))
 		for i, v := range values {
 			list[i] = v
@@ -267,7 +267,7 @@ func (d *Document) checkHeader(place []string, values []string) error {
 	return s.Validate(values[0])
 }
 
-// resolve finds the object at a place, following $ref, and tells where it really is.
+// resolve returns the object at a path in the document, following $ref, and its resolved path.
 func (d *Document) resolve(place []string) ([]string, map[string]any, error) {
 	node := any(d.root)
 	for i, name := range place {
@@ -286,7 +286,7 @@ func (d *Document) resolve(place []string) ([]string, map[string]any, error) {
 // inPointer escapes a name for a JSON pointer.
 var inPointer = strings.NewReplacer("~", "~0", "/", "~1")
 
-// schema returns the schema at a place of the document.
+// schema returns the compiled schema at a path in the document.
 func (d *Document) schema(place ...string) (*jsonschema.Schema, error) {
 	key := strings.Join(place, "\x00")
 	if s, ok := d.schemas[key]; ok {

@@ -8,19 +8,20 @@ import (
 	"testing"
 )
 
-// shared is the document of all transports: reading it, and compiling its schemas, takes longer than most tests.
+// shared is the document that all transports use, because loading it and compiling its schemas takes longer than most
+// tests.
 var shared struct {
 	mu       sync.Mutex // held while the document is used
 	document *Document
 }
 
-// Transport checks every answer that passes through it against the document. Goroutines share it.
+// Transport validates every response against the OpenAPI document. It is safe for concurrent use.
 type Transport struct {
 	tb   testing.TB
 	next http.RoundTripper
 }
 
-// NewTransport returns a Transport over another one. An answer that breaks the document is an error of the test.
+// NewTransport returns a Transport that wraps next. A response that violates the document fails the test.
 func NewTransport(tb testing.TB, next http.RoundTripper) *Transport {
 	tb.Helper()
 	shared.mu.Lock()
@@ -35,7 +36,7 @@ func NewTransport(tb testing.TB, next http.RoundTripper) *Transport {
 	return &Transport{tb: tb, next: next}
 }
 
-// RoundTrip sends the request on and checks its answer.
+// RoundTrip forwards the request and validates the response.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.next.RoundTrip(r)
 	if err != nil {
@@ -50,7 +51,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	if r.Method == http.MethodHead {
-		return resp, nil // the document has GET, and there is no body to compare
+		return resp, nil // HEAD is documented as GET and has no body
 	}
 	header := resp.Header.Clone()
 	for name, values := range resp.Trailer {
@@ -65,7 +66,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// CloseIdleConnections does so where the next transport can.
+// CloseIdleConnections forwards the call if the wrapped transport supports it.
 func (t *Transport) CloseIdleConnections() {
 	if c, ok := t.next.(interface{ CloseIdleConnections() }); ok {
 		c.CloseIdleConnections()

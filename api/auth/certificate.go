@@ -9,11 +9,12 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Certificate returns the application that a client certificate proves, in a connection whose TLS handshake has proved that
-// the peer has its private key. Errors are fault.Unauthenticated.
+// Certificate authenticates an application by its client certificate. The TLS handshake must already have verified
+// possession of the private key. Errors have kind fault.Unauthenticated.
 //
-// Who issued the certificate does not matter: the SHA-256 of its SubjectPublicKeyInfo must be in the application's record. It
-// must be valid now and, if it says what it is for, for authenticating clients (RFC 5280 section 4.2.1.12).
+// The issuer is ignored; instead, the SHA-256 of the certificate's SubjectPublicKeyInfo must be in the application's
+// record. The certificate must be currently valid, and any extended key usage must allow client authentication (RFC
+// 5280 section 4.2.1.12).
 func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, error) {
 	now := v.now()
 	switch {
@@ -28,7 +29,7 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, er
 	if app == nil || app.Status != directory.Enabled {
 		return nil, unauthenticated(errUnknownApplication)
 	}
-	// The engine remembers what it decided by the subject, which is why each request gets the same one.
+	// The engine caches authorization decisions per subject, so return the same subject for every request.
 	hash := sha256.Sum256(certificate.Raw)
 	if s, ok := v.certified.GetIfPresent(hash); ok && s.ID == app.ID && s.Tenant == app.Tenant && s.Credential == app.KeyID {
 		return s, nil

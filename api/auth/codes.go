@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// SessionPrefix, InvitePrefix and DevicePrefix begin what stands for a session, an invitation and a sign-in of a program, so
-// that one that leaked can be recognized.
+// SessionPrefix, InvitePrefix and DevicePrefix start every session token, invitation code and device code, so that
+// leaked credentials are recognizable.
 const (
 	SessionPrefix = "cs_session_"
 	InvitePrefix  = "cs_invite_"
@@ -17,26 +17,26 @@ const (
 
 const codeBytes = 32
 
-// NewSessionToken makes the token of a user's session: SessionPrefix || base64url(32 random bytes), without padding. Hash
-// is what directory.Session keeps.
+// NewSessionToken generates a session token, SessionPrefix || base64url(32 random bytes) without padding, and the hash
+// that directory.Session stores.
 func NewSessionToken() (token string, hash [32]byte) { return newCode(SessionPrefix) }
 
-// HashSession returns the hash under which a session token is stored: SHA-256 of its 32 bytes. It reports false when the
-// token has another form.
+// HashSession returns the hash under which a session token is stored: the SHA-256 of its 32 bytes. It returns false if
+// the token is malformed.
 func HashSession(token string) (hash [32]byte, ok bool) { return hashCode(SessionPrefix, token) }
 
-// NewInviteCode makes the code of an invitation: InvitePrefix || base64url(32 random bytes), without padding. Hash is what
-// directory.Invitation keeps.
+// NewInviteCode generates an invitation code, InvitePrefix || base64url(32 random bytes) without padding, and the hash
+// that directory.Invitation stores.
 func NewInviteCode() (code string, hash [32]byte) { return newCode(InvitePrefix) }
 
-// HashInvite returns the hash under which an invitation's code is stored, as HashSession does.
+// HashInvite is like HashSession for an invitation code.
 func HashInvite(code string) (hash [32]byte, ok bool) { return hashCode(InvitePrefix, code) }
 
-// NewDeviceCode makes the code that a program without a browser keeps to itself: DevicePrefix || base64url(32 random bytes),
-// without padding. Hash is what directory.Device keeps.
+// NewDeviceCode generates the secret code of a device login, DevicePrefix || base64url(32 random bytes) without
+// padding, and the hash that directory.Device stores.
 func NewDeviceCode() (code string, hash [32]byte) { return newCode(DevicePrefix) }
 
-// HashDevice returns the hash under which a device code is stored, as HashSession does.
+// HashDevice is like HashSession for a device code.
 func HashDevice(code string) (hash [32]byte, ok bool) { return hashCode(DevicePrefix, code) }
 
 func newCode(prefix string) (code string, hash [32]byte) {

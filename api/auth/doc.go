@@ -1,15 +1,19 @@
-// Package auth turns the credential of a request into a subject, and makes the tokens of applications.
+// Package auth authenticates request credentials and issues application tokens.
 //
-// There are four credentials. An application's access token is a JWT signed with EdDSA (Ed25519, RFC 8037) by the
-// application's own key, good for an hour. Its refresh token is a JWT with HMAC-SHA-256 under a key derived from the
-// master key, good for 30 days and for one use. A user's session token is 32 random bytes. An
-// application may sign its access tokens itself, or be known by the key of a client certificate instead.
+// There are four kinds of credential:
 //
-// The Verifier follows RFC 8725: one algorithm for each kind of token and never the one the token asks for; the key comes
-// from the record that the subject claim names, never from the token; issuer, audience, type, tenant, key id and times are
-// all required; an extension that must be understood (crit) is refused, and so is a member that appears twice. Whatever is
-// wrong, the caller reads the same words.
+//   - An access token is a JWT signed with the application's own Ed25519 key (EdDSA, RFC 8037) and valid for one
+//     hour. The appliance or the application itself may sign it.
+//   - A refresh token is a JWT authenticated with HMAC-SHA-256 under a key derived from the master key. It is valid
+//     for 30 days, or until its replacement is first used.
+//   - A session token is 32 random bytes and identifies a user's session.
+//   - A client certificate identifies an application by its public key.
 //
-// A subject is proof of identity only. What it may do is decided by package engine from the current records, on each
-// operation; so a token that was verified once may be remembered until it expires.
+// Verifier follows RFC 8725. Each kind of token has one fixed algorithm. The verification key comes from the record
+// that the subject claim names, never from the token. Issuer, audience, type, tenant, key ID and times are all
+// required. Critical extensions (crit) and duplicate members are rejected. Every failure returns the same message to
+// the caller.
+//
+// A subject establishes identity only. Package engine authorizes each operation against the current records, so a
+// verified token can be cached until it expires.
 package auth

@@ -22,28 +22,30 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Authority is what an Issuer needs of the engine: the keys that sign tokens and the record of refresh tokens.
+// Authority is the part of the engine that an Issuer uses: signing keys and refresh token records.
 type Authority interface {
-	// Application returns the newest record of an application, or nil.
+	// Application returns the current record of an application, or nil.
 	Application(id string) *directory.Application
-	// AccessSigner opens the application's own Ed25519 key and names it.
+	// AccessSigner decrypts the application's Ed25519 signing key and returns it with its key ID.
 	AccessSigner(ctx context.Context, applicationID string) (key crypto.Signer, keyID string, err error)
-	// RefreshKey derives the 32 bytes under which refresh tokens are authenticated. The caller destroys them.
+	// RefreshKey derives the 32-byte MAC key for refresh tokens. The caller must destroy it.
 	RefreshKey(ctx context.Context) (secret.Bytes, error)
-	// StartRefresh records a first refresh token.
+	// StartRefresh records a new refresh token family.
 	StartRefresh(ctx context.Context, call *usecase.Call, family directory.RefreshFamily) error
-	// RotateRefresh replaces a refresh token. Use of one whose successor was used revokes the family and is fault.Unauthenticated.
+	// RotateRefresh replaces a refresh token. Presenting a token whose successor has been used revokes the family and
+	// returns fault.Unauthenticated.
 	RotateRefresh(ctx context.Context, call *usecase.Call, rotation iam.RefreshRotation) error
-	// RetryCredential returns nil when a credential that is not known should be looked up again, and otherwise what to answer.
+	// RetryCredential returns nil if an unknown credential should be looked up again. Otherwise it returns the error to
+	// respond with.
 	RetryCredential(ctx context.Context, call *usecase.Call, refusal error) error
-	// RevokeToken ends a family of refresh tokens or a session.
+	// RevokeToken revokes a refresh token family, an access token or a session.
 	RevokeToken(ctx context.Context, call *usecase.Call, what iam.Revocation) error
 }
 
-// contextsClaimBytes bounds the context names in a token, so that it stays well below MaxTokenBytes.
+// contextsClaimBytes limits the size of the contexts claim, to keep a token well below MaxTokenBytes.
 const contextsClaimBytes = 4 << 10
 
-// Tokens is what an application gets: an access token and the refresh token for the next time.
+// Tokens is an application's access token and refresh token.
 type Tokens struct {
 	Access         string
 	AccessExpires  time.Time
@@ -51,7 +53,7 @@ type Tokens struct {
 	RefreshExpires time.Time
 }
 
-// Issuer makes the tokens of applications. Goroutines share it.
+// Issuer issues application tokens. It is safe for concurrent use.
 type Issuer struct {
 	authority Authority
 	now       func() time.Time
@@ -75,16 +77,18 @@ func NewIssuer(authority Authority, now func() time.Time) (*Issuer, error) {
 	}, nil
 }
 
-// IssueAccess returns an access token for an application, narrowed to the contexts that its record grants now. An
-// application with so many contexts that a token could not hold them gets one that is not narrowed: the record decides
-// either way. Errors are those of Authority.AccessSigner.
+// IssueAccess returns an access token restricted to the contexts that the application is currently granted. If the list
+// is too long for a token, the token is unrestricted; the application's record is enforced either way. It returns the
+// errors of Authority.AccessSigner.
 //
-// Just after all tokens of the application were revoked it waits, for about a second, until new and old tokens can be distinguished.
+// Immediately after the application's tokens are revoked, it blocks for about a second so that the new token can be
+// distinguished from the revoked ones.
 func (i *Issuer) IssueAccess(ctx context.Context, app *directory.Application) (token string, expires time.Time, err error) {
 	return i.issueAccess(ctx, app, "")
 }
 
-// issueAccess makes an access token that ends with a family of refresh tokens; empty is none.
+// issueAccess issues an access token. If family is not empty, revoking that refresh token family also revokes the
+// access token.
 func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, family string) (token string, expires time.Time, err error) {
 	signer, keyID, err := i.authority.AccessSigner(ctx, app.ID)
 	if err != nil {
@@ -131,8 +135,8 @@ func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error
 	}
 }
 
-// Issue returns the tokens that an application begins with: an access token, and the first refresh token of a new family.
-// Errors are those of IssueAccess and StartRefresh.
+// Issue returns an access token and the first refresh token of a new family. It returns the errors of IssueAccess and
+// StartRefresh.
 func (i *Issuer) Issue(ctx context.Context, call *usecase.Call, app *directory.Application) (t Tokens, err error) {
 	family := newFamilyID()
 	if t.Access, t.AccessExpires, err = i.issueAccess(ctx, app, family); err != nil {
@@ -144,8 +148,9 @@ func (i *Issuer) Issue(ctx context.Context, call *usecase.Call, app *directory.A
 	return t, nil
 }
 
-// Revoke ends what a token stands for: the family of a refresh token with all access tokens that came from it, one access token, or
-// a session. What has ended, or nobody knows, is no error (RFC 7009 section 2.2). Errors are those of Authority.
+// Revoke revokes an access token, a session, or a refresh token's whole family, including the access tokens issued from
+// it. An unknown, expired or already revoked token is not an error (RFC 7009 section 2.2). It returns the errors of
+// Authority.
 func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) error {
 	var what iam.Revocation
 	if strings.HasPrefix(token, SessionPrefix) {
@@ -161,7 +166,7 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 		return err
 	default:
 		if what.Access, err = i.accessRevocation(token); IsUnknownCredential(err) {
-			// Its application may have got its key on another node a moment ago.
+			// Another node may have just created the application's key.
 			switch err = i.authority.RetryCredential(ctx, call, err); {
 			case err == nil:
 				what.Access, _ = i.accessRevocation(token)
@@ -173,8 +178,8 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 	return i.authority.RevokeToken(ctx, call, what)
 }
 
-// accessRevocation returns the revocation record for an access token, or an error if the token is not valid. One of a
-// disabled application could be, once that is enabled again.
+// accessRevocation returns the revocation record for an access token, or an error if the token is invalid. It accepts
+// the tokens of a disabled application, because enabling the application would make them valid again.
 func (i *Issuer) accessRevocation(token string) (*directory.RevokedToken, error) {
 	c, err := i.access.parse(token, func(keyID string, c *claims) (any, error) {
 		return accessKey(i.authority.Application(c.Subject), keyID, c)
@@ -221,11 +226,11 @@ func (i *Issuer) startRefresh(
 	return token, expires, nil
 }
 
-// Refresh takes a refresh token and returns a new access token and the refresh token that replaces it. It leaves the
-// application as subject in the call once the token is proved.
+// Refresh exchanges a refresh token for a new access token and refresh token. Once the presented token is verified, it
+// sets call.Subject to the application.
 //
-// Whatever can fail is done before the ledger records it: a dead HSM does not use up the refresh token. Errors are
-// fault.Unauthenticated for a token that is not, or no longer, good, and those of Authority.
+// The rotation is committed last, so a failure such as an HSM outage does not consume the refresh token. Refresh
+// returns fault.Unauthenticated for an invalid token, and otherwise the errors of Authority.
 func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented string) (Tokens, error) {
 	c, app, key, err := i.verifyRefresh(ctx, call, presented, false)
 	defer key.Destroy()
@@ -250,7 +255,7 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 		ExpiresAt: t.RefreshExpires,
 	})
 	if errors.Is(err, fault.Unauthenticated) {
-		// The same words as for a token that was never good.
+		// Return the same message as for any other invalid token.
 		return Tokens{}, unauthenticated(err)
 	}
 	if err != nil {
@@ -259,9 +264,9 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 	return t, nil
 }
 
-// verifyRefresh returns the claims of a refresh token, the application it belongs to and the key that proved it, which the
-// caller destroys in any case. The key is derived last, so that a token for nobody costs no call to the HSM. Only who asks for
-// it gets those of a disabled application.
+// verifyRefresh verifies a refresh token and returns its claims, its application and the MAC key, which the caller must
+// destroy even on error. The key is derived last, so a token for an unknown application costs no HSM call. Tokens of a
+// disabled application are accepted only if disabled is true.
 func (i *Issuer) verifyRefresh(
 	ctx context.Context, call *usecase.Call, token string, disabled bool,
 ) (*claims, *directory.Application, secret.Bytes, error) {
@@ -326,7 +331,7 @@ func (i *Issuer) newClaims(app *directory.Application, aud, kind string, lifetim
 	}
 }
 
-// contextNames returns the contexts that a token is narrowed to, nil when they are too many for it.
+// contextNames returns the value of the contexts claim, or nil if the list is too long for a token.
 func contextNames(app *directory.Application) []string {
 	names, size := make([]string, 0, len(app.Grants)), 0
 	for _, g := range app.Grants {

@@ -8,11 +8,11 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// recentTokenTTL is how long a token stays in recentTokens. Then the cache of tokens is asked again, and learns that it
-// is in use.
+// recentTokenTTL is how long a token stays in recentTokens. The next lookup then reaches the main cache, which keeps
+// the entry from being evicted as unused.
 const recentTokenTTL = time.Second
 
-// recentTokens holds the access tokens that were good a moment ago, so that one which comes again is not hashed again.
+// recentTokens caches recently verified access tokens, to avoid hashing a token on every request.
 type recentTokens struct {
 	slots [256]atomic.Pointer[recentToken]
 }
@@ -23,17 +23,17 @@ type recentToken struct {
 	expires time.Time
 }
 
-// slot returns the place for a token. Several tokens share one and take turns.
+// slot returns the cache slot for a token. Tokens that collide replace each other.
 func (r *recentTokens) slot(token string) *atomic.Pointer[recentToken] {
 	var at byte
 	if n := len(token); n > 3 {
-		at = token[n-3]<<5 + token[n-2] // the end of its signature, but for the last character, which has few values
+		at = token[n-3]<<5 + token[n-2] // the end of the signature, skipping the low-entropy last character
 	}
 	return &r.slots[at]
 }
 
-// get returns the subject of a recently verified token, or nil. The comparison takes many bytes at a time, so its
-// duration lets nobody guess a token piece by piece.
+// get returns the subject of a recently verified token, or nil. The comparison processes many bytes at once, so its
+// timing does not allow guessing a token byte by byte.
 func (r *recentTokens) get(token string, now time.Time) *rbac.Subject {
 	if t := r.slot(token).Load(); t != nil && t.token == token && now.Before(t.expires) {
 		return t.subject
@@ -46,7 +46,7 @@ func (r *recentTokens) put(token string, s *rbac.Subject, now time.Time) {
 	if s.Expires.Before(until) {
 		until = s.Expires
 	}
-	r.slot(token).Store(&recentToken{strings.Clone(token), s, until}) // the rest of the request's headers may go
+	r.slot(token).Store(&recentToken{strings.Clone(token), s, until}) // clone to avoid retaining the request headers
 }
 
 func (r *recentTokens) remove(token string) { r.slot(token).Store(nil) }

@@ -17,11 +17,12 @@ import (
 )
 
 const (
-	// AccessLifetime is how long an access token is good. A longer one is refused, whoever signed it.
+	// AccessLifetime is the lifetime of an access token. Longer-lived tokens are rejected, regardless of who signed
+	// them.
 	AccessLifetime = time.Hour
-	// RefreshLifetime is how long a refresh token is good when it is not used.
+	// RefreshLifetime is the lifetime of an unused refresh token.
 	RefreshLifetime = directory.RefreshLifetime
-	// MaxTokenBytes is the longest token that is looked at.
+	// MaxTokenBytes is the maximum length of a token.
 	MaxTokenBytes = 8 << 10
 
 	issuer          = "cryptoserve"
@@ -30,14 +31,14 @@ const (
 	accessType      = "access"
 	refreshType     = "refresh"
 
-	// leeway is how far the clock of the node that issued a token may be ahead. It does not lengthen a token's life.
+	// leeway is how far ahead the issuer's clock may be. It does not extend a token's lifetime.
 	leeway = iam.TokenLeeway
 )
 
-// claims are the claims of both kinds of token (RFC 7519 section 4).
+// claims holds the claims of an access or refresh token (RFC 7519 section 4).
 type claims struct {
 	Issuer    string      `json:"iss"`
-	Subject   string      `json:"sub"` // application id
+	Subject   string      `json:"sub"` // application ID
 	Audience  audience    `json:"aud"`
 	IssuedAt  unixSeconds `json:"iat"`
 	NotBefore unixSeconds `json:"nbf,omitzero"`
@@ -46,24 +47,24 @@ type claims struct {
 	Tenant    string      `json:"tid"`
 	ID        string      `json:"jti"`
 
-	// Access tokens only. Contexts narrows the token; nil does not.
+	// Access tokens only. A non-nil Contexts restricts the token to those contexts.
 	Name        string   `json:"name,omitzero"`
 	Team        string   `json:"team,omitzero"`
 	Environment string   `json:"env,omitzero"`
 	Contexts    []string `json:"contexts,omitzero"`
 
-	// Family is the family of refresh tokens that the token belongs to. An access token without one came with none.
+	// Family identifies the refresh token family. It is empty for an access token issued without a refresh token.
 	Family string `json:"fam,omitzero"`
 }
 
-// UnmarshalJSON refuses a member that appears twice and a name in other letters: encoding/json, which the JWT library
-// uses, takes the last of several and ignores case.
+// UnmarshalJSON rejects duplicate members and matches names case-sensitively. The JWT library uses encoding/json, which
+// keeps the last duplicate and ignores case.
 func (c *claims) UnmarshalJSON(b []byte) error {
 	type plain claims
 	return json.Unmarshal(b, (*plain)(c))
 }
 
-// The methods that make claims a jwt.Claims. A time of zero counts as missing.
+// These methods implement jwt.Claims. A zero time is treated as missing.
 
 func (c *claims) GetExpirationTime() (*jwt.NumericDate, error) { return numericDate(c.ExpiresAt), nil }
 func (c *claims) GetIssuedAt() (*jwt.NumericDate, error)       { return numericDate(c.IssuedAt), nil }
@@ -79,7 +80,7 @@ func numericDate(t unixSeconds) *jwt.NumericDate {
 	return jwt.NewNumericDate(t.time())
 }
 
-// unixSeconds is a time as Unix seconds. It reads a NumericDate (RFC 7519 section 2), which may have a fraction; that is cut off.
+// unixSeconds is a time in Unix seconds. It decodes a NumericDate (RFC 7519 section 2), truncating any fraction.
 type unixSeconds int64
 
 func (s unixSeconds) time() time.Time { return time.Unix(int64(s), 0) }
@@ -100,10 +101,10 @@ func (s *unixSeconds) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// audience is whom a token is for: a string, or a list of them (RFC 7519 section 4.1.3).
+// audience is the aud claim, which is a string or a list of strings (RFC 7519 section 4.1.3).
 type audience []string
 
-// MarshalJSON writes the form of a string for one.
+// MarshalJSON encodes a single audience as a string.
 func (a audience) MarshalJSON() ([]byte, error) {
 	if len(a) == 1 {
 		return json.Marshal(a[0])
@@ -111,7 +112,7 @@ func (a audience) MarshalJSON() ([]byte, error) {
 	return json.Marshal([]string(a))
 }
 
-// UnmarshalJSON reads either form.
+// UnmarshalJSON accepts a string or a list of strings.
 func (a *audience) UnmarshalJSON(b []byte) error {
 	if len(b) > 0 && b[0] == '[' {
 		return json.Unmarshal(b, (*[]string)(a))
@@ -120,8 +121,9 @@ func (a *audience) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, &(*a)[0])
 }
 
-// header holds what a token's header says that is looked at. Other members are ignored, as RFC 7515 section 4 demands: also those
-// that bring or point to a key, since the key is always that of a record. No extension is understood, so "crit" refuses.
+// header holds the JOSE header members that are checked. Others are ignored (RFC 7515 section 4), including those that
+// embed or refer to a key, because the key always comes from a stored record. No extensions are supported, so a token
+// with "crit" is rejected.
 type header struct {
 	Algorithm string         `json:"alg"`
 	Type      string         `json:"typ"`
@@ -129,8 +131,8 @@ type header struct {
 	Critical  jsontext.Value `json:"crit"`
 }
 
-// isJWT reports whether a header's type is one that a JWT may have: none (RFC 7519 section 5.1), JWT, or that of an access token
-// (RFC 9068 section 2.1). Media types are compared without case and may lack "application/" (RFC 7515 section 4.1.9).
+// isJWT reports whether typ is an acceptable JWT type: empty (RFC 7519 section 5.1), "JWT" or "at+jwt" (RFC 9068
+// section 2.1). The comparison ignores case and an "application/" prefix (RFC 7515 section 4.1.9).
 func isJWT(typ string) bool {
 	switch strings.TrimPrefix(strings.ToLower(typ), "application/") {
 	case "jwt", "at+jwt":
@@ -140,7 +142,7 @@ func isJWT(typ string) bool {
 	}
 }
 
-// Why a credential was refused: words for the audit log and the tests. The caller reads Detail alone.
+// Causes of authentication failure, for the audit log and tests. The caller sees only Detail.
 const (
 	errMissing            fault.Cause = "no-token"        // no bearer token
 	errMalformed          fault.Cause = "malformed-token" // not a well-formed token
@@ -149,17 +151,18 @@ const (
 	errExpired            fault.Cause = "expired"
 	errNotYetValid        fault.Cause = "not-yet-valid"
 	errClaims             fault.Cause = "claims"       // wrong issuer, audience, type, tenant or lifetime
-	errKeyID              fault.Cause = "key-id"       // not the application's present key
+	errKeyID              fault.Cause = "key-id"       // not the application's current key
 	errUnknownApplication fault.Cause = "application"  // unknown or disabled
-	errNoSession          fault.Cause = "session"      // unknown or ended
-	errBadHeader          fault.Cause = "token-header" // a repeated member, or an extension that must be understood
+	errNoSession          fault.Cause = "session"      // unknown or revoked
+	errBadHeader          fault.Cause = "token-header" // duplicate member or critical extension
 	errCertificateUsage   fault.Cause = "certificate-usage"
 )
 
-// Detail is all that a caller learns about a credential that was refused.
+// Detail is the only message that a caller receives for a rejected credential.
 const Detail = "the credential is missing, not valid or no longer valid"
 
-// IsUnknownCredential reports whether a credential was refused because the records do not have it, or not any more: newer records may.
+// IsUnknownCredential reports whether err means that this node's state has no record of a credential. A more recent
+// state might have one.
 func IsUnknownCredential(err error) bool {
 	switch fault.CauseOf(err) {
 	case errUnknownApplication, errKeyID, errNoSession:
@@ -173,7 +176,7 @@ func unauthenticated(reason error) error {
 	return fault.Wrap(fault.Unauthenticated, "authenticate", Detail, reason)
 }
 
-// profile is one kind of token: what its header and claims must be. It is immutable.
+// profile defines the required header and claims of one kind of token. It is immutable.
 type profile struct {
 	algorithms []string // the registered names of one algorithm
 	kind       string
@@ -215,8 +218,7 @@ func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.D
 // Its errors reach the caller of parse unchanged.
 type keyFunc func(keyID string, c *claims) (any, error)
 
-// parse verifies everything about a token that needs no records. Its errors are reasons as above, or those of
-// key.
+// parse verifies a token's format, signature and claims. It returns one of the causes above or an error from key.
 func (p profile) parse(token string, key keyFunc) (*claims, error) {
 	if len(token) > MaxTokenBytes || !wellFormed(token) {
 		return nil, errMalformed
@@ -244,7 +246,7 @@ func (p profile) parse(token string, key keyFunc) (*claims, error) {
 	return c, p.check(c)
 }
 
-// check holds what the library does not: the token's type, a lifetime within bounds, and an expiry without leeway.
+// check performs the checks that the JWT library does not: token type, maximum lifetime, and expiry without leeway.
 func (p profile) check(c *claims) error {
 	switch {
 	case c.Type != p.kind, c.ID == "", c.IssuedAt <= 0, c.ExpiresAt <= c.IssuedAt:
@@ -258,8 +260,8 @@ func (p profile) check(c *claims) error {
 	}
 }
 
-// wellFormed reports whether a token has three parts in the alphabet of RFC 7515. Go's base64 skips line breaks, which
-// would give one token many spellings.
+// wellFormed reports whether a token consists of three base64url parts (RFC 7515). Go's base64 decoder skips line
+// breaks, which would allow many encodings of one token.
 func wellFormed(token string) bool {
 	dots := 0
 	for i := range len(token) {

@@ -14,39 +14,40 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Directory is where a credential is looked up.
+// Directory looks up the records that credentials refer to.
 type Directory interface {
-	// Application returns the newest record of an application, or nil.
+	// Application returns the current record of an application, or nil.
 	Application(id string) *directory.Application
-	// ApplicationByCertificate returns the newest record of the application with this SHA-256 of a certificate's
-	// SubjectPublicKeyInfo, or nil.
+	// ApplicationByCertificate returns the application whose client certificate has the given SubjectPublicKeyInfo
+	// SHA-256 hash, or nil.
 	ApplicationByCertificate(hash [32]byte) *directory.Application
-	// SessionSubject returns whose session it is, or nil when it is unknown, ended or its user disabled.
+	// SessionSubject returns a session's subject, or nil if the session is unknown or has ended, or its user is
+	// disabled.
 	SessionSubject(hash [32]byte) *rbac.Subject
 }
 
-// DefaultCacheEntries is how many verified access tokens are remembered.
+// DefaultCacheEntries is the default size of the verified token cache.
 const DefaultCacheEntries = 10_000
 
-// VerifierConfig says what a Verifier works with.
+// VerifierConfig configures a Verifier.
 type VerifierConfig struct {
 	Directory Directory        // required
 	Now       func() time.Time // nil means time.Now
-	// CacheEntries bounds the remembered tokens. Zero means DefaultCacheEntries.
+	// CacheEntries limits the number of cached tokens. Zero means DefaultCacheEntries.
 	CacheEntries int
 }
 
-// Verifier authenticates requests. Goroutines share it.
+// Verifier authenticates requests. It is safe for concurrent use.
 type Verifier struct {
 	directory Directory
 	now       func() time.Time
 	access    profile
-	// verified maps the SHA-256 of an access token to what it proved. Only good tokens get in, so nobody fills it with
-	// forged ones. A hit takes no lock.
+	// verified caches subjects by the SHA-256 of their access token. Only valid tokens are added, so forged ones cannot
+	// fill the cache. Hits are lock-free.
 	verified *otter.Cache[[sha256.Size]byte, *rbac.Subject]
 	recent   recentTokens
-	// certified maps the SHA-256 of a client certificate to the subject that it proved, which is one and the same for all
-	// its requests. It decides nothing.
+	// certified caches subjects by the SHA-256 of their client certificate, so that all requests with one certificate
+	// share a subject. A hit does not skip any check.
 	certified *otter.Cache[[sha256.Size]byte, *rbac.Subject]
 }
 
@@ -79,8 +80,8 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 	}, nil
 }
 
-// Authenticate returns the subject that the value of an Authorization header proves: "Bearer" (in any case), a space and
-// an access token or a session token (RFC 6750 section 2.1). Errors are fault.Unauthenticated.
+// Authenticate returns the subject for an Authorization header value, which consists of "Bearer" (case-insensitive), a
+// space, and an access or session token (RFC 6750 section 2.1). Errors have kind fault.Unauthenticated.
 func (v *Verifier) Authenticate(authorization string) (*rbac.Subject, error) {
 	const scheme = "Bearer "
 	if len(authorization) <= len(scheme) || !strings.EqualFold(authorization[:len(scheme)], scheme) {
@@ -108,10 +109,10 @@ func (v *Verifier) session(token string) (*rbac.Subject, error) {
 	return s, nil
 }
 
-// Verify returns the application that an access token proves. Errors are fault.Unauthenticated.
+// Verify verifies an access token and returns its application. Errors have kind fault.Unauthenticated.
 //
-// A token that was good once is answered from memory until it expires: the engine compares the subject with the
-// application's current record, its key id included, on every operation.
+// A verified token is cached until it expires. This is safe because the engine checks the subject, including its key
+// ID, against the application's current record on every operation.
 func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 	if len(token) > MaxTokenBytes {
 		return nil, unauthenticated(errMalformed)
@@ -120,7 +121,7 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 	if s := v.recent.get(token, now); s != nil {
 		return s, nil
 	}
-	// The usual token fits the array, so that hashing it allocates nothing.
+	// A typical token fits in this array, so hashing does not allocate.
 	var text [1 << 10]byte
 	hash := sha256.Sum256(append(text[:0], token...))
 	if s, ok := v.verified.GetIfPresent(hash); ok {
@@ -159,12 +160,13 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 	return s, nil
 }
 
-// newAccessProfile returns what access tokens must be.
+// newAccessProfile returns the profile for access tokens.
 func newAccessProfile(now func() time.Time) profile {
 	return newProfile(jwt.SigningMethodEdDSA, accessAudience, accessType, AccessLifetime, now)
 }
 
-// accessKey returns the public key in the record of the application that the claims name; app is nil when there is none.
+// accessKey returns app's public key after checking the token's tenant and key ID against it. app is nil if the
+// application is unknown.
 func accessKey(app *directory.Application, keyID string, c *claims) (any, error) {
 	switch {
 	case app == nil:

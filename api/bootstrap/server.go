@@ -22,35 +22,35 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Setup makes a node. It is the appliance.
+// Setup provisions a node. Package appliance implements it.
 type Setup interface {
-	// SetupPlace tells about the machine.
+	// SetupPlace returns information about the host.
 	SetupPlace(context.Context) (wire.SetupPlace, error)
-	// CheckFirstRun tries the answers of a first run and keeps nothing.
+	// CheckFirstRun validates the setup answers without applying them.
 	CheckFirstRun(context.Context, *wire.FirstRun) (wire.FirstRunCheck, error)
-	// FirstRun makes the node. Until the record is confirmed, the same answers give the same record and others begin
-	// again.
+	// FirstRun performs initial setup. Until the setup record is confirmed, the same answers return the same record and
+	// different answers restart the setup.
 	FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunRecord, error)
 	ConfirmFirstRun(context.Context, *wire.ConfirmFirstRun) error
-	// JoinCluster begins to join, or says how far that has come.
+	// JoinCluster starts joining a cluster, or reports the progress of a join that has started.
 	JoinCluster(context.Context, *wire.JoinCluster) (wire.JoinProgress, error)
 }
 
 // Config configures a Server.
 type Config struct {
-	State wire.State // with a reason
+	State wire.State // must have at least one reason
 	Code  *SetupCode
-	// Setup makes the node when it is unprovisioned, Unseal opens its token when it is sealed.
+	// Setup provisions an unprovisioned node. Unseal logs in to the HSM of a sealed node.
 	Setup  Setup
 	Unseal func(context.Context, *wire.UnsealRequest) error
-	// Pages makes what browsers are shown, as in api.Config. Nil is nothing.
+	// Pages builds the web console, as in api.Config. If nil, there is no console.
 	Pages func(api http.Handler) (http.Handler, error)
 	TLS   *tls.Config
 	Log   *slog.Logger
 }
 
-// Server serves the API of a node that has no keys, before initial setup or while it is sealed. It tells what state the
-// node is in, and does the rest for those who have the setup code.
+// Server serves the API of a node that is unprovisioned or sealed. Health checks and the OpenAPI document are public;
+// all other routes require the setup code.
 type Server struct {
 	config       Config
 	http         *http.Server
@@ -70,7 +70,7 @@ const (
 // Route is a route that requires the setup code.
 type Route struct {
 	Method, Path string
-	state        string // in which the node answers
+	state        string // the node state in which the route is served
 	handle       func(s *Server, w http.ResponseWriter, r *http.Request) error
 }
 
@@ -146,14 +146,14 @@ func New(config Config) (*Server, error) {
 			}
 		},
 	}
-	s.http.Protocols.SetHTTP1(true) // one request a connection: what callers hold is counted by connections alone
+	s.http.Protocols.SetHTTP1(true) // no multiplexing, so the connection quota also bounds requests
 	return s, nil
 }
 
 // Handler returns the API without its listener, for tests.
 func (s *Server) Handler() http.Handler { return s.http.Handler }
 
-// Serve answers connections of a listener until Shutdown, and returns nil then.
+// Serve accepts connections on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
 	l = conn.NewListener(l, s.connections, func(err error) {
 		s.rejectionLog.Do(func() { s.config.Log.Warn("connection refused", "error", err) })
@@ -164,7 +164,7 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Shutdown ends the server when the requests that run are answered, or cuts them off when ctx ends.
+// Shutdown stops the server after in-flight requests finish, or aborts them when ctx is canceled.
 func (s *Server) Shutdown(ctx context.Context) error {
 	if err := s.http.Shutdown(ctx); err != nil {
 		return errors.Join(err, s.http.Close())
@@ -201,11 +201,11 @@ func (s *Server) handler(handle func(*Server, http.ResponseWriter, *http.Request
 func (s *Server) respond(w http.ResponseWriter, status int, contentType []string, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // structs of strings
+		panic(err) // unreachable: the response types always encode
 	}
 	w.Header()["Content-Type"] = contentType
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // whoever asked may have gone
+	_, _ = w.Write(body) // the client may have disconnected
 }
 
 func (s *Server) live(w http.ResponseWriter, _ *http.Request) error {
@@ -231,7 +231,7 @@ var bootstrapDocument []byte
 
 func (s *Server) openAPI(w http.ResponseWriter, _ *http.Request) error {
 	w.Header()["Content-Type"] = conn.ApplicationYAML
-	_, _ = w.Write(bootstrapDocument) // whoever asked may have gone
+	_, _ = w.Write(bootstrapDocument) // the client may have disconnected
 	return nil
 }
 
@@ -240,7 +240,6 @@ func (s *Server) unavailable(http.ResponseWriter, *http.Request) error {
 	return fault.New(fault.Unavailable, "api.closed", s.config.State.Reasons[0].Detail)
 }
 
-// hostInfo describes the host.
 func (s *Server) hostInfo(w http.ResponseWriter, r *http.Request) error {
 	if err := s.config.Code.check(r.Header.Get("Authorization")); err != nil {
 		return err

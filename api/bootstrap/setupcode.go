@@ -13,7 +13,7 @@ import (
 // codeAlphabet has 32 letters and digits that are hard to confuse.
 const codeAlphabet = "abcdefghijkmnpqrstuvwxyz23456789"
 
-// Readable returns a random secret of 100 bits for people to read and type: four groups of five letters and digits.
+// Readable returns a random 100-bit secret that is easy to read and type: four groups of five letters and digits.
 func Readable() string {
 	var random [20]byte
 	rand.Read(random[:])
@@ -27,14 +27,16 @@ func Readable() string {
 	return b.String()
 }
 
-// SetupCode is a secret that the machine of a node shows to those who administer it. Its zero value holds for nobody.
-// Goroutines may share it. Nobody guesses 100 bits, so wrong tries are not counted: whoever could use them up would
-// keep a node closed.
+// SetupCode is the secret that authenticates a host's administrator to an unprovisioned or sealed node. The zero value
+// accepts no code. It is safe for concurrent use.
+//
+// Failed attempts are not limited: a 100-bit code cannot be guessed, and a lockout would let an attacker keep the node
+// from starting.
 type SetupCode struct {
 	hash atomic.Pointer[[sha256.Size]byte]
 }
 
-// Renew replaces the code.
+// Renew replaces the code with a new one and returns it.
 func (c *SetupCode) Renew() string {
 	code := Readable()
 	hash := codeHash(code)
@@ -42,7 +44,7 @@ func (c *SetupCode) Renew() string {
 	return code
 }
 
-// check refuses what is not the code.
+// check returns an error unless the Authorization header value contains the setup code.
 func (c *SetupCode) check(authorization string) error {
 	presented, _ := strings.CutPrefix(authorization, "Bearer ")
 	hash, want := codeHash(presented), c.hash.Load()
@@ -52,7 +54,7 @@ func (c *SetupCode) check(authorization string) error {
 	return nil
 }
 
-// codeHash returns the hash of a code however it was typed.
+// codeHash hashes a code, ignoring case, spaces and hyphens.
 func codeHash(code string) [sha256.Size]byte {
 	return sha256.Sum256([]byte(strings.NewReplacer("-", "", " ", "").Replace(strings.ToLower(code))))
 }

@@ -21,19 +21,20 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxResponseBytes limits a response: keys, certificate and members need a few kilobytes.
+// maxResponseBytes limits the size of a response, which is typically a few kilobytes.
 const maxResponseBytes = 1 << 20
 
-// Client is how a new node asks the cluster. Goroutines share it.
+// Client is the joining node's client for the join protocol. It is safe for concurrent use.
 type Client struct {
-	// HTTP must know the cluster by the fingerprint of its CA: transport.JoinClient.
+	// HTTP must authenticate the cluster by its CA fingerprint; see transport.JoinClient.
 	HTTP *http.Client
-	// Addresses are those of the invitation. When one does not answer the next is asked: asking the same twice does no harm.
+	// Addresses lists the nodes named in the invitation. They are tried in order until one responds, which is safe
+	// because requests are idempotent.
 	Addresses []string
 }
 
-// Request asks to join. Errors carry the kind that the cluster answered, such as fault.Unauthenticated for a code that does not
-// hold; fault.Unavailable is that no node answers.
+// Request submits a join request. Errors have the kind that the cluster returned, such as fault.Unauthenticated for an
+// invalid code, or fault.Unavailable if no node responds.
 func (c *Client) Request(ctx context.Context, r Request) (Accepted, error) {
 	var out acceptedBody
 	ahead, err := c.call(ctx, "/v1/request", requestBody{
@@ -44,7 +45,7 @@ func (c *Client) Request(ctx context.Context, r Request) (Accepted, error) {
 	return Accepted{ID: out.ID, Fingerprint: out.Fingerprint, ClockSkew: ahead}, err
 }
 
-// Status asks what became of a request.
+// Status returns the state of a join request.
 func (c *Client) Status(ctx context.Context, id string, secret Secret) (Status, error) {
 	var in statusBody
 	if _, err := c.call(ctx, "/v1/status", statusRequest{ID: id, Secret: secret[:]}, &in); err != nil {
@@ -81,7 +82,7 @@ func (c *Client) Status(ctx context.Context, id string, secret Secret) (Status, 
 	return out, nil
 }
 
-// Complete proves that the node's token has the keys. Then the node is a member. The same again is answered the same.
+// Complete proves that the node's HSM holds the cluster keys, which makes the node a member. It is idempotent.
 func (c *Client) Complete(ctx context.Context, id string, secret Secret, check directory.KeyCheckValues, node crypto.Signer) error {
 	digest := directory.JoinCompleteDigest(id, &check)
 	signature, err := node.Sign(rand.Reader, digest[:], crypto.SHA256)
@@ -95,7 +96,7 @@ func (c *Client) Complete(ctx context.Context, id string, secret Secret, check d
 var errBadResponse = fault.New(fault.Internal, "join.client", "the cluster answered something else than a node that joins expects: "+
 	"use the program that the cluster has")
 
-// call asks one node after the other until one answers for sure. ahead is as in Accepted.
+// call tries each address until it gets a definitive response. ahead is the value for Accepted.ClockSkew.
 func (c *Client) call(ctx context.Context, path string, in, out any) (ahead time.Duration, err error) {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -116,7 +117,8 @@ func (c *Client) call(ctx context.Context, path string, in, out any) (ahead time
 	return 0, errors.Join(errs...)
 }
 
-// post sends a request to one node. It follows no redirect: the secret goes where the invitation says.
+// post sends a request to one node. It does not follow redirects, so the secret goes only to addresses in the
+// invitation.
 func (c *Client) post(ctx context.Context, address, path string, body []byte, out any) (ahead time.Duration, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+address+path, bytes.NewReader(body))
 	if err != nil {
@@ -128,14 +130,14 @@ func (c *Client) post(ctx context.Context, address, path string, body []byte, ou
 	began := time.Now()
 	resp, err := client.Do(req)
 	if err != nil {
-		kind := fault.Of(err) // that of the transport: it may know that this is not the cluster
+		kind := fault.Of(err) // the transport may have detected that the peer is not the cluster
 		if kind == fault.Internal {
 			kind = fault.Unavailable
 		}
 		if ctx.Err() != nil {
 			return 0, fault.Wrap(kind, "join.client", "the node at "+address+" has not answered", err)
 		}
-		// Whoever sets the node up is told why: the address may be wrong, or a clock.
+		// Include the cause for the operator, since the address or a clock may be wrong.
 		if outer, ok := errors.AsType[*url.Error](err); ok {
 			err = outer.Err
 		}
@@ -144,7 +146,7 @@ func (c *Client) post(ctx context.Context, address, path string, body []byte, ou
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		ahead = clockSkew(date, began, time.Now())
 	}
-	defer func() { _ = resp.Body.Close() }() // read to its end, or not worth keeping
+	defer func() { _ = resp.Body.Close() }() // a close error does not affect the result
 	respBody, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	switch media, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); {
 	case err != nil:
@@ -163,8 +165,8 @@ func (c *Client) post(ctx context.Context, address, path string, body []byte, ou
 	}
 }
 
-// clockSkew returns how far the local clock is certainly ahead of a remote one, which reported a time in whole seconds
-// between the local times from and to.
+// clockSkew returns the minimum amount by which the local clock is ahead of a remote one, negative if it is behind. The
+// remote time has one-second resolution and was read between the local times from and to.
 func clockSkew(remote, from, to time.Time) time.Duration {
 	if before := from.Sub(remote.Add(time.Second)); before > 0 {
 		return before

@@ -1,13 +1,13 @@
-// Package join is how a new node talks to the cluster that it wants to join: the handler on the cluster port, and the client of
-// the new node.
+// Package join implements the protocol by which a new node joins a cluster: the handler on the cluster port and the
+// joining node's client.
 //
-// The node knows the cluster by the certificate of its CA, whose fingerprint stands in the invitation code; the cluster knows the
-// node by the secret of the code until an operator has compared its fingerprint, and from then on by its key. Three calls, all
-// POST with JSON, each with the code's secret:
+// The node authenticates the cluster by its CA certificate, whose fingerprint is in the invitation code. The cluster
+// authenticates the node by the code's secret until an operator has verified the node's fingerprint, and by its node
+// key afterward. The protocol has three JSON POST requests, each of which includes the secret:
 //
-//	/v1/request   what the node says of itself, signed by its node key; uses up the code
-//	/v1/status    what became of it; after the approval the keys of the cluster, wrapped for the node's token
-//	/v1/complete  the proof, signed by the node key, that the token has them: now the node is a member
+//	/v1/request   submits the node's details, signed by its node key, and consumes the code
+//	/v1/status    returns the request's state and, once approved, the cluster keys wrapped for the node's HSM
+//	/v1/complete  submits signed proof that the HSM holds the keys, which makes the node a member
 //
-// Errors are problem documents as the API has them. A code that is unknown, used or over has one answer.
+// Errors are problem documents, as in the API. Unknown, used and expired codes all get the same response.
 package join

@@ -24,19 +24,19 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxBodyBytes bounds a request, in bytes: one with an RSA-4096 key has about 2000.
+// maxBodyBytes limits the size of a request. One with an RSA-4096 key is about 2000 bytes.
 const maxBodyBytes = 16 << 10
 
-// requestTimeout bounds the work of a request: it waits for the cluster.
+// requestTimeout limits how long a request waits for the cluster.
 const requestTimeout = 10 * time.Second
 
-// handler answers nodes that want to join. Goroutines share it.
+// handler serves join requests. It is safe for concurrent use.
 type handler struct {
 	engine *engine.Engine
 	log    *slog.Logger
 }
 
-// Handler returns the handler for those who want to join; nil logs nothing.
+// Handler returns the HTTP handler for the join protocol. A nil log disables logging.
 func Handler(e *engine.Engine, log *slog.Logger) http.Handler {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -90,8 +90,8 @@ func jsonHandler[In, Out any](
 	})
 }
 
-// decodeBody decodes a request body strictly. It refuses unknown and repeated members, other letter case and trailing
-// data.
+// decodeBody decodes a request body strictly. It rejects unknown and duplicate members, names in the wrong case, and
+// trailing data.
 func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 	media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || media != "application/json" || r.URL.RawQuery != "" {
@@ -107,7 +107,7 @@ func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 		return fault.Wrap(fault.Malformed, "join.body", "the body cannot be read", err)
 	}
 	if err := json.Unmarshal(body, into, json.RejectUnknownMembers(true)); err != nil {
-		// The error quotes what stands in the body, which has a secret.
+		// Drop the error, because it may quote the secret in the body.
 		return fault.New(fault.Malformed, "join.body", "the body is not the JSON object that this route takes: "+
 			"the nodes have programs of different versions, or this is no node")
 	}
@@ -160,8 +160,8 @@ func (h *handler) complete(ctx context.Context, call *usecase.Call, in *complete
 	})
 }
 
-// writeError responds with a problem document, as the API does. The one difference: whoever joins shows a code and no
-// token.
+// writeError responds with a problem document, as the API does, except that authentication errors refer to the
+// invitation code.
 func (h *handler) writeError(w http.ResponseWriter, r *http.Request, call *usecase.Call, err error) {
 	p := api.ProblemOf(err)
 	if p.Status == http.StatusUnauthorized {
@@ -173,7 +173,7 @@ func (h *handler) writeError(w http.ResponseWriter, r *http.Request, call *useca
 	}
 	body, merr := json.Marshal(p)
 	if merr != nil {
-		panic(merr) // a struct of strings, numbers and booleans
+		panic(merr) // unreachable: a Problem always encodes
 	}
 	h.log.Log(r.Context(), logLevel(p.Status), "join refused", "path", r.URL.Path, "code", p.Code, "source", call.Source,
 		"request", call.RequestID, "error", err)

@@ -10,33 +10,33 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Code is an invitation as the new node needs it: package joincode.
+// Code is a parsed invitation code. See package joincode.
 type Code = joincode.Code
 
-// Secret is what proves that somebody was invited. It prints as its length.
+// Secret is the secret part of an invitation code. Formatting it reveals only its length.
 type Secret = joincode.Secret
 
-// ParseCode reads an invitation code. Its errors hold nothing of it.
+// ParseCode parses an invitation code. Its errors never quote the code.
 func ParseCode(text string) (Code, error) { return joincode.Parse(text) }
 
-// Request is what a node says that wants to join. Sign comes last.
+// Request is a node's request to join. Call Sign after setting all other fields.
 type Request struct {
 	Secret         Secret
-	Node           string // the id that it will have
+	Node           string // the ID that the node will have
 	Name           string
-	Address        string // of its cluster port, host:port
-	API            string // of its API, host:port; may be empty
+	Address        string // cluster address, host:port
+	API            string // API address, host:port; may be empty
 	Method         directory.JoinMethod
 	NodeKey        []byte // SubjectPublicKeyInfo, DER
-	JoinKey        []byte // the same; for the method wrap only, and OAEP the hash of it
+	JoinKey        []byte // SubjectPublicKeyInfo, DER; wrap method only, with the hash named by OAEP
 	OAEP           string
-	Check          directory.KeyCheckValues // of the keys that the token has already; not for the method wrap
+	Check          directory.KeyCheckValues // for keys already in the HSM; unused with the wrap method
 	CommandVersion uint32
 	Program        string
 	Signature      []byte // ECDSA, ASN.1 DER
 }
 
-// join returns what the node says in the form that the cluster keeps it in.
+// join converts the request to the record that the cluster stores.
 func (r *Request) join() directory.Join {
 	return directory.Join{
 		Hash: r.Secret.Hash(), Node: r.Node, Name: r.Name, Address: r.Address, API: r.API, Method: r.Method, NodeKey: r.NodeKey,
@@ -53,45 +53,47 @@ func (r *Request) Sign(node crypto.Signer) error {
 	return err
 }
 
-// Accepted is a request that waits for an operator.
+// Accepted describes a join request that is pending operator approval.
 type Accepted struct {
 	ID string
-	// Fingerprint is what the operator compares, as the cluster computes it: the node must show its own.
+	// Fingerprint is the fingerprint as the cluster computed it. The joining node must display the one that it computes
+	// itself.
 	Fingerprint string
-	// ClockSkew is how far the clock of this machine is ahead of that of the node that answered, negative when it is behind. It is what is certain:
-	// neither the way of the answer nor fractions of a second count.
+	// ClockSkew is how far this host's clock is ahead of the responding node's, or negative if it is behind. It is a
+	// lower bound that excludes network delay and fractions of a second.
 	ClockSkew time.Duration
 }
 
-// Status is what became of a request.
+// Status is the state of a join request.
 type Status struct {
 	State directory.JoinState
-	// Approved is there in the states approved and done.
+	// Approved is set in the approved and done states.
 	Approved *Approved
 }
 
-// Approved is what a node needs to become a member.
+// Approved holds the data that an approved node needs to become a member.
 type Approved struct {
 	ClusterID     string
 	CACertificate []byte // DER
 	CAKey         []byte // wrapped under cs-wrap-private
-	// Transfer has the keys, wrapped for the node's join key: for the method wrap, until the node is a member.
+	// Transfer holds the cluster keys, wrapped under the node's join key. It is set only for the wrap method, until the
+	// node is a member.
 	Transfer *directory.KeyTransfer
-	// Check says which keys the node's token must have.
+	// Check holds the check values of the keys that the node's HSM must have.
 	Check   directory.KeyCheckValues
 	Members []Member
-	// CommandVersion is the newest version of commands that the cluster writes.
+	// CommandVersion is the finalized cluster protocol version.
 	CommandVersion uint32
 }
 
 // Member is a node of the cluster.
 type Member struct {
 	ID      string
-	Address string   // of its cluster port, host:port
+	Address string   // cluster address, host:port
 	Key     [32]byte // SHA-256 of the SubjectPublicKeyInfo of its node key
 }
 
-// The bodies as they travel.
+// Wire formats of the request and response bodies.
 
 type checkValues struct {
 	Master      []byte `json:"master"`
@@ -153,7 +155,7 @@ type transferBody struct {
 	WrapPrivate []byte      `json:"wrap_private"`
 	WrapSecret  []byte      `json:"wrap_secret"`
 	Check       checkValues `json:"check"`
-	OAEP        string      `json:"oaep_hash"` // that the cluster's token wrapped with
+	OAEP        string      `json:"oaep_hash"` // the hash that the cluster's HSM used for wrapping
 }
 
 type memberBody struct {

@@ -1,10 +1,10 @@
-// Package passkey speaks WebAuthn (Level 3) with browsers: it makes the options for an authenticator, and checks what comes back. It knows no
-// users and no sessions: what a passkey may do is the engine's decision.
+// Package passkey implements a WebAuthn Level 3 relying party: it generates ceremony options and verifies authenticator
+// responses. The engine manages users and sessions and decides what a passkey permits.
 //
-// A ceremony begins with a Ceremony, whose Options a page hands to the browser and whose State comes back with the answer, to any node. The
-// state is sealed and good for five minutes. That a challenge is answered once is checked by the replicated record of the passkey. Credentials
-// are discoverable, user verification is always required, and no attestation is asked for: it would say which model of authenticator somebody
-// has, and nothing here depends on that.
+// Starting a ceremony returns a Ceremony. The page passes its Options to the browser and sends its State back with the
+// response, to any node. The state is encrypted and valid for five minutes. The passkey's replicated record ensures
+// that each challenge is used only once. Credentials are discoverable, and user verification is always required.
+// Attestation is not requested, because nothing depends on the authenticator model.
 //
-// Whatever is wrong with an answer, the caller reads the same words; the cause in the error's chain is for the auditor.
+// Every rejected response returns the same message to the user, with a cause in the error chain for the audit log.
 package passkey

@@ -23,30 +23,31 @@ import (
 const (
 	// Lifetime is how long a ceremony may take.
 	Lifetime = 5 * time.Minute
-	// maxSkew is how far the clock of the node that began it may be ahead.
+	// maxSkew is how far ahead the clock of the node that started a ceremony may be.
 	maxSkew       = time.Minute
 	ticketPurpose = "cryptoserve/1/passkey"
-	// displayName is what browsers may show beside the DNS name.
+	// displayName is the relying party name that browsers may show.
 	displayName = "CryptoServe"
 	op          = "passkey"
 )
 
-// Why an answer was refused, for the auditor.
+// Causes of a rejected authenticator response, for the audit log.
 const (
-	CauseState        fault.Cause = "state"     // the ceremony was not begun here, or is over
-	CauseResponse     fault.Cause = "answer"    // the answer cannot be read
-	CauseVerification fault.Cause = "proof"     // another challenge, origin or relying party, no user verification, or a wrong signature
-	CauseAlgorithm    fault.Cause = "algorithm" // the key is of none that was asked for
+	CauseState        fault.Cause = "state"     // invalid or expired ceremony state
+	CauseResponse     fault.Cause = "answer"    // malformed response
+	CauseVerification fault.Cause = "proof"     // wrong challenge, origin, relying party or signature, or no user verification
+	CauseAlgorithm    fault.Cause = "algorithm" // the key's algorithm was not requested
 )
 
-// RelyingParty makes ceremonies for one origin. Goroutines may share it.
+// RelyingParty runs WebAuthn ceremonies for one origin. It is safe for concurrent use.
 type RelyingParty struct {
 	origin, id string
 	key        secret.Bytes
 	now        func() time.Time
 }
 
-// ID returns the DNS name in an origin such as https://keys.example.org:8443 that passkeys are made for. An address has none.
+// ID returns the relying party ID for an origin such as https://keys.example.org:8443. The host must be a DNS name, not
+// an IP address.
 func ID(origin string) (string, error) {
 	u, err := url.Parse(origin)
 	if err != nil || u.Scheme != "https" || origin != "https://"+u.Host {
@@ -58,7 +59,8 @@ func ID(origin string) (string, error) {
 	return u.Hostname(), nil
 }
 
-// New returns the relying party of an origin. The key seals the ceremonies, and is the same on all nodes; a nil clock is time.Now.
+// New returns the relying party for an origin. The key encrypts ceremony state and must be the same on all nodes. If
+// now is nil, time.Now is used.
 func New(origin string, key secret.Bytes, now func() time.Time) (*RelyingParty, error) {
 	id, err := ID(origin)
 	if err != nil {
@@ -70,11 +72,11 @@ func New(origin string, key secret.Bytes, now func() time.Time) (*RelyingParty, 
 	return &RelyingParty{origin: origin, id: id, key: key, now: now}, nil
 }
 
-// Origin is the only address at which browsers use its passkeys.
+// Origin returns the only origin at which the passkeys can be used.
 func (p *RelyingParty) Origin() string { return p.origin }
 
-// Ceremony is what a page needs for the browser: Options for navigator.credentials in the JSON form of WebAuthn, and State, which comes back
-// with the answer.
+// Ceremony is a started WebAuthn ceremony. Options is the JSON input for navigator.credentials, and State must be sent
+// back with the response.
 type Ceremony struct {
 	Options json.RawMessage
 	State   string
@@ -82,10 +84,10 @@ type Ceremony struct {
 
 // ceremonyState is the state of a ceremony between its two requests.
 type ceremonyState struct {
-	Challenge string   `json:"c"`           // as the browser gives it back
-	User      string   `json:"u,omitzero"`  // whose answer is wanted; empty is anybody's
-	Session   [32]byte `json:"s,omitzero"`  // in which a passkey is made
-	COSE      []int    `json:"a,omitempty"` // algorithms that one can be made with; none is for showing one
+	Challenge string   `json:"c"`           // encoded as the browser returns it
+	User      string   `json:"u,omitzero"`  // the required user; empty allows any
+	Session   [32]byte `json:"s,omitzero"`  // the session that registers the passkey
+	COSE      []int    `json:"a,omitempty"` // algorithms allowed for registration; empty for authentication
 	IssuedAt  int64    `json:"t"`           // Unix milliseconds
 }
 
@@ -102,7 +104,7 @@ func (p *RelyingParty) begin(options any, ceremony ceremonyState) (Ceremony, err
 	return Ceremony{Options: encoded, State: state}, nil
 }
 
-// resume returns the ceremony that an answer belongs to.
+// resume decrypts a ceremony's state and checks that it has not expired.
 func (p *RelyingParty) resume(state string) (*ceremonyState, error) {
 	var ceremony ceremonyState
 	if !ticket.Open(p.key, ticketPurpose, state, &ceremony) {
@@ -143,7 +145,7 @@ func (p *RelyingParty) descriptors(u *directory.User) []protocol.CredentialDescr
 	return list
 }
 
-// BeginRegistration begins to make a passkey for a user, in one of their sessions.
+// BeginRegistration starts registering a passkey for a user. The ceremony is bound to session.
 func (p *RelyingParty) BeginRegistration(owner iam.PasskeyOwner, session [32]byte) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {
@@ -173,7 +175,8 @@ func (p *RelyingParty) BeginRegistration(owner iam.PasskeyOwner, session [32]byt
 	}, ceremony)
 }
 
-// FinishRegistration returns the passkey that an authenticator has made, without a name. User and session must be those of BeginRegistration.
+// FinishRegistration verifies a registration response and returns the new, unnamed passkey. The user and session must
+// match those passed to BeginRegistration.
 func (p *RelyingParty) FinishRegistration(state string, response []byte, user string, session [32]byte) (directory.Passkey, error) {
 	ceremony, err := p.resume(state)
 	if err != nil {
@@ -228,7 +231,7 @@ func algorithmOf(key []byte) (algs.Name, error) {
 	return "", denied(CauseAlgorithm)
 }
 
-// BeginAuthentication begins a sign-in with a passkey: of a user, or of anybody if it is nil.
+// BeginAuthentication starts a passkey sign-in for u, or for any user if u is nil.
 func (p *RelyingParty) BeginAuthentication(u *directory.User) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {
@@ -244,7 +247,8 @@ func (p *RelyingParty) BeginAuthentication(u *directory.User) (Ceremony, error) 
 	return p.begin(options, ceremony)
 }
 
-// FinishAuthentication returns what an authenticator has said, to be checked against the record of the passkey that it names.
+// FinishAuthentication parses an authentication response. The caller must verify the returned proof against the stored
+// passkey that it names.
 func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*iam.PasskeyProof, error) {
 	ceremony, err := p.resume(state)
 	if err != nil {
@@ -261,7 +265,7 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*iam
 		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), RequiredUser: ceremony.User,
 		Verify: func(k *directory.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
 	}
-	if proof.User == "" { // an authenticator may leave it out where it was told whose passkey is wanted
+	if proof.User == "" { // the user handle is optional when the ceremony lists allowed credentials
 		proof.User = ceremony.User
 	}
 	return proof, nil

@@ -14,7 +14,7 @@ const (
 	maxGroupBytes   = 256
 )
 
-// admit decides whether the provider's configuration lets a person in, and which roles it gives them.
+// admit applies the provider's admission rules to a user and assigns their roles.
 func (p *provider) admit(found *profile) (Identity, error) {
 	if found.subject == "" || !isPrintable(found.subject, maxSubjectBytes) {
 		return Identity{}, denied(CauseClaims)
@@ -40,7 +40,7 @@ func (p *provider) admit(found *profile) (Identity, error) {
 	}, nil
 }
 
-// roles returns what the mapping gives to the members of the groups, sorted; the default roles when that is nothing.
+// roles returns the sorted roles that the groups map to, or the default roles if there are none.
 func (p *provider) roles(groups []string) []string {
 	var roles []string
 	for _, g := range groups {
@@ -53,8 +53,8 @@ func (p *provider) roles(groups []string) []string {
 	return slices.Compact(roles)
 }
 
-// emailDomain returns the domain of an address, in lower case. It takes only plain addresses, "local@domain" in printable
-// ASCII with one "@", so that two readers cannot see two domains in one address.
+// emailDomain returns the lowercase domain of an email address. To avoid ambiguous parses, it accepts only
+// "local@domain" in printable ASCII with a single "@".
 func emailDomain(email string) (string, bool) {
 	local, domain, found := strings.Cut(email, "@")
 	if !found || local == "" || !isPrintable(email, maxEmailBytes) || strings.ContainsAny(email, " \"(),:;<>[\\]") {

@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// claims are what a provider says of a person: the ID token's, and what the UserInfo endpoint adds.
+// claims holds a user's claims from the ID token and the UserInfo endpoint.
 type claims map[string]any
 
-// lookup returns the claim of a name, or the one at a dotted path, such as Keycloak's realm_access.roles. Names may have dots of their own.
+// lookup returns a claim by name or by dotted path, such as Keycloak's realm_access.roles. Names may themselves contain
+// dots.
 func (c claims) lookup(path string) any {
 	if v, ok := c[path]; ok {
 		return v
@@ -32,7 +33,7 @@ func (c claims) isDistributed(name string) bool {
 	return named || name == "groups" && c["hasgroups"] != nil && isTrue(c["hasgroups"])
 }
 
-// isTrue reads a Boolean claim. Entra ID and Amazon Cognito write some of them as text or as a number.
+// isTrue reports whether a Boolean claim is true. Entra ID and Amazon Cognito encode some as strings or numbers.
 func isTrue(claim any) bool {
 	switch claim {
 	case true, "true", 1.0, "1":
@@ -42,8 +43,8 @@ func isTrue(claim any) bool {
 	}
 }
 
-// parseGroups reads a claim that is a string, a list of them, or an object whose members have the names of groups, as Zitadel writes them.
-// Of those that wanted does not want, a long list is cut.
+// parseGroups parses a groups claim, which is a string, a list of strings, or an object keyed by group name (Zitadel).
+// Groups for which wanted returns true are always kept; the others are subject to maxGroups and maxGroupBytes.
 func parseGroups(claim any, wanted func(string) bool) []string {
 	var groups []string
 	add := func(v any) {
@@ -69,9 +70,9 @@ func parseGroups(claim any, wanted func(string) bool) []string {
 	return groups
 }
 
-// emailVerifiedClaim returns the name of the claim that says whether the email address is verified. Entra ID has no
-// email_verified and lets administrators of any tenant write any address; its xms_edov says that the owner of the
-// domain was verified.
+// emailVerifiedClaim returns the name of the claim that marks the email address as verified. Entra ID has no
+// email_verified claim and lets any tenant's administrator set any address; its xms_edov claim indicates that domain
+// ownership was verified.
 func (p *ProviderConfig) emailVerifiedClaim() string {
 	if p.Preset == Azure {
 		return "xms_edov"
@@ -86,7 +87,8 @@ func (p *ProviderConfig) missingClaims(c claims) (groups, email bool) {
 	return groups, email
 }
 
-// merge adds the UserInfo claims that the ID token lacks. The address and what vouches for it come from one source.
+// merge adds the UserInfo claims that the ID token lacks. The email address and its verification claim, named by
+// vouching, always come from the same source.
 func (c claims) merge(info claims, vouching string) {
 	if c["email"] == nil || c[vouching] == nil {
 		delete(c, "email")

@@ -15,10 +15,10 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Preset is a kind of provider.
+// Preset identifies a type of identity provider.
 type Preset string
 
-// The presets.
+// Supported presets.
 const (
 	GitHub Preset = "github"
 	Google Preset = "google"
@@ -30,77 +30,78 @@ const (
 const (
 	googleIssuer = "https://accounts.google.com"
 	azureHost    = "https://login.microsoftonline.com/"
-	// azureConsumerTenant is the tenant of all personal Microsoft accounts: no organisation vouches for them.
+	// azureConsumerTenant is the tenant of all personal Microsoft accounts, which no organization manages.
 	azureConsumerTenant = "9188040d-6c67-4c5b-b112-36a304b66dad"
 	githubIssuer        = "https://github.com"
 )
 
-// KeyBytes is the length of the key that seals the cookie.
+// KeyBytes is the length of the cookie encryption key.
 const KeyBytes = 32
 
-// DefaultTimeout bounds all that a provider is asked during one Begin or Finish.
+// DefaultTimeout is the default limit on all provider requests made by one call to Begin or Finish.
 const DefaultTimeout = 10 * time.Second
 
-// DefaultUsedStates is how many used states a node remembers.
+// DefaultUsedStates is the default capacity of the replay cache for state values.
 const DefaultUsedStates = 1 << 16
 
-// GitHubEndpoints are the addresses of a stand-in for GitHub. Empty means those of the issuer. With others, the identity's issuer is the
-// origin of Authorize, so that an account there never passes for one of github.com.
+// GitHubEndpoints overrides GitHub's endpoints. If empty, they are derived from the issuer. If set, the identity's
+// issuer is the origin of Authorize, so its accounts cannot be mistaken for github.com accounts.
 type GitHubEndpoints struct {
 	Authorize string // ".../login/oauth/authorize"
 	Token     string // ".../login/oauth/access_token"
-	API       string // what "/user" is added to
+	API       string // base URL, to which paths such as "/user" are appended
 }
 
-// ProviderConfig says how one provider is reached and whom of its people it lets in.
+// ProviderConfig configures an identity provider and its admission rules.
 type ProviderConfig struct {
-	// Name is the provider's name in paths: lower-case letters, digits and hyphens, at most 32.
+	// Name identifies the provider in URL paths. It has at most 32 lowercase letters, digits and hyphens.
 	Name string
-	// DisplayName is what people read. Empty means the preset's own name, or Name.
+	// DisplayName is shown to users. It defaults to the preset's name, or to Name.
 	DisplayName string
 	Preset      Preset
-	// Issuer is needed for okta and oidc. For google and azure it is known, and may be set only to a loopback address. For github it is
-	// the address of a GitHub Enterprise server, empty for github.com.
+	// Issuer is required for okta and oidc. For google and azure it is fixed and can be overridden only with a loopback
+	// address. For github it is the URL of a GitHub Enterprise server, or empty for github.com.
 	Issuer string
-	// TenantID is the GUID of the Azure tenant. An address for all tenants ("common") is refused.
+	// TenantID is the GUID of the Azure tenant. Multi-tenant values such as "common" are rejected.
 	TenantID     string
 	ClientID     string
 	ClientSecret secret.Bytes
-	// Scopes are asked for besides those that an Identity needs.
+	// Scopes lists scopes to request in addition to the required ones.
 	Scopes []string
-	// AllowedDomains, unless empty, lets in only people with a verified e-mail address at exactly one of these domains.
+	// AllowedDomains, if not empty, admits only users with a verified email address in one of these exact domains.
 	AllowedDomains []string
-	// GroupsClaim is the claim with the person's groups, or a dotted path to it: a string, a list, or an object with their names. Empty
-	// means none. For GitHub the groups are always the organisations, in lower case.
+	// GroupsClaim is the optional name or dotted path of the claim that lists the user's groups, as a string, a list or
+	// an object keyed by group name. For GitHub, the groups are always the user's organizations, in lowercase.
 	GroupsClaim string
-	// RoleMapping gives roles to the members of a group.
+	// RoleMapping maps groups to roles.
 	RoleMapping map[string][]string
-	// DefaultRoles are for those to whom RoleMapping gives nothing. Empty means that they bring no role with them.
+	// DefaultRoles are assigned to users who get no roles from RoleMapping. It may be empty.
 	DefaultRoles []string
-	// Tenant is the name of the tenant that its people belong to.
+	// Tenant is the name of the tenant that the provider's users belong to.
 	Tenant string
-	// GitHubOrganizations, unless empty, lets in only members of one of these.
+	// GitHubOrganizations, if not empty, admits only members of one of these organizations.
 	GitHubOrganizations []string
 	GitHubEndpoints     GitHubEndpoints
-	// RootCAs is whom the provider's certificate is checked against. Nil means the system's.
+	// RootCAs verifies the provider's TLS certificate. If nil, the system roots are used.
 	RootCAs *x509.CertPool
 }
 
-// Config says what a SignIn works with.
+// Config configures a SignIn.
 type Config struct {
 	Providers []ProviderConfig
-	// Key seals the cookies: KeyBytes bytes, the same on all nodes. It must not be destroyed while the SignIn is used.
+	// Key encrypts the cookies. It must be KeyBytes long, be the same on all nodes, and not be destroyed while the
+	// SignIn is in use.
 	Key secret.Bytes
-	// Callback returns the https URL on this node to which a provider sends the browser back. Required.
+	// Callback returns the HTTPS redirect URL on this node for a provider. It is required.
 	Callback func(provider string) string
-	// Loopback allows http, and issuers of google's and azure's own, at loopback addresses: for tests.
+	// Loopback allows plain HTTP, and custom google and azure issuers, on loopback addresses. It is for tests.
 	Loopback bool
 	// Now is the clock. Nil means time.Now.
 	Now func() time.Time
-	// Timeout is the limit for a provider. Zero means DefaultTimeout.
+	// Timeout limits provider requests. Zero means DefaultTimeout.
 	Timeout time.Duration
-	// UsedStates bounds how many states that were used are remembered. Zero means DefaultUsedStates. When so many were used
-	// in ten minutes, further sign-ins are refused rather than an old one forgotten.
+	// UsedStates is the capacity of the replay cache. Zero means DefaultUsedStates. If the cache fills within ten
+	// minutes, further sign-ins are rejected instead of evicting entries.
 	UsedStates int
 }
 
@@ -113,8 +114,8 @@ var (
 	azureMultiTenantIssuer = regexp.MustCompile(`^https://[^/]*microsoftonline[^/]*/(common|organizations|consumers)(/|$)`)
 )
 
-// normalize returns a validated copy of the configuration with the preset's defaults applied. All problems are joined.
-// None of them holds a secret.
+// normalize returns a validated copy of the configuration with the preset's defaults applied. The error joins all
+// problems found and contains no secrets.
 func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 	var problems []error
 	bad := func(format string, args ...any) {
@@ -172,7 +173,7 @@ func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 	return p, errors.Join(problems...)
 }
 
-// applyPreset checks and fills in what depends on the kind of provider.
+// applyPreset validates the preset-specific settings and fills in their defaults.
 func (p *ProviderConfig) applyPreset(loopback bool) error {
 	display := p.Name
 	var err error
@@ -207,7 +208,7 @@ func (p *ProviderConfig) applyPreset(loopback bool) error {
 	return err
 }
 
-// setFixedIssuer sets the issuer of a preset that has one of its own. Tests may put a loopback address in its place.
+// setFixedIssuer sets the issuer of a preset whose issuer is fixed. Tests may override it with a loopback address.
 func (p *ProviderConfig) setFixedIssuer(issuer string, loopback bool) error {
 	switch {
 	case p.Issuer == "" || p.Issuer == issuer:
@@ -271,7 +272,8 @@ func (p *ProviderConfig) resolveGitHubServer(loopback bool) (api string, err err
 	}
 }
 
-// checkURL refuses all but absolute https URLs without user, query and fragment. On loopback, http is let through.
+// checkURL requires an absolute HTTPS URL without user information, query or fragment. If loopback is true, it also
+// allows HTTP on loopback addresses.
 func checkURL(text string, loopback bool) error {
 	if strings.Contains(text, "?") {
 		return errors.New("has a query")
@@ -279,7 +281,7 @@ func checkURL(text string, loopback bool) error {
 	return checkEndpoint(text, loopback)
 }
 
-// checkEndpoint is checkURL for addresses that may have a query (RFC 6749 section 3.1), which some authorization endpoints do.
+// checkEndpoint is like checkURL but allows a query, which some authorization endpoints have (RFC 6749 section 3.1).
 func checkEndpoint(text string, loopback bool) error {
 	u, err := url.Parse(text)
 	switch {
@@ -307,8 +309,8 @@ func isLoopback(text string) bool {
 	return err == nil && addr.IsLoopback()
 }
 
-// asciiLower converts only the ASCII letters of s to lower case. Unicode's folding would make letters equal that are
-// not, such as the Kelvin sign and k.
+// asciiLower converts only the ASCII letters of s to lowercase. Unicode case folding would conflate distinct
+// characters, such as the Kelvin sign and k.
 func asciiLower(s string) string {
 	b := []byte(s)
 	for i, c := range b {

@@ -1,16 +1,16 @@
-// Package signin authenticates people at an OpenID provider or at GitHub, and returns their Identity.
+// Package signin authenticates users with an OpenID Connect provider or GitHub and returns their Identity.
 //
-// It knows no users, sessions or routes: a handler calls Begin and sends the browser to the URL it gets, together with a
-// cookie; the provider sends the browser back, and a second handler hands the query and the cookie to Finish. What an
-// Identity may do here, and whether anybody knows it, is the caller's decision.
+// The package has no notion of users, sessions or routes. One handler calls Begin, sets the returned cookie and
+// redirects the browser to the returned URL. A second handler receives the provider's callback and passes its query and
+// the cookie to Finish. The caller maps the Identity to a user and authorizes it.
 //
-// The flow is the authorization code flow of OAuth 2.0 with PKCE, always S256 (RFC 6749 section 4.1, RFC 7636, RFC 9700),
-// and OpenID Connect Core 1.0 section 3.1 on top of it where the provider speaks it. Each sign-in has a state, a nonce
-// and a verifier of 256 random bits each. They travel in the cookie, sealed under a key that all nodes derive alike, so
-// the browser may come back to any node. A state is good for ten minutes, for the provider it was made for, for the
-// browser that holds the cookie, and for one use on a node; that a code works once in the world is the provider's duty.
+// The package uses the OAuth 2.0 authorization code flow with S256 PKCE (RFC 6749 section 4.1, RFC 7636, RFC 9700),
+// plus OpenID Connect Core 1.0 section 3.1 where the provider supports it. Each sign-in has a state, a nonce and a
+// verifier of 256 random bits each. They are stored in the cookie, encrypted under a key that all nodes share, so the
+// callback can reach any node. A state is valid for ten minutes, is bound to one provider and one browser, and can be
+// used once per node. The provider is responsible for making each authorization code single-use.
 //
-// An e-mail address counts only when the provider says that it verified it; otherwise an Identity has none. Whatever is
-// wrong with a sign-in, the caller reads the same words; the cause in the error's chain is for the auditor. No error holds
-// anything that a browser or a provider wrote, but for the names in a certificate that is not good.
+// An Identity has an email address only if the provider reports it as verified. Rejected sign-ins return the same
+// message to the user, with a cause in the error chain for the audit log. Errors never quote data from a browser or
+// provider, except for the names in an invalid TLS certificate.
 package signin

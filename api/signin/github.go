@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	githubPageSize = 100 // the most that GitHub gives
+	githubPageSize = 100 // GitHub's maximum
 	githubMaxPages = 10
 	githubVersion  = "2022-11-28"
 	githubAccept   = "application/vnd.github+json"
 	githubOAuthISS = "/login/oauth"
 )
 
-// gitHub speaks GitHub's OAuth 2.0, which has no ID tokens: who the person is, the API tells. Goroutines share it.
+// gitHub implements GitHub's OAuth 2.0 flow, which has no ID tokens, so the identity comes from the REST API. It is
+// safe for concurrent use.
 type gitHub struct {
 	config *ProviderConfig
 	client *http.Client
@@ -50,12 +51,13 @@ func (g *gitHub) fetchMetadata(context.Context) (*metadata, error) {
 		endpoint: oauth2.Endpoint{
 			AuthURL: g.config.GitHubEndpoints.Authorize, TokenURL: g.config.GitHubEndpoints.Token, AuthStyle: oauth2.AuthStyleInParams,
 		},
-		// GitHub's authorization server metadata (RFC 8414) has the longer one.
+		// GitHub's authorization server metadata (RFC 8414) uses the longer issuer.
 		issuers: []string{g.config.Issuer, g.config.Issuer + githubOAuthISS},
 	}, nil
 }
 
-// identify asks the API. The subject is the numeric id: a login name can be given up and taken by somebody else.
+// identify fetches the user's profile from the API. The subject is the numeric user ID, because login names can be
+// reassigned.
 func (g *gitHub) identify(ctx context.Context, _ *metadata, token *oauth2.Token, _ string) (*profile, error) {
 	var user struct {
 		ID    int64  `json:"id"`
@@ -104,7 +106,7 @@ func (g *gitHub) identify(ctx context.Context, _ *metadata, token *oauth2.Token,
 	return found, nil
 }
 
-// getAllPages reads a list of the API to its end, or to githubMaxPages pages.
+// getAllPages fetches a paginated list, up to githubMaxPages pages.
 func getAllPages[T any](ctx context.Context, g *gitHub, token *oauth2.Token, path string) ([]T, error) {
 	var all []T
 	for n := 1; n <= githubMaxPages; n++ {
@@ -121,7 +123,7 @@ func getAllPages[T any](ctx context.Context, g *gitHub, token *oauth2.Token, pat
 	return all, nil
 }
 
-// get reads one resource of the API into v.
+// get fetches an API resource and decodes it into v.
 func (g *gitHub) get(ctx context.Context, token *oauth2.Token, path string, v any) error {
 	if !strings.EqualFold(token.TokenType, "bearer") {
 		return denied(CauseProfile)
@@ -141,7 +143,7 @@ func (g *gitHub) get(ctx context.Context, token *oauth2.Token, path string, v an
 	defer drain(resp.Body)
 	switch resp.StatusCode {
 	case http.StatusOK:
-	case http.StatusUnauthorized, http.StatusNotFound: // a token without the scope gets the latter
+	case http.StatusUnauthorized, http.StatusNotFound: // GitHub returns 404 if the access token lacks the scope
 		return denied(CauseProfile)
 	default:
 		return unavailable(CauseProfile, nil)

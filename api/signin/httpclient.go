@@ -13,8 +13,8 @@ const (
 	maxHeaderBytes   = 64 << 10
 )
 
-// newClient returns the client for one provider. It follows no redirect: a token request must not wander, and all other
-// addresses are those that the provider itself published. An answer that is longer than maxResponseBytes is an error.
+// newClient returns the HTTP client for one provider. It does not follow redirects, so requests go only to the URLs
+// that the provider published. Responses longer than maxResponseBytes fail.
 func newClient(roots *x509.CertPool, timeout time.Duration) *http.Client {
 	return &http.Client{
 		Transport: limitedTransport{&http.Transport{
@@ -43,10 +43,10 @@ func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// CloseIdleConnections lets http.Client reach the transport.
+// CloseIdleConnections forwards http.Client.CloseIdleConnections to the underlying transport.
 func (b limitedTransport) CloseIdleConnections() { b.next.CloseIdleConnections() }
 
-// drain reads what is left of an answer, so that the connection can be used again.
+// drain discards and closes a response body so that the connection can be reused.
 func drain(body io.ReadCloser) {
 	_, _ = io.Copy(io.Discard, body)
 	_ = body.Close()

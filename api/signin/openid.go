@@ -16,26 +16,26 @@ import (
 )
 
 const (
-	// metadataLifetime is how long a discovery document is used before it is read again.
+	// metadataLifetime is how long a discovery document is cached.
 	metadataLifetime = time.Hour
-	// metadataRetry is how long an old one is kept when it could not be read again.
+	// metadataRetry is how long a stale discovery document is reused after a failed refresh.
 	metadataRetry = time.Minute
 )
 
-// signingAlgorithms are those that an ID token may be signed with: all of RFC 7518 section 3.1 and RFC 8037 that have a key pair. HS256,
-// which would make the client secret a signing key, and none are not among them (RFC 8725 sections 3.1 and 3.2).
+// signingAlgorithms lists the accepted ID token algorithms: all asymmetric ones in RFC 7518 section 3.1 and RFC 8037.
+// It excludes "none" and HS256, which would make the client secret a signing key (RFC 8725 sections 3.1 and 3.2).
 var signingAlgorithms = []string{
 	oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.EdDSA,
 }
 
-// openID speaks OpenID Connect with one provider. Goroutines share it.
+// openID is the OpenID Connect client for one provider. It is safe for concurrent use.
 type openID struct {
 	config   *ProviderConfig
 	client   *http.Client
 	now      func() time.Time
 	loopback bool
 
-	discoveryLock chan struct{} // holds one value while somebody reads the discovery document
+	discoveryLock chan struct{} // held while fetching the discovery document
 	cached        atomic.Pointer[cachedMetadata]
 }
 
@@ -44,10 +44,10 @@ type cachedMetadata struct {
 	expires time.Time
 }
 
-// verifiers check ID tokens. strict decides. signatureOnly checks just the signature, and only to tell the auditor what else
-// strict found wrong.
+// verifiers holds the ID token verifiers. Only strict can accept a token. signatureOnly is used after a rejection to
+// determine its cause for the audit log.
 type verifiers struct {
-	provider              *oidc.Provider // which knows the UserInfo endpoint
+	provider              *oidc.Provider // for the UserInfo endpoint
 	strict, signatureOnly *oidc.IDTokenVerifier
 }
 
@@ -57,8 +57,8 @@ func newOpenID(p *ProviderConfig, client *http.Client, c *Config) *openID {
 
 func (o *openID) httpClient() *http.Client { return o.client }
 
-// fetchMetadata returns what the discovery document says, from memory for metadataLifetime. One caller reads it, the others
-// wait. When it cannot be read again the old one stays good for a while.
+// fetchMetadata returns the provider's discovery metadata, cached for metadataLifetime. Concurrent callers wait for a
+// single fetch. If a refresh fails, the stale metadata is used for another metadataRetry.
 func (o *openID) fetchMetadata(ctx context.Context) (*metadata, error) {
 	if k := o.cached.Load(); k != nil && o.now().Before(k.expires) {
 		return k.metadata, nil
@@ -86,8 +86,8 @@ func (o *openID) fetchMetadata(ctx context.Context) (*metadata, error) {
 	}
 }
 
-// discover reads the discovery document (OpenID Connect Discovery 1.0 section 4). Its issuer must be the configured one to
-// the letter, and its addresses https.
+// discover fetches the discovery document (OpenID Connect Discovery 1.0 section 4). Its issuer must match the
+// configured one exactly, and its endpoints must use HTTPS.
 func (o *openID) discover(ctx context.Context) (*metadata, error) {
 	p, err := oidc.NewProvider(oidc.ClientContext(ctx, o.client), o.config.Issuer)
 	if err != nil {
@@ -111,7 +111,7 @@ func (o *openID) discover(ctx context.Context) (*metadata, error) {
 			return nil, unavailable(CauseDiscovery, nil)
 		}
 	}
-	// Never by trial, which would send a code twice. Basic is the default of the standard.
+	// Set the style explicitly, because auto-detection would send the code twice. Basic is the standard's default.
 	endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	if len(document.Methods) > 0 && !slices.Contains(document.Methods, "client_secret_basic") {
 		endpoint.AuthStyle = oauth2.AuthStyleInParams
@@ -134,7 +134,7 @@ func (o *openID) discover(ctx context.Context) (*metadata, error) {
 	}, nil
 }
 
-// identify checks the ID token as OpenID Connect Core 1.0 section 3.1.3.7 asks, and reads the claims.
+// identify validates the ID token (OpenID Connect Core 1.0 section 3.1.3.7) and extracts the user's profile.
 func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token, nonce string) (*profile, error) {
 	raw, ok := token.Extra("id_token").(string)
 	if !ok || raw == "" {
@@ -151,7 +151,7 @@ func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token,
 	if err := id.Claims(&idClaims); err != nil {
 		return nil, denied(CauseClaims)
 	}
-	// The party that the token was issued to: it must be named when there are several audiences.
+	// The authorized party must be this client, and is required if there are multiple audiences.
 	if azp, named := idClaims["azp"]; named && azp != o.config.ClientID || !named && len(id.Audience) > 1 {
 		return nil, denied(CauseAudience)
 	}
@@ -165,7 +165,7 @@ func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token,
 	if claim := o.config.GroupsClaim; claim != "" {
 		groups := idClaims.lookup(claim)
 		if groups == nil && idClaims.isDistributed(claim) {
-			// Not the same as no groups: nobody must lose roles by being in many.
+			// Treating this as an empty list would strip roles from users who are in many groups.
 			return nil, fault.Wrap(fault.Unauthenticated, op, detailGroups, CauseGroups)
 		}
 		found.groups = parseGroups(groups, func(group string) bool { return len(o.config.RoleMapping[group]) > 0 })
@@ -178,9 +178,9 @@ func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token,
 	return found, nil
 }
 
-// addUserInfo asks the UserInfo endpoint (OpenID Connect Core 1.0 section 5.3) for claims that the ID token lacks: Okta and Zitadel put
-// groups and addresses only there. If it does not answer, a person who needs them is refused, since they would get too few roles.
-// Entra ID has nothing there that its tokens lack.
+// addUserInfo fetches claims that the ID token lacks from the UserInfo endpoint (OpenID Connect Core 1.0 section 5.3).
+// Okta and Zitadel provide groups and email addresses only there. If the request fails, so does the sign-in, because
+// the user would get too few roles. Entra ID is skipped because its endpoint adds nothing to the ID token.
 func (o *openID) addUserInfo(ctx context.Context, d *metadata, token *oauth2.Token, subject string, idClaims claims) error {
 	groups, email := o.config.missingClaims(idClaims)
 	if o.config.Preset == Azure || !groups && !email || d.openid.provider.UserInfoEndpoint() == "" {
@@ -190,7 +190,7 @@ func (o *openID) addUserInfo(ctx context.Context, d *metadata, token *oauth2.Tok
 	if err != nil {
 		return unavailable(CauseUserInfo, err)
 	}
-	if info.Subject != subject { // section 5.3.2: else it is about somebody else
+	if info.Subject != subject { // required by section 5.3.2
 		return denied(CauseUserInfo)
 	}
 	var more claims
@@ -230,16 +230,17 @@ func (v *verifiers) verify(ctx context.Context, raw string, p *ProviderConfig) (
 	}
 }
 
-// fetchErrorKey is where remoteKeys leaves its error: the verifier keeps the text of it alone.
+// fetchErrorKey is the context key through which remoteKeys reports a fetch error, because the verifier preserves only
+// the error's text.
 type fetchErrorKey struct{}
 
-// remoteKeys is a provider's published keys. It tells keys that could not be fetched from a signature that is wrong.
+// remoteKeys wraps a provider's key set to distinguish fetch failures from invalid signatures.
 type remoteKeys struct{ *oidc.RemoteKeySet }
 
-// VerifySignature is for the verifiers.
+// VerifySignature implements oidc.KeySet.
 func (k remoteKeys) VerifySignature(ctx context.Context, jwt string) ([]byte, error) {
 	payload, err := k.RemoteKeySet.VerifySignature(ctx, jwt)
-	// The key set wraps what went wrong while fetching, and nothing else.
+	// The key set wraps only fetch errors.
 	if keep, ok := ctx.Value(fetchErrorKey{}).(*error); ok && errors.Unwrap(err) != nil {
 		*keep = err
 	}

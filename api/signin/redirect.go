@@ -6,12 +6,13 @@ import (
 	"strings"
 )
 
-// MaxRedirectBytes bounds the path to which a person returns after a sign-in.
+// MaxRedirectBytes is the maximum length of the path to return to after sign-in.
 const MaxRedirectBytes = 512
 
-// localPath returns the target if it is a path on this node and nothing that a browser, a proxy or a handler could read as
-// another host; "/" otherwise. Printable ASCII only: what else a path holds must be percent-encoded. The path must be
-// clean before and after decoding, so that no "//", "..", backslash or control character hides in it.
+// localPath prevents open redirects. It returns target if it is a local path that no browser, proxy or handler could
+// interpret as another host, and "/" otherwise. The target must be printable ASCII, with other characters
+// percent-encoded. The path must be clean both before and after decoding, so it cannot hide "//", "..", a backslash or
+// a control character.
 func localPath(target string) string {
 	const home = "/"
 	if len(target) > MaxRedirectBytes || !strings.HasPrefix(target, "/") {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// usedStates remembers the states that were used, until they would have expired anyway. Goroutines share it.
+// usedStates is a replay cache that holds used state values until they expire. It is safe for concurrent use.
 type usedStates struct {
 	limit int
 
@@ -21,8 +21,8 @@ type usedState struct {
 	expires time.Time
 }
 
-// use takes a state that was not used before. When the memory is full of younger ones it refuses: to forget one of them
-// would make it good again.
+// use marks a state as used, or returns an error if it already is. It also fails if the cache is full, because evicting
+// an unexpired entry would allow a replay.
 func (u *usedStates) use(state string, now time.Time) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -37,7 +37,7 @@ func (u *usedStates) use(state string, now time.Time) error {
 		return fault.Wrap(fault.RateLimited, op, "too many sign-ins; try again in some minutes", CauseFull)
 	}
 	u.seen[state] = struct{}{}
-	// A clock of another node may be ahead by MaxSkew.
+	// The issuing node's clock may be ahead by up to MaxSkew.
 	u.order = append(u.order, usedState{state: state, expires: now.Add(StateLifetime + MaxSkew)})
 	return nil
 }

@@ -16,40 +16,40 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// MaxInvitationBytes bounds the invitation that a sign-in carries.
+// MaxInvitationBytes is the maximum length of BeginOptions.Invitation.
 const MaxInvitationBytes = 256
 
-// maxCodeBytes bounds the code in a callback. Azure's are the longest, near 2 KiB.
+// maxCodeBytes is the maximum length of an authorization code. Azure's are the longest, at about 2 KiB.
 const maxCodeBytes = 4096
 
-// Identity is who a person is, as a provider proved it.
+// Identity describes a user whom a provider has authenticated.
 type Identity struct {
 	Provider string
-	Tenant   string // the tenant of the provider's configuration
-	// Issuer and Subject together name the person for good. All else may change.
+	Tenant   string // from the provider's configuration
+	// Issuer and Subject together identify the user permanently. All other fields may change.
 	Issuer  string
 	Subject string
-	// Email is empty unless the provider verified it; then it is as the provider writes it.
+	// Email is the address as the provider sent it, or empty if it is not verified.
 	Email         string
 	EmailVerified bool
-	Name          string // for people to read
+	Name          string // display name
 	Groups        []string
-	// Roles are those that the mapping gives, or the default ones. None of them means that this person is known by an
-	// invitation or an earlier sign-in, or is nobody here.
+	// Roles holds the mapped or default roles. If it is empty, the user needs an invitation or an existing account.
 	Roles      []string
-	Invitation string // what Begin was given
+	Invitation string // as passed to Begin
 }
 
-// Info is what a page of sign-in buttons shows of a provider.
+// Info describes a provider for display on the sign-in page.
 type Info struct {
 	Name        string
 	Preset      Preset
 	DisplayName string
 }
 
-// BeginOptions is what a sign-in carries from Begin to Finish.
+// BeginOptions holds the values that are carried from Begin to Finish.
 type BeginOptions struct {
-	// Redirect is where the person goes afterwards: a path on this node of at most MaxRedirectBytes. Anything else becomes "/".
+	// Redirect is the local path to open after sign-in, at most MaxRedirectBytes long. Any other value is replaced with
+	// "/".
 	Redirect string
 	// Invitation is printable ASCII, at most MaxInvitationBytes.
 	Invitation string
@@ -63,13 +63,13 @@ type profile struct {
 	groups  []string
 }
 
-// protocol is what differs between OpenID Connect and GitHub.
+// protocol abstracts the differences between OpenID Connect and GitHub.
 type protocol interface {
-	// fetchMetadata returns the provider's metadata. It may ask the provider.
+	// fetchMetadata returns the provider's metadata. It may make a network request.
 	fetchMetadata(context.Context) (*metadata, error)
-	// identify turns the answer of the token endpoint into a person.
+	// identify returns the user's profile, given the token endpoint's response.
 	identify(ctx context.Context, d *metadata, token *oauth2.Token, nonce string) (*profile, error)
-	// httpClient is for the token endpoint.
+	// httpClient returns the client to use for the token endpoint.
 	httpClient() *http.Client
 }
 
@@ -78,7 +78,7 @@ type metadata struct {
 	endpoint oauth2.Endpoint
 	// issuers are the values that the callback's parameter "iss" may have.
 	issuers []string
-	// issuerRequired says that the provider promised to send it (RFC 9207 section 3).
+	// issuerRequired is set if the provider advertises that it sends "iss" (RFC 9207 section 3).
 	issuerRequired bool
 	openid         *verifiers
 }
@@ -90,7 +90,7 @@ type provider struct {
 	scopes   []string
 }
 
-// SignIn holds the providers. Goroutines share it.
+// SignIn runs sign-ins against the configured providers. It is safe for concurrent use.
 type SignIn struct {
 	providers map[string]*provider
 	infos     []Info
@@ -100,8 +100,8 @@ type SignIn struct {
 	used      *usedStates
 }
 
-// New checks the configuration and asks no provider anything: one that is down does not stop a node. All problems are
-// joined in the error.
+// New validates the configuration and returns a SignIn. It contacts no provider, so an outage does not prevent a node
+// from starting. The error joins all configuration problems.
 func New(c Config) (*SignIn, error) {
 	if c.Now == nil {
 		c.Now = time.Now
@@ -170,12 +170,12 @@ func newProvider(raw ProviderConfig, c *Config) (*provider, error) {
 	return p, nil
 }
 
-// Providers lists the providers in the order of the configuration.
+// Providers returns the providers in configuration order.
 func (s *SignIn) Providers() []Info { return slices.Clone(s.infos) }
 
-// Begin returns the provider's URL to send the browser to, and the state to set as a cookie with it. Errors are
-// fault.NotFound for an unknown provider, fault.Malformed for an invitation that cannot be one, fault.Unavailable when
-// the provider does not tell its addresses.
+// Begin starts a sign-in. It returns the provider URL to redirect the browser to and the state to set as a cookie. It
+// returns fault.NotFound for an unknown provider, fault.Malformed for an invalid invitation, and fault.Unavailable if
+// discovery fails.
 func (s *SignIn) Begin(ctx context.Context, name string, o BeginOptions) (redirectURL string, state State, err error) {
 	p, known := s.providers[name]
 	if !known {
@@ -205,10 +205,9 @@ func (s *SignIn) Begin(ctx context.Context, name string, o BeginOptions) (redire
 	return p.oauth(d).AuthCodeURL(pending.State, options...), state, nil
 }
 
-// Finish takes the query with which the provider sent the browser back, and the value of the browser's cookie. It returns
-// who the person is, and the path to redirect them to, always on this node. Errors are
-// fault.Unauthenticated with Detail and a Cause, fault.Unavailable when the provider does not answer, and
-// fault.RateLimited when too many people sign in.
+// Finish completes a sign-in, given the callback's query and the cookie value. It returns the user's identity and the
+// local path to redirect to. It returns fault.Unauthenticated with Detail and a Cause for a rejected sign-in,
+// fault.Unavailable if the provider is unavailable, and fault.RateLimited if there are too many sign-ins.
 func (s *SignIn) Finish(
 	ctx context.Context, name string, query url.Values, cookie string,
 ) (who Identity, redirect string, err error) {
@@ -246,7 +245,7 @@ func (s *SignIn) Finish(
 	return who, pending.Redirect, nil
 }
 
-// resume returns the sign-in that a callback belongs to, and uses it up.
+// resume returns the pending sign-in for a callback and marks its state as used.
 func (s *SignIn) resume(name string, query url.Values, cookie string) (*pendingSignIn, error) {
 	pending, ok := openCookie(cookie, s.key)
 	if !ok {
@@ -266,7 +265,7 @@ func (s *SignIn) resume(name string, query url.Values, cookie string) (*pendingS
 	return pending, s.used.use(pending.State, now)
 }
 
-// code returns the code in a callback, once the callback is known to come from the right issuer.
+// code checks a callback's issuer and returns its authorization code.
 func (d *metadata) code(query url.Values) (string, error) {
 	if issuer, ok := singleParam(query, "iss"); ok {
 		if !slices.Contains(d.issuers, issuer) {
@@ -290,7 +289,7 @@ func (d *metadata) code(query url.Values) (string, error) {
 	return code, nil
 }
 
-// singleParam returns a parameter that is there once and not empty.
+// singleParam returns a query parameter's value if it appears exactly once and is not empty.
 func singleParam(query url.Values, name string) (string, bool) {
 	values := query[name]
 	if len(values) != 1 || values[0] == "" {
@@ -306,7 +305,8 @@ func (p *provider) oauth(d *metadata) *oauth2.Config {
 	}
 }
 
-// exchange trades the code for tokens. oauth2's errors may hold the answer, so they go no further than this.
+// exchange exchanges the authorization code for tokens. Errors from package oauth2 may quote the response, so they are
+// not propagated.
 func (p *provider) exchange(ctx context.Context, d *metadata, code, verifier string) (*oauth2.Token, error) {
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, p.protocol.httpClient())
 	token, err := p.oauth(d).Exchange(ctx, code, oauth2.VerifierOption(verifier))
@@ -321,7 +321,7 @@ func (p *provider) exchange(ctx context.Context, d *metadata, code, verifier str
 	case "invalid_client", "unauthorized_client", "incorrect_client_credentials":
 		return nil, denied(CauseClient)
 	}
-	// GitHub answers errors with status 200.
+	// GitHub returns errors with status 200.
 	if status := retrieveErr.Response.StatusCode; status < 300 || status >= 400 && status < 500 {
 		return nil, denied(CauseCode)
 	}

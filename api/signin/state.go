@@ -15,28 +15,29 @@ const (
 	StateLifetime = 10 * time.Minute
 	// MaxSkew is how far the clock of the node that began a sign-in may be ahead.
 	MaxSkew = time.Minute
-	// CookieName is the name of the cookie. The prefix makes browsers refuse one that another host or plain HTTP set.
+	// CookieName is the name of the state cookie. The __Host- prefix makes browsers reject the cookie if it was set by
+	// another host or over plain HTTP.
 	CookieName = "__Host-signin"
 )
 
 const (
-	maxCookieBytes = 4096 // what browsers keep at least (RFC 6265 section 6.1)
+	maxCookieBytes = 4096 // the minimum that browsers must support (RFC 6265 section 6.1)
 	cookieInfo     = "cryptoserve/1/signin-cookie"
 )
 
-// State is what the browser keeps between Begin and Finish.
+// State is the encrypted sign-in state that the browser stores between Begin and Finish.
 type State struct {
 	value string
 }
 
-// Value is the cookie's value, for Finish.
+// Value returns the cookie value to pass to Finish.
 func (s State) Value() string { return s.value }
 
 // Cookie returns the cookie to set with the redirect. SameSite is Lax: a browser does not send a strict cookie when the
 // provider redirects to this node.
 func (s State) Cookie() *http.Cookie { return newCookie(s.value, int(StateLifetime/time.Second)) }
 
-// ClearCookie returns the cookie that removes a State from the browser: send it with every answer to a callback.
+// ClearCookie returns a cookie that deletes the State from the browser. Send it with every response to a callback.
 func ClearCookie() *http.Cookie { return newCookie("", -1) }
 
 func newCookie(value string, seconds int) *http.Cookie {
@@ -56,7 +57,7 @@ type pendingSignIn struct {
 	Invitation string `json:"i,omitzero"`
 }
 
-// expired reports whether the sign-in took too long, or was begun in the future.
+// expired reports whether the sign-in has expired or its start time is in the future.
 func (p *pendingSignIn) expired(now time.Time) bool {
 	issued := time.UnixMilli(p.IssuedAt)
 	return !now.Before(issued.Add(StateLifetime)) || now.Before(issued.Add(-MaxSkew))
@@ -69,13 +70,13 @@ func randomToken() string {
 	return base64.RawURLEncoding.EncodeToString(b[:])
 }
 
-// seal returns the sign-in as a State.
+// seal encrypts the sign-in into a State.
 func (p *pendingSignIn) seal(key secret.Bytes) (State, error) {
 	value, err := ticket.Seal(key, cookieInfo, p)
 	return State{value: value}, err
 }
 
-// openCookie returns the sign-in in a cookie's value. It reports false for whatever this cluster did not seal.
+// openCookie decrypts a cookie value. It returns false if this cluster did not issue the value.
 func openCookie(value string, key secret.Bytes) (*pendingSignIn, bool) {
 	var p pendingSignIn
 	if len(value) > maxCookieBytes || !ticket.Open(key, cookieInfo, value, &p) {

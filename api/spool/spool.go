@@ -1,9 +1,8 @@
-// Package spool keeps on disk what a client sends of a stream while it does not yet take its answer. Many HTTP clients write a whole
-// request before they read: without a place for the rest of it both sides would wait for each other.
+// Package spool buffers streamed request bodies on disk while the client is not reading the response. Many HTTP clients
+// write a whole request before reading, and would deadlock without such a buffer.
 //
-// A Store is a folder. A Queue is what one request has there: bytes go in at one end and come out at the
-// other, in order. Its file has no name, and each block in it is sealed under a key that only the queue has, so that nothing readable is
-// left behind by a power cut or on a stolen disk.
+// A Store is a directory, and a Queue is one request's FIFO buffer in it. A queue's file is unlinked, and each block is
+// encrypted under a key that exists only in that queue's memory, so a power failure or stolen disk exposes no plaintext.
 package spool
 
 import (
@@ -19,25 +18,26 @@ import (
 	"syscall"
 )
 
-// BlockBytes is the most that one Write takes.
+// BlockBytes is the maximum size of one Write.
 const BlockBytes = 64 << 10
 
 const (
-	headerBytes = 4  // of a block: the length of what is sealed
+	headerBytes = 4  // block header: the ciphertext length
 	overhead    = 28 // nonce and tag of AES-GCM
 	keyBytes    = 32
 )
 
-// ErrFull means that there is no room now, in the limit or on the disk.
+// ErrFull is returned when the quota or the disk has no space left.
 var ErrFull = errors.New("spool: full")
 
-// Store is a folder for queues. Goroutines share it.
+// Store creates queues in a directory. It is safe for concurrent use.
 type Store struct {
 	dir     string
 	minFree int64
 }
 
-// New returns a store in a folder, which it makes. It always leaves minFree bytes of the disk free for others.
+// New returns a Store in dir, creating the directory if necessary. The store leaves at least minFree bytes of the disk
+// free.
 func New(dir string, minFree int64) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("spool: %w", err)
@@ -52,25 +52,25 @@ func (s *Store) hasSpace(n int64) bool {
 	return err == nil && int64(disk.Bavail)*disk.Bsize >= s.minFree+n //nolint:gosec // G115: no disk is that large
 }
 
-// Queue is a first-in, first-out of bytes on disk. One goroutine writes and one reads.
+// Queue is an on-disk FIFO of bytes, for one writer goroutine and one reader goroutine.
 type Queue struct {
 	store  *Store
 	resize func(int64) error
 	file   *os.File
 	aead   cipher.AEAD
-	block  []byte // of the writer
-	unread []byte // of the reader: what it has not given out of its block
+	block  []byte // the writer's buffer
+	unread []byte // the unread part of the reader's current block
 	plain  []byte // backs unread
 
 	mu         sync.Mutex
 	changed    sync.Cond
-	head, tail int64 // places in the file: where the next block is read and written
-	end        error // after the last block; nil while more may come
+	head, tail int64 // file offsets of the next read and write
+	end        error // returned after the last block; nil until CloseWrite
 	closed     bool
 }
 
-// Queue returns an empty queue, which the caller closes. resize is called first with the bytes that the queue will hold, and may refuse: then there
-// is no room. Only the first block is taken without it, so that a caller without any block can always go on.
+// Queue returns an empty queue, which the caller must close. Before the queue grows, it calls resize with its new size;
+// an error makes Write return ErrFull. The first block is exempt, so an empty queue can always make progress.
 func (s *Store) Queue(resize func(bytes int64) error) (*Queue, error) {
 	file, err := os.CreateTemp(s.dir, "stream-")
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *Store) Queue(resize func(bytes int64) error) (*Queue, error) {
 	return q, nil
 }
 
-// Write adds at most BlockBytes. With ErrFull it has added nothing.
+// Write appends p, which must be at most BlockBytes long. If it returns ErrFull, nothing was written.
 func (q *Queue) Write(p []byte) (int, error) {
 	size := int64(headerBytes + len(p) + overhead)
 	q.mu.Lock()
@@ -130,7 +130,7 @@ func (q *Queue) CloseWrite(err error) {
 	q.changed.Broadcast()
 }
 
-// Read waits for bytes, or for the end.
+// Read blocks until data is available or the queue is closed.
 func (q *Queue) Read(p []byte) (int, error) {
 	if len(q.unread) == 0 {
 		if err := q.readBlock(); err != nil {
@@ -186,12 +186,12 @@ var errCorrupt = errors.New("spool: what was read is not what was written")
 func (q *Queue) truncate() {
 	if q.file.Truncate(0) == nil {
 		q.head, q.tail = 0, 0
-		_ = q.resize(0) // to give back is never refused
+		_ = q.resize(0) // shrinking cannot fail
 	}
 	q.changed.Broadcast()
 }
 
-// WaitDrained waits until the queue is empty, and reports false when it was closed before.
+// WaitDrained blocks until the queue is empty. It returns false if the queue is closed.
 func (q *Queue) WaitDrained() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -201,7 +201,7 @@ func (q *Queue) WaitDrained() bool {
 	return !q.closed
 }
 
-// Close removes what is left and wakes all waiters with an error.
+// Close discards any remaining data and wakes all waiters with an error.
 func (q *Queue) Close() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -1,4 +1,5 @@
-// Package ticket seals what a browser keeps for the cluster between two requests, so that any node can go on with it.
+// Package ticket encrypts state that a browser stores between two requests, so that any node can handle the second
+// request.
 package ticket
 
 import (
@@ -20,8 +21,9 @@ const (
 	keyBytes  = 32
 )
 
-// Seal returns base64url(salt(32) || nonce(12) || ciphertext || tag(16)): the JSON of a value under AES-256-GCM and HKDF-SHA256(key, salt,
-// purpose), so that anybody may ask for any number of tickets without wearing out one key (SP 800-38D section 8.3).
+// Seal encrypts the JSON encoding of value with AES-256-GCM and returns base64url(salt(32) || nonce(12) || ciphertext
+// || tag(16)). Each ticket has its own key, HKDF-SHA256(key, salt, purpose), so callers can request any number of
+// tickets without reaching the per-key limit of SP 800-38D section 8.3.
 func Seal(key secret.Bytes, purpose string, value any) (string, error) {
 	plain, err := json.Marshal(value)
 	if err != nil {
@@ -37,7 +39,7 @@ func Seal(key secret.Bytes, purpose string, value any) (string, error) {
 	return base64.RawURLEncoding.EncodeToString(sealed), nil
 }
 
-// Open reads a ticket into value. It reports false for whatever this cluster did not seal for the purpose.
+// Open decrypts a ticket into value. It returns false unless the ticket was created with the same key and purpose.
 func Open(key secret.Bytes, purpose, ticket string, value any) bool {
 	// The decoder would skip line breaks.
 	if ticket == "" || strings.ContainsAny(ticket, "\r\n") {

@@ -6,12 +6,12 @@ import (
 	"cryptoserve/engine"
 )
 
-// scanner goes through a body as programs usually write it: the members that are wanted, each once, with strings that
-// have no escapes. It stops at anything else, be it right or wrong. What it takes the strict reader takes, too, with
-// the same values: the tests that compare that one with other readers go through both.
+// scanner is the fast path for typical request bodies, in which every member is known and appears once and no string
+// has escapes. It gives up on any other input, valid or not. The strict decoder accepts everything that scanner accepts
+// and yields the same values; the differential tests exercise both.
 type scanner struct{ rest []byte }
 
-// scan reads a usual body into d.Values. It returns false for one that the strict reader has to judge.
+// scan decodes a typical body into d.Values. It returns false if the body needs the strict decoder.
 func (d *Decoder) scan(body []byte, fields []Field) bool {
 	d.arena = Grow(d.arena, len(body))
 	d.Values = [maxFields]Value{}
@@ -23,7 +23,6 @@ func (d *Decoder) scan(body []byte, fields []Field) bool {
 	return false
 }
 
-// skipSpace skips white space.
 func (s *scanner) skipSpace() {
 	for len(s.rest) > 0 && (s.rest[0] == ' ' || s.rest[0] == '\n' || s.rest[0] == '\r' || s.rest[0] == '\t') {
 		s.rest = s.rest[1:]
@@ -45,7 +44,7 @@ func (s *scanner) consume(c byte) bool {
 	return true
 }
 
-// quoted returns what stands between the quotation marks that come next. It can have anything but those.
+// quoted returns the raw bytes between the next pair of quotation marks, without validating or unescaping them.
 func (s *scanner) quoted() ([]byte, bool) {
 	if !s.consume('"') {
 		return nil, false
@@ -59,7 +58,7 @@ func (s *scanner) quoted() ([]byte, bool) {
 	return content, true
 }
 
-// isPlain reports whether a string means what stands there: printable ASCII without escapes.
+// isPlain reports whether content is printable ASCII without escapes.
 func isPlain(content []byte) bool {
 	for _, c := range content {
 		if c < ' ' || c > '~' || c == '\\' {

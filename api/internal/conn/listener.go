@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// listener counts the connections that it accepts. When there are too many, it closes the longest idle one of the
-// network that has the most, so that a new client is always served. Close may be called repeatedly, since both Shutdown
-// and http.Server call it.
+// listener enforces a connection quota. When the quota is exhausted, it closes the longest-idle connection of the
+// network with the most connections, to make room for new clients. Close is idempotent, because both Shutdown and
+// http.Server call it.
 type listener struct {
 	net.Listener
 	connections *quota.Pool // shared by the listeners of a server
@@ -27,7 +27,7 @@ func NewListener(l net.Listener, connections *quota.Pool, onReject func(error)) 
 	return &listener{l, connections, onReject, sync.OnceValue(l.Close)}
 }
 
-// Accept waits for a connection that has a place.
+// Accept returns the next connection that fits within the quota.
 func (l *listener) Accept() (net.Conn, error) {
 	for {
 		raw, err := l.Listener.Accept()
@@ -58,7 +58,7 @@ type Conn struct {
 	Hold quota.Hold
 
 	mu   sync.Mutex
-	busy int // requests that the node works for
+	busy int // requests in progress
 }
 
 // AddBusy records that work on a request has started (n = 1) or finished (n = -1). While any request is in
@@ -69,7 +69,7 @@ func (c *Conn) AddBusy(n int) {
 	switch c.busy += n; c.busy {
 	case 0:
 		c.Hold.Waiting()
-	case n: // the first
+	case n: // the first request has started
 		c.Hold.Working()
 	}
 }
@@ -86,7 +86,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Close gives the place back.
+// Close closes the connection and releases its quota.
 func (c *Conn) Close() error {
 	defer c.Hold.Release()
 	return c.Conn.Close()

@@ -7,15 +7,15 @@ import (
 	"log/slog"
 )
 
-// ServerLog returns the logger of http.Server. Failed handshakes are logged at debug level: port scans and load
-// balancers cause many.
+// ServerLog returns an error log for an http.Server. Failed TLS handshakes are logged at debug level, because port
+// scans and load balancers cause many of them.
 func ServerLog(l *slog.Logger) *log.Logger {
 	return log.New(logWriter{l}, "", 0)
 }
 
 type logWriter struct{ log *slog.Logger }
 
-// Write takes one line.
+// Write logs one line.
 func (s logWriter) Write(line []byte) (int, error) {
 	level := slog.LevelWarn
 	if bytes.Contains(line, []byte("TLS handshake error")) {

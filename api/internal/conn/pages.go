@@ -12,8 +12,8 @@ const (
 	DevicePath = "/device"
 )
 
-// IsPage reports whether a request is for the console. Programs that ask for the root keep their problem document:
-// browsers say that they want HTML.
+// IsPage reports whether a request is for the console. A request for the root path counts only if it accepts HTML, so
+// API clients still get a problem document there.
 func IsPage(q *http.Request) bool {
 	path := q.URL.Path
 	switch {

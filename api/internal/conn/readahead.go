@@ -13,33 +13,33 @@ import (
 )
 
 // stallThreshold is how long a client may stop reading before the rest of its stream is read ahead. Some clients, such
-// as those of Python's and Java's standard libraries, write the whole request before they read: without read-ahead,
-// both sides would wait for each other.
+// as the Python and Java standard libraries, write the whole request before reading and would deadlock without
+// read-ahead.
 const stallThreshold = time.Second
 
 // fullSpoolTimeout is how long a stalled client has to start reading once the spool is full.
 const fullSpoolTimeout = 5 * time.Second
 
-// ReadAhead is the request body of a stream. While the client takes what it gets, reading it is reading from the
-// connection. When it does not, the rest is read into a queue on disk, from which the engine goes on: so all that the
-// engine asks before each segment still holds when the segment leaves.
+// ReadAhead is the request body of a stream. It reads directly from the connection as long as the client keeps reading
+// the response. If the client stalls, the rest of the body is spooled to disk and read from there. Spooling input
+// rather than output ensures that the engine's per-segment checks are still current when each segment is sent.
 type ReadAhead struct {
 	Source          io.Reader
-	Store           *spool.Store // nil when the server has none
+	Store           *spool.Store // nil disables read-ahead
 	Pool            *quota.Pool
 	Owner           quota.Caller
-	OnProgress      func()              // called when the client sends something
-	SetWriteTimeout func(time.Duration) // gives the client so long to take something
+	OnProgress      func()              // called when data arrives from the client
+	SetWriteTimeout func(time.Duration) // sets how long the client has to resume reading
 
 	stallTimer *time.Timer
-	eof        atomic.Bool // the source was read to its end
+	eof        atomic.Bool // Source returned io.EOF
 	full       atomic.Bool
 
 	mu      sync.Mutex
-	reading bool // the engine reads from the source
+	reading bool // the engine is reading from Source
 	closed  bool
-	queue   *spool.Queue  // once the client has stood still
-	pumped  chan struct{} // closed when nothing reads into the queue any more
+	queue   *spool.Queue  // set once the client has stalled
+	pumped  chan struct{} // closed when pump has returned
 	hold    quota.Hold
 }
 
@@ -52,7 +52,7 @@ func (a *ReadAhead) SetEOF() { a.eof.Store(true) }
 // Full reports whether reading ahead has stopped because the spool has no space.
 func (a *ReadAhead) Full() bool { return a.full.Load() }
 
-// Read reads what comes next, wherever it is.
+// Read reads from the spool if read-ahead has started, and from Source otherwise.
 func (a *ReadAhead) Read(p []byte) (int, error) {
 	a.mu.Lock()
 	if q := a.queue; q != nil {
@@ -71,8 +71,8 @@ func (a *ReadAhead) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// WatchWrite starts reading ahead if the write to the client that begins now stalls. The caller calls the result after
-// it.
+// WatchWrite starts read-ahead if the next write to the client stalls. Call it before the write, and call done
+// afterward.
 func (a *ReadAhead) WatchWrite() (done func()) {
 	if a.Store == nil || a.eof.Load() {
 		return func() {}
@@ -92,7 +92,7 @@ func (a *ReadAhead) start() {
 		a.mu.Unlock()
 		return
 	}
-	_ = a.Pool.Acquire(&a.hold, &a.Owner, 0) // nothing is always free; what it holds grows with the queue
+	_ = a.Pool.Acquire(&a.hold, &a.Owner, 0) // acquiring zero cannot fail; the hold grows with the queue
 	q, err := a.Store.Queue(a.hold.Resize)
 	if err != nil {
 		a.hold.Release()
@@ -105,7 +105,7 @@ func (a *ReadAhead) start() {
 	q.CloseWrite(a.pump(q))
 }
 
-// pump reads the source to its end and returns why it stopped.
+// pump copies Source into q and returns the error that stopped it, normally io.EOF.
 func (a *ReadAhead) pump(q *spool.Queue) error {
 	block := make([]byte, spool.BlockBytes)
 	defer clear(block)
@@ -142,7 +142,7 @@ var ErrStalled = fault.New(fault.Malformed, "api.stream",
 	"the client sends its whole stream before it takes any of the answer, and the node has no room for so much: "+
 		"read while you send, as curl and this product's SDK do, or send less at once")
 
-// Stop waits until nothing reads from the connection, and releases the spool. interrupt ends a read that waits.
+// Stop waits for read-ahead to end and releases the spool. It calls interrupt to unblock a pending read.
 func (a *ReadAhead) Stop(interrupt func()) {
 	if a.stallTimer != nil {
 		a.stallTimer.Stop()
@@ -157,7 +157,7 @@ func (a *ReadAhead) Stop(interrupt func()) {
 	if !a.eof.Load() {
 		interrupt()
 	}
-	_ = q.Close() // nobody needs what is left
+	_ = q.Close() // discard the remaining data
 	<-a.pumped
 	a.hold.Release()
 }

@@ -31,7 +31,7 @@ func (ids RequestIDs) Next() string {
 	return string(strconv.AppendUint(b, ids.count.Add(1), 10))
 }
 
-// maxRequestIDLength is the longest id that a client may give.
+// maxRequestIDLength is the maximum length of a client-supplied request ID.
 const maxRequestIDLength = 64
 
 // For returns the client's request ID if it is well-formed and does not look like a credential, or else a new one.

@@ -2,12 +2,11 @@ package conn
 
 import "crypto/tls"
 
-// TLSConfig returns the TLS settings of the API: TLS 1.3, HTTP/2 and HTTP/1.1, and the certificate that getCertificate
-// gives for each handshake. With allow12 it also takes TLS 1.2 with forward secrecy and an AEAD (RFC 9325 section 4.2).
+// TLSConfig returns the TLS settings of the API: TLS 1.3 with HTTP/2 and HTTP/1.1, calling getCertificate for each
+// handshake. With allow12 it also accepts TLS 1.2 with forward secrecy and an AEAD (RFC 9325 section 4.2).
 //
-// With clientCertificates it asks each client for a certificate, of which the handshake proves no more than that the
-// client has its private key: what it is worth is decided for each request (auth.Verifier.Certificate). A client
-// without one is served all the same.
+// With clientCertificates it requests, but does not require, a client certificate. The handshake verifies only
+// possession of the private key; auth.Verifier.Certificate authenticates the certificate on each request.
 func TLSConfig(
 	allow12, clientCertificates bool, getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
 ) *tls.Config {
@@ -21,7 +20,7 @@ func TLSConfig(
 	}
 	if allow12 {
 		c.MinVersion = tls.VersionTLS12
-		// The suites of TLS 1.3 are not configurable and all have an AEAD.
+		// This list applies to TLS 1.2 only. TLS 1.3 suites are not configurable and all use an AEAD.
 		c.CipherSuites = []uint16{
 			tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
 			tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,

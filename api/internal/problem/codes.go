@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// httpCodes are the codes of the problems that only HTTP knows: those of each httpError.
+// httpCodes lists the codes of the httpError values, which have no fault.Kind of their own.
 var httpCodes = []string{
 	"method-not-allowed", "unsupported-media-type", "length-required", "headers-too-large", "range-not-satisfiable",
 	"authorization-pending", "slow-down", "expired", "access-denied",

@@ -14,13 +14,13 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// typePrefix begins the type URI of each problem; the code follows (RFC 9457 section 3.1.1, RFC 8141).
+// typePrefix precedes the error code in a problem's type URI (RFC 9457 section 3.1.1, RFC 8141).
 const typePrefix = "urn:cryptoserve:problem:"
 
 // InstancePrefix precedes the request ID in the URI of one occurrence of a problem.
 const InstancePrefix = "urn:cryptoserve:request:"
 
-// mapping is the HTTP form of a kind of failure.
+// mapping is the HTTP representation of an error kind.
 type mapping struct {
 	status int
 	title  string
@@ -28,7 +28,7 @@ type mapping struct {
 	detail string
 }
 
-// mappings is the one map from kinds to HTTP.
+// mappings maps each error kind to its HTTP representation.
 var mappings = map[fault.Kind]mapping{
 	fault.Malformed:            {http.StatusBadRequest, "The request is malformed", ""},
 	fault.Unauthenticated:      {http.StatusUnauthorized, "Authentication is required", auth.Detail},
@@ -51,7 +51,7 @@ var mappings = map[fault.Kind]mapping{
 	fault.Internal:             {http.StatusInternalServerError, "Internal error", "something went wrong on this node; its log has the request id"},
 }
 
-// DefaultRetryAfter is the default of the header Retry-After, in seconds.
+// DefaultRetryAfter is the default Retry-After header value, in seconds.
 var DefaultRetryAfter = []string{"1"}
 
 // RetryAfter returns the Retry-After header for an error, in whole seconds, rounded up.
@@ -66,7 +66,8 @@ func RetryAfter(err error) []string {
 // Challenge is the value of the WWW-Authenticate header of a 401 response.
 var Challenge = []string{`Bearer realm="cryptoserve"`}
 
-// httpError is a refusal that only HTTP knows: it has a status and code of its own, and a kind for the audit log.
+// httpError is an HTTP-specific error with its own status and code. It wraps a fault.Error, whose kind is used in the
+// audit log.
 type httpError struct {
 	mapping
 	code  string
@@ -106,7 +107,7 @@ var (
 	}
 )
 
-// Of returns the problem document of an error. Request id and state are for the caller to add.
+// Of returns the problem document for err. The caller adds the request ID and node state.
 func Of(err error) wire.Problem {
 	kind := fault.Of(err)
 	if kind == fault.Internal && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
@@ -121,7 +122,7 @@ func Of(err error) wire.Problem {
 		Retryable: kind.Retryable(), Plan: changedIncidentPlan(err), ActPlan: changedOperationPlan(err),
 	}
 	if e, ok := errors.AsType[*fault.Error](err); ok && r.detail == "" && e.Kind == kind {
-		p.Detail = redact.Text(e.Detail) // which may repeat what was typed
+		p.Detail = redact.Text(e.Detail) // the detail may quote user input
 		for _, f := range e.Fields {
 			p.Errors = append(p.Errors, wire.ProblemField{Field: redact.Text(f.Name), Detail: redact.Text(f.Detail)})
 		}
@@ -129,7 +130,8 @@ func Of(err error) wire.Problem {
 	return p
 }
 
-// DeviceLoginError gives the errors of an incomplete device login their codes (RFC 8628 section 3.5).
+// DeviceLoginError maps the errors of an incomplete device login to their error codes (RFC 8628 section 3.5). It
+// returns other errors unchanged.
 func DeviceLoginError(err error) error {
 	switch {
 	case errors.Is(err, iam.ErrDevicePending):
