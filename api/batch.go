@@ -160,7 +160,7 @@ type itemErrorCache struct {
 
 // append appends an item's error, with the same code and detail as a problem document, and closes the item.
 func (f *itemErrorCache) append(out []byte, err error) []byte {
-	e, ok := err.(*fault.Error) //nolint:errorlint // only the very same error has the same text for sure
+	e, ok := err.(*fault.Error) //nolint:errorlint // the cache requires the identical error value
 	if !ok || e != f.err {
 		p := problem.Of(err)
 		f.err, f.text = e, append(f.text[:0], `"error":{"code":`...)

@@ -39,7 +39,7 @@ func (s *Server) serveLogFile(w http.ResponseWriter, q *http.Request) {
 		h["Content-Type"], h["Cache-Control"] = textPlain, []string{"no-cache"}
 	}
 	h["X-Content-Type-Options"] = []string{"nosniff"}
-	_, _ = w.Write(file) // #nosec G705 -- hashes, and no browser takes them for a page; who has gone asks again
+	_, _ = w.Write(file) // #nosec G705 -- the file contains only hashes and is served with nosniff
 }
 
 // logFileTimeout limits the total time spent queuing for and reading a file.

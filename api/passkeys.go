@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	passkeysPath = "/api/v1/passkeys" // #nosec G101 -- an address
+	passkeysPath = "/api/v1/passkeys" // #nosec G101 -- a URL path
 
 	maxCeremonyStateBytes         = 2048
 	maxAuthenticatorResponseBytes = 16 << 10

@@ -65,7 +65,7 @@ func Load() (*Document, error) {
 	}
 	root, ok := tree.(map[string]any)
 	if !ok {
-		return nil, errors.New("read openapi.yaml: it is not an object")
+		return nil, errors.New("read openapi.yaml: the document is not an object")
 	}
 	d := &Document{root: root, compiler: jsonschema.NewCompiler(), schemas: map[string]*jsonschema.Schema{}}
 	d.compiler.DefaultDraft(jsonschema.Draft2020)
@@ -137,7 +137,7 @@ func statuses(operation map[string]any) []int {
 	for name := range object(operation["responses"]) {
 		status, err := strconv.Atoi(name)
 		if err != nil {
-			panic("openapi.yaml has a response that is not for one status: " + name)
+			panic("openapi.yaml has a response key that is not a status code: " + name)
 		}
 		list = append(list, status)
 	}
@@ -197,7 +197,7 @@ func (d *Document) CheckAnswer(method, path string, status int, h http.Header, b
 	if op, ok := d.Find(method, path); ok {
 		place = []string{"paths", op.Path, strings.ToLower(op.Method), "responses", strconv.Itoa(status)}
 	} else if status != http.StatusNotFound && status != http.StatusMethodNotAllowed && status != http.StatusServiceUnavailable {
-		return fmt.Errorf("%s %s is not in the document and was answered with %d", method, path, status)
+		return fmt.Errorf("%s %s is not in the document but returned status %d", method, path, status)
 	}
 	if err := d.checkResponse(place, h, body); err != nil {
 		return fmt.Errorf("%s %s, status %d: %w", method, path, status, err)
@@ -205,7 +205,7 @@ func (d *Document) CheckAnswer(method, path string, status int, h http.Header, b
 	if isProblem(h) {
 		var p struct{ Status int }
 		if err := json.Unmarshal(body, &p); err != nil || p.Status != status {
-			return fmt.Errorf("%s %s: the problem says status %d, the answer %d", method, path, p.Status, status)
+			return fmt.Errorf("%s %s: the problem document has status %d, but the response has %d", method, path, p.Status, status)
 		}
 	}
 	return nil

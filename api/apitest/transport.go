@@ -61,7 +61,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	err = shared.document.CheckAnswer(r.Method, r.URL.Path, resp.StatusCode, header, body)
 	shared.mu.Unlock()
 	if err != nil {
-		t.tb.Errorf("the answer is not as the document says: %v", err)
+		t.tb.Errorf("response does not match the OpenAPI document: %v", err)
 	}
 	return resp, nil
 }

@@ -64,7 +64,7 @@ type Issuer struct {
 // NewIssuer returns an Issuer. A nil now means time.Now.
 func NewIssuer(authority Authority, now func() time.Time) (*Issuer, error) {
 	if authority == nil {
-		return nil, errors.New("auth: an Issuer needs an Authority")
+		return nil, errors.New("auth: NewIssuer requires an Authority")
 	}
 	if now == nil {
 		now = time.Now
@@ -92,7 +92,7 @@ func (i *Issuer) IssueAccess(ctx context.Context, app *directory.Application) (t
 func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, family string) (token string, expires time.Time, err error) {
 	signer, keyID, err := i.authority.AccessSigner(ctx, app.ID)
 	if err != nil {
-		return "", time.Time{}, fmt.Errorf("open the signing key of application %s: %w", app.ID, err)
+		return "", time.Time{}, fmt.Errorf("load the signing key of application %s: %w", app.ID, err)
 	}
 	c := i.newClaims(app, accessAudience, accessType, AccessLifetime)
 	if app.NotBefore != 0 {
@@ -110,7 +110,7 @@ func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, fa
 		return "", time.Time{}, fault.Wrap(fault.Internal, "sign access token", "", err)
 	}
 	if len(token) > MaxTokenBytes {
-		return "", time.Time{}, fault.New(fault.Internal, "sign access token", "the application's record is too long for a token")
+		return "", time.Time{}, fault.New(fault.Internal, "sign access token", "the application's record is too large for an access token")
 	}
 	return token, c.ExpiresAt.time(), nil
 }
@@ -122,8 +122,8 @@ func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error
 	case ahead <= 0:
 		return nil
 	case ahead > 2*leeway:
-		return fault.New(fault.Unavailable, "sign access token", "the application's tokens are revoked until a time in "+
-			"the future, so a clock is or was wrong: correct the clocks of the nodes, then run 'cryptoserve app rotate'")
+		return fault.New(fault.Unavailable, "sign access token", "the application's tokens are revoked until a "+
+			"future time, so a clock is or was wrong; correct the node clocks, then run 'cryptoserve app rotate'")
 	}
 	timer := time.NewTimer(ahead)
 	defer timer.Stop()
@@ -131,7 +131,8 @@ func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error
 	case <-timer.C:
 		return nil
 	case <-ctx.Done():
-		return fault.Wrap(fault.Unavailable, "sign access token", "new tokens can be issued a second after the old ones were revoked", ctx.Err())
+		return fault.Wrap(fault.Unavailable, "sign access token", "new tokens cannot be issued until one second "+
+			"after a revocation; retry", ctx.Err())
 	}
 }
 

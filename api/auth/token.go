@@ -159,7 +159,7 @@ const (
 )
 
 // Detail is the only message that a caller receives for a rejected credential.
-const Detail = "the credential is missing, not valid or no longer valid"
+const Detail = "the credential is missing, invalid, expired or revoked"
 
 // IsUnknownCredential reports whether err means that this node's state has no record of a credential. A more recent
 // state might have one.

@@ -54,7 +54,7 @@ type Verifier struct {
 // NewVerifier returns a Verifier.
 func NewVerifier(c VerifierConfig) (*Verifier, error) {
 	if c.Directory == nil {
-		return nil, errors.New("auth: a Verifier needs a Directory")
+		return nil, errors.New("auth: NewVerifier requires a Directory")
 	}
 	if c.Now == nil {
 		c.Now = time.Now

@@ -156,7 +156,7 @@ func (s *Server) Handler() http.Handler { return s.http.Handler }
 // Serve accepts connections on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
 	l = conn.NewListener(l, s.connections, func(err error) {
-		s.rejectionLog.Do(func() { s.config.Log.Warn("connection refused", "error", err) })
+		s.rejectionLog.Do(func() { s.config.Log.Warn("connection rejected", "error", err) })
 	})
 	if err := s.http.ServeTLS(l, "", ""); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -183,7 +183,7 @@ func (s *Server) handler(handle func(*Server, http.ResponseWriter, *http.Request
 		}
 		p := problem.Of(err)
 		if p.Status == http.StatusUnauthorized {
-			p.Detail = "this needs the setup code, which stands in setup.json in the data directory of the node"
+			p.Detail = "a valid setup code is required; find it in setup.json in the node's data directory"
 			h["Www-Authenticate"] = problem.Challenge
 		}
 		p.RequestID, p.Instance, p.State = id, problem.InstancePrefix+id, s.config.State.State
@@ -191,7 +191,7 @@ func (s *Server) handler(handle func(*Server, http.ResponseWriter, *http.Request
 			h["Retry-After"] = problem.RetryAfter(err)
 		}
 		s.rejectionLog.Do(func() {
-			s.config.Log.Warn("request refused",
+			s.config.Log.Warn("request rejected",
 				"request_id", id, "method", r.Method, "source", r.RemoteAddr, "code", p.Code, "error", err)
 		})
 		s.respond(w, p.Status, conn.ProblemJSON, p)
@@ -270,11 +270,11 @@ func withSetupCode[In, Out any](
 		case errors.As(err, &long):
 			return codec.BodyTooLarge(maxBodyBytes)
 		case err != nil:
-			return fault.Wrap(fault.Malformed, "api.body", "the body could not be read to its end", err)
+			return fault.Wrap(fault.Malformed, "api.body", "failed to read the complete request body", err)
 		}
 		var in In
 		if err := json.Unmarshal(body, &in, json.RejectUnknownMembers(true)); err != nil {
-			return codec.Malformed("the body is not the JSON object that this route takes: " + errorLocation(err))
+			return codec.Malformed("invalid request body: " + errorLocation(err))
 		}
 		out, err := operation(r.Context(), &s.config, &in)
 		if err != nil {
@@ -288,7 +288,7 @@ func withSetupCode[In, Out any](
 // errorLocation describes where a body is invalid, without quoting its contents.
 func errorLocation(err error) string {
 	if e, ok := errors.AsType[*json.SemanticError](err); ok {
-		return "look at " + codec.TruncateName([]byte(e.JSONPointer))
+		return "unknown or invalid field at " + codec.TruncateName([]byte(e.JSONPointer))
 	}
-	return "it is no JSON"
+	return "malformed JSON"
 }

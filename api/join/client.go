@@ -93,18 +93,18 @@ func (c *Client) Complete(ctx context.Context, id string, secret Secret, check d
 	return err
 }
 
-var errBadResponse = fault.New(fault.Internal, "join.client", "the cluster answered something else than a node that joins expects: "+
-	"use the program that the cluster has")
+var errBadResponse = fault.New(fault.Internal, "join.client", "unexpected join response from the cluster; run the "+
+	"same version as the cluster")
 
 // call tries each address until it gets a definitive response. ahead is the value for Accepted.ClockSkew.
 func (c *Client) call(ctx context.Context, path string, in, out any) (ahead time.Duration, err error) {
 	body, err := json.Marshal(in)
 	if err != nil {
-		return 0, fault.Wrap(fault.Internal, "join.client", "the request cannot be written", err)
+		return 0, fault.Wrap(fault.Internal, "join.client", "failed to encode the request", err)
 	}
 	defer clear(body)
 	if len(c.Addresses) == 0 {
-		return 0, fault.New(fault.Malformed, "join.client", "no address of the cluster is known")
+		return 0, fault.New(fault.Malformed, "join.client", "no cluster address is known")
 	}
 	var errs []error
 	for _, address := range c.Addresses {
@@ -135,13 +135,13 @@ func (c *Client) post(ctx context.Context, address, path string, body []byte, ou
 			kind = fault.Unavailable
 		}
 		if ctx.Err() != nil {
-			return 0, fault.Wrap(kind, "join.client", "the node at "+address+" has not answered", err)
+			return 0, fault.Wrap(kind, "join.client", "the node at "+address+" did not respond", err)
 		}
 		// Include the cause for the operator, since the address or a clock may be wrong.
 		if outer, ok := errors.AsType[*url.Error](err); ok {
 			err = outer.Err
 		}
-		return 0, fault.New(kind, "join.client", "the node at "+address+" does not answer, or is not believed: "+err.Error())
+		return 0, fault.New(kind, "join.client", "the node at "+address+" is unreachable or not trusted: "+err.Error())
 	}
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		ahead = clockSkew(date, began, time.Now())
@@ -150,7 +150,7 @@ func (c *Client) post(ctx context.Context, address, path string, body []byte, ou
 	respBody, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	switch media, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); {
 	case err != nil:
-		return 0, fault.Wrap(fault.Unavailable, "join.client", "the node at "+address+" broke its answer off", err)
+		return 0, fault.Wrap(fault.Unavailable, "join.client", "the node at "+address+" sent an incomplete response", err)
 	case len(respBody) > maxResponseBytes:
 		return 0, errBadResponse
 	case resp.StatusCode == http.StatusOK && media == "application/json":
@@ -186,7 +186,7 @@ func errorFromProblem(address string, resp *http.Response, respBody []byte) erro
 			kind = k
 		}
 	}
-	e := fault.New(kind, "join.client", "the node at "+address+" says: "+p.Detail)
+	e := fault.New(kind, "join.client", "the node at "+address+" returned an error: "+p.Detail)
 	for _, f := range p.Errors {
 		e.Fields = append(e.Fields, fault.Field{Name: f.Field, Detail: f.Detail})
 		e.Detail += "; " + f.Field + ": " + f.Detail

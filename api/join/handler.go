@@ -47,8 +47,8 @@ func Handler(e *engine.Engine, log *slog.Logger) http.Handler {
 	mux.Handle("POST /v1/status", jsonHandler(h, rbac.ReadJoin, h.status))
 	mux.Handle("POST /v1/complete", jsonHandler(h, rbac.CompleteJoin, h.complete))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		h.writeError(w, r, newCall(r), fault.New(fault.NotFound, "join.route", "there is no such route: a node that joins sends POST to "+
-			"/v1/request, /v1/status and /v1/complete"))
+		h.writeError(w, r, newCall(r), fault.New(fault.NotFound, "join.route", "route not found; the join "+
+			"protocol uses POST /v1/request, /v1/status and /v1/complete"))
 	})
 	return mux
 }
@@ -95,21 +95,21 @@ func jsonHandler[In, Out any](
 func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 	media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || media != "application/json" || r.URL.RawQuery != "" {
-		return fault.New(fault.Malformed, "join.body", "the body must be application/json, and there is no query")
+		return fault.New(fault.Malformed, "join.body", "the request must have an application/json body and no query string")
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
 	defer clear(body)
 	var tooLong *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLong):
-		return fault.New(fault.TooLarge, "join.body", "the body is longer than "+strconv.Itoa(maxBodyBytes)+" bytes")
+		return fault.New(fault.TooLarge, "join.body", "the request body exceeds the limit of "+strconv.Itoa(maxBodyBytes)+" bytes")
 	case err != nil:
-		return fault.Wrap(fault.Malformed, "join.body", "the body cannot be read", err)
+		return fault.Wrap(fault.Malformed, "join.body", "failed to read the request body", err)
 	}
 	if err := json.Unmarshal(body, into, json.RejectUnknownMembers(true)); err != nil {
 		// Drop the error, because it may quote the secret in the body.
-		return fault.New(fault.Malformed, "join.body", "the body is not the JSON object that this route takes: "+
-			"the nodes have programs of different versions, or this is no node")
+		return fault.New(fault.Malformed, "join.body", "invalid join request body; check that the joining node "+
+			"runs the same version as the cluster")
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (h *handler) complete(ctx context.Context, call *usecase.Call, in *complete
 func (h *handler) writeError(w http.ResponseWriter, r *http.Request, call *usecase.Call, err error) {
 	p := api.ProblemOf(err)
 	if p.Status == http.StatusUnauthorized {
-		p.Title, p.Detail = "The invitation code does not hold", "the invitation code is unknown, used or over: ask for a new one"
+		p.Title, p.Detail = "Invalid invitation code", "the invitation code is unknown, used or expired; request a new one"
 	}
 	p.RequestID, p.Instance = call.RequestID, "urn:cryptoserve:request:"+call.RequestID
 	if wait := fault.RetryAfterOf(err); wait > 0 {
@@ -175,7 +175,7 @@ func (h *handler) writeError(w http.ResponseWriter, r *http.Request, call *useca
 	if merr != nil {
 		panic(merr) // unreachable: a Problem always encodes
 	}
-	h.log.Log(r.Context(), logLevel(p.Status), "join refused", "path", r.URL.Path, "code", p.Code, "source", call.Source,
+	h.log.Log(r.Context(), logLevel(p.Status), "join request rejected", "path", r.URL.Path, "code", p.Code, "source", call.Source,
 		"request", call.RequestID, "error", err)
 	h.write(w, r, call, p.Status, "application/problem+json", body)
 }
@@ -197,7 +197,7 @@ func (h *handler) write(w http.ResponseWriter, r *http.Request, call *usecase.Ca
 		header.Set("Audit-Receipt", receipt)
 	}
 	w.WriteHeader(status)
-	if _, err := w.Write(body); err != nil { //nolint:gosec // JSON that says it is, and nosniff
-		h.log.Debug("the node that joins has gone", "path", r.URL.Path, "request", call.RequestID, "error", err)
+	if _, err := w.Write(body); err != nil { //nolint:gosec // served as JSON with nosniff
+		h.log.Debug("failed to write join response", "path", r.URL.Path, "request", call.RequestID, "error", err)
 	}
 }

@@ -51,10 +51,10 @@ type RelyingParty struct {
 func ID(origin string) (string, error) {
 	u, err := url.Parse(origin)
 	if err != nil || u.Scheme != "https" || origin != "https://"+u.Host {
-		return "", errors.New("passkeys need an address of https:// and a host")
+		return "", errors.New("passkeys require an origin of the form https://HOST[:PORT]")
 	}
 	if err := protocol.ValidateRPID(u.Hostname()); err != nil {
-		return "", fmt.Errorf("passkeys need a DNS name: %w", err)
+		return "", fmt.Errorf("passkeys require a DNS name: %w", err)
 	}
 	return u.Hostname(), nil
 }
@@ -118,7 +118,8 @@ func (p *RelyingParty) resume(state string) (*ceremonyState, error) {
 
 // denied returns the error for a rejected passkey, which is the same to the user for every cause.
 func denied(cause fault.Cause) error {
-	return fault.Wrap(fault.Unauthenticated, op, "the passkey was not accepted, or it took longer than five minutes: begin again", cause)
+	return fault.Wrap(fault.Unauthenticated, op, "the passkey was rejected or took longer than five minutes; "+
+		"start again", cause)
 }
 
 // coseAlgorithms maps the supported algorithms to their COSE identifiers (RFC 9053, RFC 8812).

@@ -122,10 +122,10 @@ func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 		problems = append(problems, fmt.Errorf("signin: provider %q: "+format, append([]any{p.Name}, args...)...))
 	}
 	if !namePattern.MatchString(p.Name) {
-		bad("the name must be lower-case letters, digits and hyphens, at most 32")
+		bad("the name must have at most 32 lowercase letters, digits and hyphens")
 	}
 	if p.ClientID == "" {
-		bad("the client id is missing")
+		bad("the client ID is missing")
 	}
 	if p.ClientSecret.Len() == 0 {
 		bad("the client secret is missing")
@@ -134,10 +134,10 @@ func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 		bad("the tenant is missing")
 	}
 	if p.Preset != GitHub && (len(p.GitHubOrganizations) > 0 || p.GitHubEndpoints != GitHubEndpoints{}) {
-		bad("GitHub's settings are for the preset github only")
+		bad("GitHub settings require the github preset")
 	}
 	if p.Preset != Azure && p.TenantID != "" {
-		bad("a tenant id is for the preset azure only")
+		bad("a tenant ID requires the azure preset")
 	}
 	if err := p.applyPreset(loopback); err != nil {
 		bad("%w", err)
@@ -150,7 +150,7 @@ func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 	}
 	for _, s := range p.Scopes {
 		if !scopePattern.MatchString(s) {
-			bad("the scope %q is not one", s)
+			bad("the scope %q is invalid", s)
 		}
 	}
 	mapping := make(map[string][]string, len(p.RoleMapping))
@@ -167,7 +167,7 @@ func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 		bad("a default role is empty")
 	}
 	if len(mapping) > 0 && p.Preset != GitHub && p.GroupsClaim == "" {
-		bad("a role mapping needs a groups claim")
+		bad("a role mapping requires a groups claim")
 	}
 	p.RoleMapping, p.DefaultRoles, p.Scopes = mapping, slices.Clone(p.DefaultRoles), slices.Clone(p.Scopes)
 	return p, errors.Join(problems...)
@@ -187,7 +187,7 @@ func (p *ProviderConfig) applyPreset(loopback bool) error {
 	case Azure:
 		display = "Microsoft"
 		if !guidPattern.MatchString(p.TenantID) || p.TenantID == azureConsumerTenant {
-			return errors.New("azure needs the tenant id of one organisation, a GUID in lower case")
+			return errors.New("the azure preset requires an organization's tenant ID as a lowercase GUID")
 		}
 		err = p.setFixedIssuer(azureHost+p.TenantID+"/v2.0", loopback)
 	case Okta, OIDC:
@@ -197,10 +197,10 @@ func (p *ProviderConfig) applyPreset(loopback bool) error {
 		if err = checkURL(p.Issuer, loopback); err != nil {
 			err = fmt.Errorf("the issuer %w", err)
 		} else if strings.ContainsAny(p.Issuer, "{}%") || azureMultiTenantIssuer.MatchString(p.Issuer) {
-			err = errors.New("the issuer is that of many tenants, or no fixed address")
+			err = errors.New("the issuer must be a fixed, single-tenant URL")
 		}
 	default:
-		return errors.New("the preset is none of github, google, azure, okta, oidc")
+		return errors.New("the preset must be github, google, azure, okta or oidc")
 	}
 	if p.DisplayName == "" {
 		p.DisplayName = display
@@ -217,13 +217,13 @@ func (p *ProviderConfig) setFixedIssuer(issuer string, loopback bool) error {
 	case loopback && isLoopback(p.Issuer):
 		return checkURL(p.Issuer, true)
 	default:
-		return errors.New("the issuer of this preset is known and cannot be another")
+		return errors.New("the issuer of this preset is fixed and cannot be overridden")
 	}
 }
 
 func (p *ProviderConfig) applyGitHubPreset(loopback bool) error {
 	if p.GroupsClaim != "" {
-		return errors.New("github has no groups claim: its groups are the organisations")
+		return errors.New("the github preset does not support a groups claim; it uses organizations as groups")
 	}
 	api, err := p.resolveGitHubServer(loopback)
 	if err != nil {
@@ -231,7 +231,7 @@ func (p *ProviderConfig) applyGitHubPreset(loopback bool) error {
 	}
 	p.GitHubOrganizations = asciiLowerAll(p.GitHubOrganizations)
 	if slices.Contains(p.GitHubOrganizations, "") {
-		return errors.New("a GitHub organisation is empty")
+		return errors.New("a GitHub organization name is empty")
 	}
 	e := &p.GitHubEndpoints
 	if *e == (GitHubEndpoints{}) {
@@ -264,7 +264,7 @@ func (p *ProviderConfig) resolveGitHubServer(loopback bool) (api string, err err
 	u, err := url.Parse(p.Issuer)
 	switch {
 	case err != nil || u.Path != "":
-		return "", errors.New("the issuer of a GitHub Enterprise server is https:// and its host")
+		return "", errors.New("the issuer of a GitHub Enterprise server must have the form https://HOST")
 	case u.Host == "github.com" || strings.HasSuffix(u.Host, ".ghe.com"):
 		return "https://api." + u.Host, nil
 	default:
@@ -276,7 +276,7 @@ func (p *ProviderConfig) resolveGitHubServer(loopback bool) (api string, err err
 // allows HTTP on loopback addresses.
 func checkURL(text string, loopback bool) error {
 	if strings.Contains(text, "?") {
-		return errors.New("has a query")
+		return errors.New("must not have a query")
 	}
 	return checkEndpoint(text, loopback)
 }
@@ -288,7 +288,7 @@ func checkEndpoint(text string, loopback bool) error {
 	case err != nil || u.Host == "" || u.Opaque != "":
 		return errors.New("is not an absolute URL")
 	case u.User != nil || strings.Contains(text, "#"):
-		return errors.New("has a user or a fragment")
+		return errors.New("must not have user information or a fragment")
 	case u.Scheme == "https" || u.Scheme == "http" && loopback && isLoopback(text):
 		return nil
 	default:

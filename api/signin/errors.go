@@ -11,13 +11,13 @@ import (
 )
 
 // Detail is the message that a user receives for a rejected sign-in.
-const Detail = "the sign-in failed; begin it again"
+const Detail = "sign-in failed; start again"
 
-const detailUnavailable = "the sign-in provider cannot be reached"
+const detailUnavailable = "the identity provider is unavailable"
 
 // detailGroups can be specific because the provider has already authenticated the user.
-const detailGroups = "the sign-in provider leaves out the groups of people who are in very many; have it send application roles, and name " +
-	"their claim in groups_claim"
+const detailGroups = "the identity provider omitted the groups claim because the user is in too many groups; " +
+	"configure it to send application roles, and set groups_claim to that claim"
 
 const op = "signin"
 

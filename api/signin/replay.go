@@ -34,7 +34,7 @@ func (u *usedStates) use(state string, now time.Time) error {
 		return denied(CauseReplay)
 	}
 	if len(u.order) >= u.limit {
-		return fault.Wrap(fault.RateLimited, op, "too many sign-ins; try again in some minutes", CauseFull)
+		return fault.Wrap(fault.RateLimited, op, "too many sign-ins; retry in a few minutes", CauseFull)
 	}
 	u.seen[state] = struct{}{}
 	// The issuing node's clock may be ahead by up to MaxSkew.

@@ -114,10 +114,10 @@ func New(c Config) (*SignIn, error) {
 	}
 	var problems []error
 	if c.Key.Len() != KeyBytes {
-		problems = append(problems, fmt.Errorf("signin: the key is not %d bytes long", KeyBytes))
+		problems = append(problems, fmt.Errorf("signin: the key must be %d bytes long", KeyBytes))
 	}
 	if c.Timeout < 0 || c.UsedStates < 0 {
-		problems = append(problems, errors.New("signin: a limit is negative"))
+		problems = append(problems, errors.New("signin: Timeout and UsedStates must not be negative"))
 	}
 	if c.Callback == nil {
 		return nil, errors.Join(append(problems, errors.New("signin: the callback is missing"))...)
@@ -179,7 +179,7 @@ func (s *SignIn) Providers() []Info { return slices.Clone(s.infos) }
 func (s *SignIn) Begin(ctx context.Context, name string, o BeginOptions) (redirectURL string, state State, err error) {
 	p, known := s.providers[name]
 	if !known {
-		return "", State{}, fault.Wrap(fault.NotFound, op, "there is no such sign-in provider", CauseProvider)
+		return "", State{}, fault.Wrap(fault.NotFound, op, "identity provider not found", CauseProvider)
 	}
 	if !isPrintable(o.Invitation, MaxInvitationBytes) {
 		return "", State{}, fault.New(fault.Malformed, op, "the invitation is malformed")

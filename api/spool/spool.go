@@ -107,7 +107,7 @@ func (q *Queue) Write(p []byte) (int, error) {
 		return 0, ErrFull
 	}
 	q.block = binary.BigEndian.AppendUint32(q.block[:0], uint32(len(p)+overhead)) //nolint:gosec // G115: BlockBytes at most
-	q.block = q.aead.Seal(q.block, nil, p, offsetAAD(q.tail))                     //nolint:gosec // G407: the AEAD makes a random nonce for each block
+	q.block = q.aead.Seal(q.block, nil, p, offsetAAD(q.tail))                     //nolint:gosec // G407: the AEAD generates a random nonce for each block
 	if _, err := q.file.WriteAt(q.block, q.tail); err != nil {
 		if q.tail > 0 && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) {
 			return 0, ErrFull
@@ -180,7 +180,7 @@ func (q *Queue) readBlock() error {
 	return nil
 }
 
-var errCorrupt = errors.New("spool: what was read is not what was written")
+var errCorrupt = errors.New("spool: corrupt block")
 
 // truncate releases the disk space of an empty queue. It is called with the lock held.
 func (q *Queue) truncate() {

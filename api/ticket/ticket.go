@@ -35,7 +35,7 @@ func Seal(key secret.Bytes, purpose string, value any) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	sealed := aead.Seal(salt, nil, plain, nil) //nolint:gosec // G407: this AEAD draws its nonces itself and takes none
+	sealed := aead.Seal(salt, nil, plain, nil) //nolint:gosec // G407: this AEAD generates its own random nonces
 	return base64.RawURLEncoding.EncodeToString(sealed), nil
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // NotBase64 is the detail of an error for a value that is not valid base64.
-const NotBase64 = "is not standard base64 with padding"
+const NotBase64 = "must be standard base64 with padding"
 
 const detailRequired = "is required"
 
@@ -22,7 +22,7 @@ func Malformed(detail string) error { return fault.New(fault.Malformed, "api.bod
 // InvalidField returns the error for an invalid field. The detail completes a sentence that starts with the name.
 func InvalidField(name, detail string) error {
 	return &fault.Error{
-		Kind: fault.Malformed, Op: "api.body", Detail: "a field of the body is not valid",
+		Kind: fault.Malformed, Op: "api.body", Detail: "invalid request field",
 		Fields: []fault.Field{{Name: name, Detail: detail}},
 	}
 }
@@ -42,7 +42,7 @@ func missingFields(list []fault.Field) error {
 	if list == nil {
 		return nil
 	}
-	return &fault.Error{Kind: fault.Malformed, Op: "api.body", Detail: "the body lacks a field", Fields: list}
+	return &fault.Error{Kind: fault.Malformed, Op: "api.body", Detail: "missing required field", Fields: list}
 }
 
 // prefixFields qualifies the field names in an error with the path of the enclosing object.
@@ -64,11 +64,11 @@ func syntaxError(err error) error {
 	case ok && errors.Is(s.Err, jsontext.ErrDuplicateName):
 		return InvalidField(TruncateName([]byte(s.JSONPointer.LastToken())), "appears more than once")
 	case ok && errors.Is(s.Err, io.ErrUnexpectedEOF):
-		return Malformed("the body ends in the middle of the JSON object")
+		return Malformed("the request body ends before the JSON object is complete")
 	case ok:
-		return Malformed("the body is not valid JSON in UTF-8 at byte " + strconv.FormatInt(s.ByteOffset, 10))
+		return Malformed("the request body has invalid JSON or UTF-8 at byte " + strconv.FormatInt(s.ByteOffset, 10))
 	default:
-		return Malformed("the body is not valid JSON in UTF-8")
+		return Malformed("the request body has invalid JSON or UTF-8")
 	}
 }
 
@@ -87,5 +87,5 @@ func TruncateName(name []byte) string {
 
 // BodyTooLarge returns the error for a body that exceeds its limit in bytes.
 func BodyTooLarge(limit int64) error {
-	return fault.New(fault.TooLarge, "api.body", "the body is longer than "+strconv.FormatInt(limit, 10)+" bytes")
+	return fault.New(fault.TooLarge, "api.body", "the request body exceeds the limit of "+strconv.FormatInt(limit, 10)+" bytes")
 }

@@ -139,8 +139,8 @@ func (a *ReadAhead) pump(q *spool.Queue) error {
 
 // ErrStalled is the error for a client that does not read its response although the spool is full.
 var ErrStalled = fault.New(fault.Malformed, "api.stream",
-	"the client sends its whole stream before it takes any of the answer, and the node has no room for so much: "+
-		"read while you send, as curl and this product's SDK do, or send less at once")
+	"the client is sending the stream without reading the response, and the node's spool is full; read while "+
+		"sending, as curl and the CryptoServe SDK do, or send a smaller stream")
 
 // Stop waits for read-ahead to end and releases the spool. It calls interrupt to unblock a pending read.
 func (a *ReadAhead) Stop(interrupt func()) {

@@ -32,23 +32,23 @@ type mapping struct {
 var mappings = map[fault.Kind]mapping{
 	fault.Malformed:            {http.StatusBadRequest, "The request is malformed", ""},
 	fault.Unauthenticated:      {http.StatusUnauthorized, "Authentication is required", auth.Detail},
-	fault.Forbidden:            {http.StatusForbidden, "The subject may not do this", ""},
-	fault.NotFound:             {http.StatusNotFound, "There is no such thing", ""},
-	fault.Conflict:             {http.StatusConflict, "The request conflicts with the present state", ""},
-	fault.KeyState:             {http.StatusConflict, "The key's state does not allow this", ""},
+	fault.Forbidden:            {http.StatusForbidden, "Permission denied", ""},
+	fault.NotFound:             {http.StatusNotFound, "Not found", ""},
+	fault.Conflict:             {http.StatusConflict, "The request conflicts with the current state", ""},
+	fault.KeyState:             {http.StatusConflict, "The key's state does not allow this operation", ""},
 	fault.AlgorithmDisallowed:  {http.StatusForbidden, "The algorithm is not allowed", ""},
 	fault.AlgorithmNotApproved: {http.StatusForbidden, "The algorithm is not approved, and FIPS mode is enabled", ""},
 	fault.DecryptFailed:        {http.StatusBadRequest, "Decryption failed", "decryption failed"},
 	fault.ContextMismatch:      {http.StatusBadRequest, "The ciphertext belongs to another context", ""},
 	fault.TooLarge:             {http.StatusRequestEntityTooLarge, "The request is too large", ""},
 	fault.RateLimited:          {http.StatusTooManyRequests, "Too many requests", ""},
-	fault.NotLeader:            {http.StatusServiceUnavailable, "This node cannot accept changes now", ""},
-	fault.HSMUnavailable:       {http.StatusServiceUnavailable, "The HSM is not available", ""},
+	fault.NotLeader:            {http.StatusServiceUnavailable, "This node cannot accept writes", ""},
+	fault.HSMUnavailable:       {http.StatusServiceUnavailable, "The HSM is unavailable", ""},
 	fault.AuditUnavailable:     {http.StatusServiceUnavailable, "The audit log cannot be written", ""},
-	fault.LedgerUnavailable:    {http.StatusServiceUnavailable, "The cluster cannot agree on changes now", ""},
-	fault.Unavailable:          {http.StatusServiceUnavailable, "The service is not available", ""},
-	fault.StaleReplica:         {http.StatusServiceUnavailable, "This node may not know the newest rights", ""},
-	fault.Internal:             {http.StatusInternalServerError, "Internal error", "something went wrong on this node; its log has the request id"},
+	fault.LedgerUnavailable:    {http.StatusServiceUnavailable, "The cluster cannot commit writes", ""},
+	fault.Unavailable:          {http.StatusServiceUnavailable, "The service is unavailable", ""},
+	fault.StaleReplica:         {http.StatusServiceUnavailable, "This node's state may be stale", ""},
+	fault.Internal:             {http.StatusInternalServerError, "Internal error", "an internal error occurred; search the node's log for the request ID"},
 }
 
 // DefaultRetryAfter is the default Retry-After header value, in seconds.
@@ -79,31 +79,33 @@ func (e *httpError) Unwrap() error { return e.cause }
 
 // Errors that arise in HTTP handling, before a request reaches the engine.
 var (
+	// Released CLIs match this detail to detect an older server. Do not change it.
 	ErrNoRoute  = fault.New(fault.NotFound, "api.route", "there is no such route")
 	ErrNoMethod = &httpError{
-		mapping{http.StatusMethodNotAllowed, "The route does not have this method", ""}, "method-not-allowed",
-		fault.New(fault.Malformed, "api.route", "the header Allow lists the methods of this route"),
+		mapping{http.StatusMethodNotAllowed, "Method not allowed", ""}, "method-not-allowed",
+		fault.New(fault.Malformed, "api.route", "this route does not support the request method; use one listed "+
+			"in the Allow header"),
 	}
 	ErrMediaType = &httpError{
 		mapping{http.StatusUnsupportedMediaType, "The media type is not supported", ""}, "unsupported-media-type",
 		fault.New(fault.Malformed, "api.body",
-			"the body must be application/json in UTF-8, without a content encoding"),
+			"the request body must be application/json in UTF-8, without a content encoding"),
 	}
 	ErrLengthRequired = &httpError{
-		mapping{http.StatusLengthRequired, "The length of the body is required", ""}, "length-required",
+		mapping{http.StatusLengthRequired, "Content-Length is required", ""}, "length-required",
 		fault.New(fault.Malformed, "api.stream",
-			"a range needs the Content-Length of the whole stream that it is a part of"),
+			"a range request requires the Content-Length of the entire stream"),
 	}
 	ErrHeadersTooLarge = &httpError{
 		mapping{http.StatusRequestHeaderFieldsTooLarge, "The headers are too large", ""}, "headers-too-large",
-		fault.New(fault.TooLarge, "api.header", "the request line and the headers are too large together: "+
-			"bring associated data in a JSON body, and look for cookies and tokens that grew"),
+		fault.New(fault.TooLarge, "api.header", "the request line and headers exceed the size limit; send "+
+			"associated data in a JSON body, and check for oversized cookies or access tokens"),
 	}
 	ErrCrossOrigin = fault.New(fault.Forbidden, "api.origin",
-		"a page of another site may not use the browser's session")
+		"cross-origin browser requests are not allowed")
 	ErrRange = &httpError{
-		mapping{http.StatusRequestedRangeNotSatisfiable, "There is no such range", ""}, "range-not-satisfiable",
-		fault.New(fault.Malformed, "api.stream", "the range begins behind the end of the plaintext"),
+		mapping{http.StatusRequestedRangeNotSatisfiable, "Range not satisfiable", ""}, "range-not-satisfiable",
+		fault.New(fault.Malformed, "api.stream", "the range starts beyond the end of the plaintext"),
 	}
 )
 
@@ -136,7 +138,7 @@ func DeviceLoginError(err error) error {
 	switch {
 	case errors.Is(err, iam.ErrDevicePending):
 		return &httpError{
-			mapping{http.StatusBadRequest, "The sign-in waits for a decision", ""}, "authorization-pending",
+			mapping{http.StatusBadRequest, "The device login is pending approval", ""}, "authorization-pending",
 			iam.ErrDevicePending,
 		}
 	case errors.Is(err, iam.ErrDeviceSlowDown):
@@ -144,10 +146,10 @@ func DeviceLoginError(err error) error {
 			mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", iam.ErrDeviceSlowDown,
 		}
 	case errors.Is(err, iam.ErrDeviceExpired):
-		return &httpError{mapping{http.StatusBadRequest, "The sign-in is over", ""}, "expired", iam.ErrDeviceExpired}
+		return &httpError{mapping{http.StatusBadRequest, "The device login has expired", ""}, "expired", iam.ErrDeviceExpired}
 	case errors.Is(err, iam.ErrDeviceDenied):
 		return &httpError{
-			mapping{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", iam.ErrDeviceDenied,
+			mapping{http.StatusForbidden, "The device login was denied", ""}, "access-denied", iam.ErrDeviceDenied,
 		}
 	default:
 		return err
