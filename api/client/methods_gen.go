@@ -12,7 +12,7 @@ import (
 
 // Encrypt encrypts a plaintext in a context.
 //
-// A stream is encrypted with AES-256-GCM in segments (format 4), which the context's policy must allow.
+// Streams are encrypted in segments with AES-256-GCM (format 4), which the context's policy must allow.
 //
 // For more than a few megabytes use EncryptStream.
 //
@@ -28,11 +28,11 @@ func (c *Client) Encrypt(ctx context.Context, req wire.EncryptRequest) (wire.Enc
 	})
 }
 
-// Decrypt opens a ciphertext frame.
+// Decrypt decrypts a ciphertext frame.
 //
-// Every failure that depends on the ciphertext or its key has the one code decrypt-failed. Only a frame of another
-// context is named, as context-mismatch, to a subject that may use both. What a stream releases before its end is
-// authentic and at its place; that nothing follows is known at its end.
+// Every failure that depends on the ciphertext or its key returns decrypt-failed. The only exception is a frame
+// from another context, which returns context-mismatch if the caller may use both contexts. Streamed plaintext is
+// authenticated and in order as it arrives, but truncation is detected only at the end of the stream.
 //
 // It calls POST /api/v1/crypto/decrypt.
 func (c *Client) Decrypt(ctx context.Context, req wire.DecryptRequest) (wire.DecryptResponse, error) {
@@ -46,9 +46,10 @@ func (c *Client) Decrypt(ctx context.Context, req wire.DecryptRequest) (wire.Dec
 	})
 }
 
-// DataKey makes a random key and encrypts it in a context.
+// DataKey generates a data key and encrypts it in a context.
 //
-// For envelope encryption by the caller: use the key, forget it, keep the frame, and decrypt that to have it again.
+// For client-side envelope encryption. Use the plaintext key, zeroize it, and store the frame. Decrypt the frame to
+// recover the key.
 //
 // It calls POST /api/v1/crypto/datakey.
 func (c *Client) DataKey(ctx context.Context, req wire.DataKeyRequest) (wire.DataKeyResponse, error) {
@@ -61,9 +62,9 @@ func (c *Client) DataKey(ctx context.Context, req wire.DataKeyRequest) (wire.Dat
 	})
 }
 
-// WrappedDataKey makes a random key for somebody else.
+// WrappedDataKey generates a data key and returns only its ciphertext.
 //
-// As datakey, without the key in clear.
+// Like datakey, but the response omits the plaintext key.
 //
 // It calls POST /api/v1/crypto/datakey/wrapped.
 func (c *Client) WrappedDataKey(ctx context.Context, req wire.DataKeyRequest) (wire.DataKeyResponse, error) {
@@ -76,13 +77,13 @@ func (c *Client) WrappedDataKey(ctx context.Context, req wire.DataKeyRequest) (w
 	})
 }
 
-// MessageKey gives out a key to seal messages with.
+// MessageKey issues a message key for client-side encryption.
 //
-// For callers that seal so many messages that they cannot send each to a node. A frame is the head, a random nonce
-// of 12 bytes, and what AES-GCM makes of the plaintext with the length and header in the head, followed by the
-// caller's associated data, as associated data. Decrypt opens it. The context must allow it with
-// client_key_seconds; it is refused to applications with a decryption budget, and where a policy depends on the
-// size or the time of a message.
+// For applications whose volume is too high to send each message to a node. A frame consists of the head, a random
+// 12-byte nonce and the AES-GCM output. The associated data is the length and header from the head, followed by the
+// caller's associated data. The decrypt operation accepts these frames. The context must enable message keys with
+// client_key_seconds. The request is denied if the application has a decryption budget or a policy depends on
+// message size or time.
 //
 // It calls POST /api/v1/crypto/message-key.
 func (c *Client) MessageKey(ctx context.Context, req wire.MessageKeyRequest) (wire.MessageKeyResponse, error) {
@@ -95,10 +96,10 @@ func (c *Client) MessageKey(ctx context.Context, req wire.MessageKeyRequest) (wi
 	})
 }
 
-// OpenMessageKey gives out the key that messages were sealed with.
+// OpenMessageKey returns the message key for client-side decryption.
 //
-// All messages that were sealed with one message key have the same head, so one call opens them. It needs the right
-// to encrypt and to decrypt, because messages can be sealed with the key too.
+// All messages encrypted with one message key have the same head, so one request covers them all. Requires both the
+// encrypt and decrypt permissions, because the key can also encrypt.
 //
 // It calls POST /api/v1/crypto/message-key/open.
 func (c *Client) OpenMessageKey(ctx context.Context, req wire.OpenMessageKeyRequest) (wire.MessageKeyResponse, error) {
@@ -112,7 +113,7 @@ func (c *Client) OpenMessageKey(ctx context.Context, req wire.OpenMessageKeyRequ
 	})
 }
 
-// Sign signs a message with a key object.
+// Sign signs a message with a named key.
 //
 // It calls POST /api/v1/crypto/sign.
 func (c *Client) Sign(ctx context.Context, req wire.SignRequest) (wire.SignResponse, error) {
@@ -126,9 +127,9 @@ func (c *Client) Sign(ctx context.Context, req wire.SignRequest) (wire.SignRespo
 	})
 }
 
-// Verify tells whether a signature is one of a message.
+// Verify verifies a signature.
 //
-// A signature that is not valid is an answer, not an error.
+// An invalid signature is reported in the response, not as an error.
 //
 // A nil error does not mean that the signature is valid: check Valid.
 //
@@ -144,7 +145,7 @@ func (c *Client) Verify(ctx context.Context, req wire.VerifyRequest) (wire.Verif
 	})
 }
 
-// MAC computes the authentication code of a message.
+// MAC computes the MAC of a message.
 //
 // It calls POST /api/v1/crypto/mac.
 func (c *Client) MAC(ctx context.Context, req wire.MACRequest) (wire.MACResponse, error) {
@@ -158,9 +159,9 @@ func (c *Client) MAC(ctx context.Context, req wire.MACRequest) (wire.MACResponse
 	})
 }
 
-// VerifyMAC tells whether a code is that of a message.
+// VerifyMAC verifies a MAC.
 //
-// A code that is not right is an answer, not an error.
+// An invalid MAC is reported in the response, not as an error.
 //
 // A nil error does not mean that the MAC is valid: check Valid.
 //
@@ -177,7 +178,7 @@ func (c *Client) VerifyMAC(ctx context.Context, req wire.MACVerifyRequest) (wire
 	})
 }
 
-// Encapsulate makes a shared secret for the owner of a key.
+// Encapsulate encapsulates a shared secret to a named key.
 //
 // It calls POST /api/v1/crypto/kem/encapsulate.
 func (c *Client) Encapsulate(ctx context.Context, key string) (wire.EncapsulateResponse, error) {
@@ -190,9 +191,10 @@ func (c *Client) Encapsulate(ctx context.Context, key string) (wire.EncapsulateR
 	})
 }
 
-// Decapsulate gets a shared secret back.
+// Decapsulate decapsulates a shared secret.
 //
-// A ciphertext that was not made for the key gives a secret that nobody else has (FIPS 203 section 6.3).
+// A ciphertext that was not created for the key yields an unrelated secret (implicit rejection, FIPS 203 section
+// 6.3).
 //
 // It calls POST /api/v1/crypto/kem/decapsulate.
 func (c *Client) Decapsulate(ctx context.Context, req wire.DecapsulateRequest) (wire.DecapsulateResponse, error) {
@@ -206,10 +208,10 @@ func (c *Client) Decapsulate(ctx context.Context, req wire.DecapsulateRequest) (
 	})
 }
 
-// Agree agrees on a key with a peer.
+// Agree performs key agreement with a peer.
 //
-// HKDF-SHA256 of the secret that the key shares with the public key of the peer (RFC 5869). The raw secret does not
-// leave.
+// Applies HKDF-SHA256 (RFC 5869) to the secret shared between the named key and the peer's public key. The raw
+// shared secret is never returned.
 //
 // It calls POST /api/v1/crypto/agree.
 func (c *Client) Agree(ctx context.Context, req wire.AgreeRequest) (wire.AgreeResponse, error) {
@@ -222,10 +224,10 @@ func (c *Client) Agree(ctx context.Context, req wire.AgreeRequest) (wire.AgreeRe
 	})
 }
 
-// EncryptWithKey encrypts to a key object.
+// EncryptWithKey encrypts with a named key.
 //
-// With the public half, or with a symmetric key inside the token. The ciphertext has the form of the algorithm's
-// standard and no frame.
+// Uses the public key, or a symmetric key inside the HSM. The ciphertext has the algorithm's standard encoding and
+// is not framed.
 //
 // It calls POST /api/v1/crypto/key/encrypt.
 func (c *Client) EncryptWithKey(ctx context.Context, req wire.KeyEncryptRequest) (wire.KeyEncryptResponse, error) {
@@ -239,9 +241,9 @@ func (c *Client) EncryptWithKey(ctx context.Context, req wire.KeyEncryptRequest)
 	})
 }
 
-// DecryptWithKey opens what was encrypted to a key object.
+// DecryptWithKey decrypts with a named key.
 //
-// Every failure that depends on the ciphertext or the key has the one code decrypt-failed.
+// Every failure that depends on the ciphertext or the key returns decrypt-failed.
 //
 // It calls POST /api/v1/crypto/key/decrypt.
 func (c *Client) DecryptWithKey(ctx context.Context, req wire.KeyDecryptRequest) (wire.KeyDecryptResponse, error) {
@@ -269,10 +271,10 @@ func (c *Client) Hash(ctx context.Context, req wire.HashRequest) (wire.HashRespo
 	})
 }
 
-// DeriveKey derives a key from a secret or a password of the request.
+// DeriveKey derives a key from a caller-supplied secret or password.
 //
-// Which fields an algorithm takes: HKDF secret, salt, info; KBKDF secret, label, context; PBKDF2, Argon2id and
-// scrypt secret, salt and cost.
+// HKDF takes secret, salt and info. KBKDF takes secret, label and context. PBKDF2, Argon2id and scrypt take secret,
+// salt and cost.
 //
 // It calls POST /api/v1/crypto/kdf.
 func (c *Client) DeriveKey(ctx context.Context, req wire.KDFRequest) (wire.KDFResponse, error) {
@@ -286,7 +288,7 @@ func (c *Client) DeriveKey(ctx context.Context, req wire.KDFRequest) (wire.KDFRe
 	})
 }
 
-// Random gives random bytes of the token's generator.
+// Random returns random bytes from the HSM.
 //
 // It calls POST /api/v1/crypto/random.
 func (c *Client) Random(ctx context.Context, bytes int) ([]byte, error) {
@@ -300,7 +302,7 @@ func (c *Client) Random(ctx context.Context, bytes int) ([]byte, error) {
 	return resp.Random, err
 }
 
-// HashPassword makes the string to store for a password.
+// HashPassword hashes a password for storage.
 //
 // It calls POST /api/v1/crypto/password/hash.
 func (c *Client) HashPassword(ctx context.Context, req wire.PasswordHashRequest) (wire.PasswordHashResponse, error) {
@@ -313,9 +315,9 @@ func (c *Client) HashPassword(ctx context.Context, req wire.PasswordHashRequest)
 	})
 }
 
-// VerifyPassword tells whether a password is the one of a stored string.
+// VerifyPassword verifies a password against a stored hash.
 //
-// A wrong password is an answer, not an error.
+// A wrong password is reported in the response, not as an error.
 //
 // A nil error does not mean that the password is correct: check Valid.
 //
@@ -330,7 +332,7 @@ func (c *Client) VerifyPassword(ctx context.Context, req wire.PasswordVerifyRequ
 	})
 }
 
-// Contexts lists the contexts that the subject may use.
+// Contexts lists the contexts that the caller may use.
 //
 // It calls GET /api/v1/contexts. AllContexts reads the list page by page.
 func (c *Client) Contexts(ctx context.Context) ([]wire.Context, error) {
@@ -343,7 +345,7 @@ func (c *Client) Contexts(ctx context.Context) ([]wire.Context, error) {
 	return resp.Contexts, err
 }
 
-// AllContexts lists the contexts that the subject may use.
+// AllContexts lists the contexts that the caller may use.
 //
 // It calls GET /api/v1/contexts for each page, as the caller iterates.
 func (c *Client) AllContexts(ctx context.Context, p *Page) iter.Seq2[wire.Context, error] {
@@ -352,7 +354,7 @@ func (c *Client) AllContexts(ctx context.Context, p *Page) iter.Seq2[wire.Contex
 	})
 }
 
-// CreateContext makes a context.
+// CreateContext creates a context.
 //
 // It calls POST /api/v1/contexts. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateContext(ctx context.Context, req wire.CreateContextRequest) (wire.Context, error) {
@@ -364,9 +366,9 @@ func (c *Client) CreateContext(ctx context.Context, req wire.CreateContextReques
 	})
 }
 
-// Rotate makes a new key version the one that protects in a context.
+// Rotate rotates a context's key.
 //
-// What older versions protected stays readable.
+// Creates a new active key version. Data encrypted under older versions remains decryptable.
 //
 // It calls POST /api/v1/contexts/{context}/rotate. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) Rotate(ctx context.Context, name string) (wire.RotateResponse, error) {
@@ -377,7 +379,7 @@ func (c *Client) Rotate(ctx context.Context, name string) (wire.RotateResponse, 
 	})
 }
 
-// Algorithms lists the algorithms of this node.
+// Algorithms lists the algorithms that this node supports.
 //
 // It calls GET /api/v1/algorithms.
 func (c *Client) Algorithms(ctx context.Context) ([]wire.Algorithm, error) {
@@ -390,10 +392,9 @@ func (c *Client) Algorithms(ctx context.Context) ([]wire.Algorithm, error) {
 	return resp.Algorithms, err
 }
 
-// FIPS tells the FIPS mode and what is behind it.
+// FIPS returns the FIPS mode and cryptographic module status.
 //
-// That an algorithm is approved and that what computes it is inside a validated module are two claims, here and
-// everywhere.
+// Whether an algorithm is approved and whether it runs in a validated module are always reported separately.
 //
 // It calls GET /api/v1/system/fips.
 func (c *Client) FIPS(ctx context.Context) (wire.FIPSResponse, error) {
@@ -405,9 +406,10 @@ func (c *Client) FIPS(ctx context.Context) (wire.FIPSResponse, error) {
 	})
 }
 
-// Overview tells how things are and what waits for whoever asks.
+// Overview returns the appliance status and the caller's pending decisions.
 //
-// One sentence, then what needs a person, the worst first, then what the subject can decide, by deadline.
+// Contains a one-sentence summary, the findings that require operator action (most severe first), and the decisions
+// awaiting the caller (by deadline).
 //
 // It calls GET /api/v1/overview.
 func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
@@ -419,7 +421,7 @@ func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
 	})
 }
 
-// AllAuditHolds lists the holds that keep audit records past their time.
+// AllAuditHolds lists legal holds on audit records.
 //
 // It calls GET /api/v1/audit/holds for each page, as the caller iterates.
 func (c *Client) AllAuditHolds(ctx context.Context, p *Page) iter.Seq2[wire.AuditHold, error] {
@@ -428,9 +430,9 @@ func (c *Client) AllAuditHolds(ctx context.Context, p *Page) iter.Seq2[wire.Audi
 	})
 }
 
-// SetAuditHold keeps audit records for a case.
+// SetAuditHold places a legal hold on audit records.
 //
-// When it has answered, no node removes a record of that time before the hold is released.
+// Once the request returns, no node deletes a record in the time range until the hold is released.
 //
 // It calls POST /api/v1/audit/holds. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) SetAuditHold(ctx context.Context, req wire.SetAuditHoldRequest) (wire.AuditHold, error) {
@@ -442,9 +444,9 @@ func (c *Client) SetAuditHold(ctx context.Context, req wire.SetAuditHoldRequest)
 	})
 }
 
-// ReleaseAuditHold ends a hold on audit records.
+// ReleaseAuditHold releases a legal hold.
 //
-// Auditors release those of any tenant, by id.
+// Auditors can release any tenant's hold by ID.
 //
 // It calls DELETE /api/v1/audit/holds/{hold}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ReleaseAuditHold(ctx context.Context, ref string) error {
@@ -456,7 +458,7 @@ func (c *Client) ReleaseAuditHold(ctx context.Context, ref string) error {
 	return err
 }
 
-// Keys lists the key objects that the subject may use.
+// Keys lists the named keys that the caller may use.
 //
 // It calls GET /api/v1/keys. AllKeys reads the list page by page.
 func (c *Client) Keys(ctx context.Context) ([]wire.Key, error) {
@@ -469,7 +471,7 @@ func (c *Client) Keys(ctx context.Context) ([]wire.Key, error) {
 	return resp.Keys, err
 }
 
-// AllKeys lists the key objects that the subject may use.
+// AllKeys lists the named keys that the caller may use.
 //
 // It calls GET /api/v1/keys for each page, as the caller iterates.
 func (c *Client) AllKeys(ctx context.Context, p *Page) iter.Seq2[wire.Key, error] {
@@ -478,7 +480,7 @@ func (c *Client) AllKeys(ctx context.Context, p *Page) iter.Seq2[wire.Key, error
 	})
 }
 
-// CreateKey makes a key object.
+// CreateKey creates a named key.
 //
 // It calls POST /api/v1/keys. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateKey(ctx context.Context, req wire.CreateKeyRequest) (wire.Key, error) {
@@ -490,7 +492,7 @@ func (c *Client) CreateKey(ctx context.Context, req wire.CreateKeyRequest) (wire
 	})
 }
 
-// Key describes a key object.
+// Key returns a named key's metadata.
 //
 // It calls GET /api/v1/keys/{key}.
 func (c *Client) Key(ctx context.Context, name string) (wire.Key, error) {
@@ -502,9 +504,9 @@ func (c *Client) Key(ctx context.Context, name string) (wire.Key, error) {
 	})
 }
 
-// RotateKey makes a new version the one that protects with a key.
+// RotateKey rotates a named key.
 //
-// What older versions protected stays readable.
+// Creates a new active key version. Data encrypted under older versions remains decryptable.
 //
 // It calls POST /api/v1/keys/{key}/rotate. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RotateKey(ctx context.Context, name string) (wire.Key, error) {
@@ -515,9 +517,9 @@ func (c *Client) RotateKey(ctx context.Context, name string) (wire.Key, error) {
 	})
 }
 
-// DisableKey stops all use of a key.
+// DisableKey disables a named key.
 //
-// A disabled key serves nothing, neither to protect nor to process.
+// A disabled key cannot be used for any operation, including decryption and verification.
 //
 // It calls POST /api/v1/keys/{key}/disable. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DisableKey(ctx context.Context, name string) (wire.Key, error) {
@@ -528,7 +530,7 @@ func (c *Client) DisableKey(ctx context.Context, name string) (wire.Key, error) 
 	})
 }
 
-// EnableKey lets a key be used again.
+// EnableKey enables a disabled named key.
 //
 // It calls POST /api/v1/keys/{key}/enable. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) EnableKey(ctx context.Context, name string) (wire.Key, error) {
@@ -539,7 +541,7 @@ func (c *Client) EnableKey(ctx context.Context, name string) (wire.Key, error) {
 	})
 }
 
-// AllImports lists the pairs that wait for a wrapped key.
+// AllImports lists pending key imports.
 //
 // It calls GET /api/v1/key-imports for each page, as the caller iterates.
 func (c *Client) AllImports(ctx context.Context, p *Page) iter.Seq2[wire.Import, error] {
@@ -548,10 +550,10 @@ func (c *Client) AllImports(ctx context.Context, p *Page) iter.Seq2[wire.Import,
 	})
 }
 
-// CreateImport makes a pair that one key can be imported with.
+// CreateImport creates a single-use key pair for importing a key.
 //
-// Wrap the key with a new AES-256 key by AES-KWP (RFC 5649), that one with RSA-OAEP, and send the two one after the
-// other, RSA first (PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP).
+// Wrap the key under a new AES-256 key with AES-KWP (RFC 5649), encrypt the AES key with RSA-OAEP, and send the two
+// concatenated, RSA first (CKM_RSA_AES_KEY_WRAP in PKCS#11 v3.0).
 //
 // It calls POST /api/v1/key-imports. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateImport(ctx context.Context, req wire.CreateImportRequest) (wire.ImportResponse, error) {
@@ -563,7 +565,7 @@ func (c *Client) CreateImport(ctx context.Context, req wire.CreateImportRequest)
 	})
 }
 
-// DropImport drops a pair that waits for a wrapped key.
+// DropImport cancels a pending key import.
 //
 // It calls DELETE /api/v1/key-imports/{import}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DropImport(ctx context.Context, importID string) error {
@@ -577,7 +579,7 @@ func (c *Client) DropImport(ctx context.Context, importID string) error {
 
 // ImportKey imports a wrapped key.
 //
-// A key object that exists, with the same algorithm and context, gets another version.
+// If the named key already exists with the same algorithm and context, the import adds a version.
 //
 // It calls POST /api/v1/key-imports/{import}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ImportKey(ctx context.Context, importID string, req wire.ImportKeyRequest) (wire.Key, error) {
@@ -589,10 +591,10 @@ func (c *Client) ImportKey(ctx context.Context, importID string, req wire.Import
 	})
 }
 
-// ImportLegacy imports key versions of a deployment of the public original.
+// ImportLegacy imports key versions from an upstream CryptoServe deployment.
 //
-// What it has encrypted can be decrypted here then. Its master key comes wrapped as for a key import of protection
-// hsm, or was imported before.
+// The appliance can then decrypt the deployment's ciphertexts. Wrap the deployment's master key as for importing an
+// HSM-protected key, or refer to a master key imported earlier.
 //
 // It calls POST /api/v1/legacy-imports. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ImportLegacy(ctx context.Context, req wire.LegacyImportRequest) (wire.LegacyImportResponse, error) {
@@ -604,9 +606,9 @@ func (c *Client) ImportLegacy(ctx context.Context, req wire.LegacyImportRequest)
 	})
 }
 
-// LegacyImports lists the imported deployments, and whether their keys are still needed.
+// LegacyImports lists imported upstream deployments and their key usage.
 //
-// What an imported key opens was not rewrapped. Nodes tell of their use once a minute.
+// Use of an imported key indicates data that has not been rewrapped yet. Nodes report usage once a minute.
 //
 // It calls GET /api/v1/legacy-imports.
 func (c *Client) LegacyImports(ctx context.Context) ([]wire.LegacyImport, error) {
@@ -641,7 +643,7 @@ func (c *Client) AllTenants(ctx context.Context, p *Page) iter.Seq2[wire.Tenant,
 	})
 }
 
-// CreateTenant makes a tenant and invites its first owner.
+// CreateTenant creates a tenant and invites its first owner.
 //
 // After an unknown outcome check Tenants, then call InviteOwner.
 //
@@ -655,10 +657,10 @@ func (c *Client) CreateTenant(ctx context.Context, req wire.CreateTenantRequest)
 	})
 }
 
-// DeleteTenant disables a tenant and has it deleted after a waiting period.
+// DeleteTenant disables a tenant and schedules its deletion.
 //
-// All its keys end with it, and so does what they have encrypted. Where the settings of the tenant ask for
-// approval, nothing changes until its users have given it. You cannot delete your own tenant.
+// Deletion destroys all of the tenant's keys, making its encrypted data unrecoverable. If the tenant's settings
+// require approval, nothing changes until its users approve. You cannot delete your own tenant.
 //
 // It calls DELETE /api/v1/tenants/{tenant}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DeleteTenant(ctx context.Context, tenant string, req wire.DeleteTenantRequest) (Changed[wire.Tenant], error) {
@@ -670,9 +672,9 @@ func (c *Client) DeleteTenant(ctx context.Context, tenant string, req wire.Delet
 	})
 }
 
-// InviteOwner invites the first owner of a tenant once more.
+// InviteOwner reissues the invitation for a tenant's first owner.
 //
-// A tenant that has an owner invites by itself.
+// Once a tenant has an owner, its own users issue invitations.
 //
 // It calls POST /api/v1/tenants/{tenant}/invite. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) InviteOwner(ctx context.Context, tenant string, req wire.InviteOwnerRequest) (wire.InvitedTenant, error) {
@@ -684,7 +686,7 @@ func (c *Client) InviteOwner(ctx context.Context, tenant string, req wire.Invite
 	})
 }
 
-// DisableTenant takes every right of the users and applications of a tenant.
+// DisableTenant disables a tenant, blocking all of its users and applications.
 //
 // You cannot disable your own tenant.
 //
@@ -697,7 +699,7 @@ func (c *Client) DisableTenant(ctx context.Context, tenant string) (wire.Tenant,
 	})
 }
 
-// EnableTenant gives a disabled tenant its rights back.
+// EnableTenant enables a disabled tenant.
 //
 // It calls POST /api/v1/tenants/{tenant}/enable. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) EnableTenant(ctx context.Context, tenant string) (wire.Tenant, error) {
@@ -708,7 +710,7 @@ func (c *Client) EnableTenant(ctx context.Context, tenant string) (wire.Tenant, 
 	})
 }
 
-// RestoreTenant takes the deletion of a tenant back.
+// RestoreTenant cancels a tenant's scheduled deletion.
 //
 // It calls POST /api/v1/tenants/{tenant}/restore. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RestoreTenant(ctx context.Context, tenant string) (wire.Tenant, error) {
@@ -719,7 +721,7 @@ func (c *Client) RestoreTenant(ctx context.Context, tenant string) (wire.Tenant,
 	})
 }
 
-// Applications lists the applications of the tenant.
+// Applications lists the tenant's applications.
 //
 // It calls GET /api/v1/applications. AllApplications reads the list page by page.
 func (c *Client) Applications(ctx context.Context) ([]wire.Application, error) {
@@ -732,7 +734,7 @@ func (c *Client) Applications(ctx context.Context) ([]wire.Application, error) {
 	return resp.Applications, err
 }
 
-// AllApplications lists the applications of the tenant.
+// AllApplications lists the tenant's applications.
 //
 // It calls GET /api/v1/applications for each page, as the caller iterates.
 func (c *Client) AllApplications(ctx context.Context, p *Page) iter.Seq2[wire.Application, error] {
@@ -741,10 +743,10 @@ func (c *Client) AllApplications(ctx context.Context, p *Page) iter.Seq2[wire.Ap
 	})
 }
 
-// CreateApplication makes an application.
+// CreateApplication creates an application.
 //
-// Without public_key and client_certificate its key is made and kept here. Developers grant contexts that are open
-// to them, and neither budgets nor use of compromised keys.
+// Without public_key or client_certificate, the appliance generates and stores the application's signing key.
+// Developers can grant only self-service contexts, and cannot set budgets or allow compromised keys.
 //
 // After an unknown outcome check Applications, then call RotateTokens.
 //
@@ -758,10 +760,10 @@ func (c *Client) CreateApplication(ctx context.Context, req wire.CreateApplicati
 	})
 }
 
-// Register finds or makes the application that a program of the user is.
+// Register registers an application for the current user.
 //
-// An application is known by its user, name and environment. One that exists gets new tokens beside those that it
-// has, and no further contexts. A user may do this 10 times a minute.
+// An application is identified by its user, name and environment, and is created if necessary. An existing
+// application receives additional tokens but no additional contexts. Limited to 10 requests per user per minute.
 //
 // It calls POST /api/v1/applications/sdk/register. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) Register(ctx context.Context, req wire.RegisterRequest) (wire.RegisterResponse, error) {
@@ -773,7 +775,7 @@ func (c *Client) Register(ctx context.Context, req wire.RegisterRequest) (wire.R
 	})
 }
 
-// Application shows an application.
+// Application returns an application.
 //
 // It calls GET /api/v1/applications/{application}.
 func (c *Client) Application(ctx context.Context, id string) (wire.Application, error) {
@@ -785,10 +787,10 @@ func (c *Client) Application(ctx context.Context, id string) (wire.Application, 
 	})
 }
 
-// ChangeApplication replaces what an application may do and what is said about it.
+// ChangeApplication replaces an application's grants and metadata.
 //
-// Developers change applications that they made. With previous_grants the request is refused as a conflict when
-// somebody changed the grants in between.
+// Developers can change only applications that they created. If previous_grants is set and the grants have changed
+// since, the request fails with a conflict.
 //
 // It calls PUT /api/v1/applications/{application}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangeApplication(ctx context.Context, id string, req wire.ChangeApplicationRequest) (wire.Application, error) {
@@ -812,7 +814,7 @@ func (c *Client) DeleteApplication(ctx context.Context, id string) error {
 	return err
 }
 
-// DisableApplication takes every right of an application.
+// DisableApplication disables an application.
 //
 // It calls POST /api/v1/applications/{application}/disable. It is not retried if the outcome of an attempt is
 // unknown.
@@ -824,7 +826,7 @@ func (c *Client) DisableApplication(ctx context.Context, id string) (wire.Applic
 	})
 }
 
-// EnableApplication gives a disabled application its rights back.
+// EnableApplication enables a disabled application.
 //
 // It calls POST /api/v1/applications/{application}/enable. It is not retried if the outcome of an attempt is
 // unknown.
@@ -836,7 +838,7 @@ func (c *Client) EnableApplication(ctx context.Context, id string) (wire.Applica
 	})
 }
 
-// ApplicationTokens tells of the tokens of an application what is not secret.
+// ApplicationTokens returns an application's token metadata.
 //
 // It calls GET /api/v1/applications/{application}/tokens.
 func (c *Client) ApplicationTokens(ctx context.Context, id string) (wire.TokensResponse, error) {
@@ -848,9 +850,9 @@ func (c *Client) ApplicationTokens(ctx context.Context, id string) (wire.TokensR
 	})
 }
 
-// RotateTokens gives an application another key, so that all its tokens end.
+// RotateTokens rotates an application's signing key, invalidating all of its tokens.
 //
-// An application that keeps its key itself needs its next public_key or client_certificate.
+// For an application that holds its own key, supply the new public_key or client_certificate.
 //
 // It calls POST /api/v1/applications/{application}/tokens/rotate. It is not retried if the outcome of an attempt is
 // unknown.
@@ -863,7 +865,7 @@ func (c *Client) RotateTokens(ctx context.Context, id string, req wire.Applicati
 	})
 }
 
-// RevokeTokens ends all tokens of an application.
+// RevokeTokens revokes all tokens of an application.
 //
 // It calls POST /api/v1/applications/{application}/tokens/revoke. It is not retried if the outcome of an attempt is
 // unknown.
@@ -876,7 +878,7 @@ func (c *Client) RevokeTokens(ctx context.Context, id string) error {
 	return err
 }
 
-// VerifyToken tells whether an access token is good.
+// VerifyToken verifies an access token.
 //
 // It calls POST /api/v1/auth/verify.
 func (c *Client) VerifyToken(ctx context.Context, accessToken string) (wire.TokenVerifyResponse, error) {
@@ -889,10 +891,10 @@ func (c *Client) VerifyToken(ctx context.Context, accessToken string) (wire.Toke
 	})
 }
 
-// RevokeToken ends a token.
+// RevokeToken revokes a token.
 //
-// The token is the credential; the Authorization header is not read. A refresh token ends with all tokens that came
-// from the same first one, an access token or a session alone.
+// The token is the credential; the Authorization header is ignored. Revoking a refresh token revokes its whole
+// token family. Revoking an access token or session token affects only that token.
 //
 // It calls POST /api/v1/auth/revoke. It needs no token.
 func (c *Client) RevokeToken(ctx context.Context, token string) error {
@@ -905,9 +907,9 @@ func (c *Client) RevokeToken(ctx context.Context, token string) error {
 	return err
 }
 
-// ContainApplication ends the tokens of an application of which one was stolen.
+// ContainApplication revokes an application's tokens after a token is stolen.
 //
-// Its key and its certificate stay. Its program needs new tokens afterwards.
+// The application's key and certificate remain valid. Its clients need new tokens afterward.
 //
 // It calls POST /api/v1/incidents/application. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ContainApplication(ctx context.Context, req wire.ApplicationIncident) (wire.IncidentPlan, error) {
@@ -919,9 +921,9 @@ func (c *Client) ContainApplication(ctx context.Context, req wire.ApplicationInc
 	})
 }
 
-// ContainPerson ends what a person who lost a device, or has left, can sign in with.
+// ContainPerson revokes a user's credentials after device loss or offboarding.
 //
-// Ends their sessions, password and everything left open: invitations, approvals, codes for nodes.
+// Revokes the user's sessions and password, and cancels their pending invitations, approvals and join codes.
 //
 // It calls POST /api/v1/incidents/person. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ContainPerson(ctx context.Context, req wire.PersonIncident) (wire.IncidentPlan, error) {
@@ -933,10 +935,11 @@ func (c *Client) ContainPerson(ctx context.Context, req wire.PersonIncident) (wi
 	})
 }
 
-// ContainNode removes a node that somebody else may have controlled.
+// ContainNode removes a compromised node.
 //
-// It is removed for good, if it was not before. All sessions but the one that asks end, and so do open invitations
-// of users and everything with which a node could join. Ask another node: the one in question refuses.
+// Permanently removes the node if it is still a member. Revokes all sessions except the caller's, all pending user
+// invitations, and all join invitations and requests. Send the request to a different node; the affected node
+// rejects it.
 //
 // It calls POST /api/v1/incidents/node. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ContainNode(ctx context.Context, req wire.NodeIncident) (wire.IncidentPlan, error) {
@@ -948,10 +951,10 @@ func (c *Client) ContainNode(ctx context.Context, req wire.NodeIncident) (wire.I
 	})
 }
 
-// ContainRecovered ends who came in by a recovery of access that nobody knows of.
+// ContainRecovered disables a user added by an unauthorized access recovery.
 //
-// In any tenant: the user is disabled, their sessions, what they left open and the tokens of their applications
-// end. An invitation that is not used yet is withdrawn.
+// Works in any tenant. Disables the user and revokes their sessions, pending items and application tokens. If the
+// recovery invitation has not been used yet, it is revoked.
 //
 // It calls POST /api/v1/incidents/recovery. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ContainRecovered(ctx context.Context, req wire.RecoveryIncident) (wire.IncidentPlan, error) {
@@ -963,10 +966,10 @@ func (c *Client) ContainRecovered(ctx context.Context, req wire.RecoveryIncident
 	})
 }
 
-// Login signs a user in with a password.
+// Login signs in with a password.
 //
-// An unknown name, a wrong password, a user without one and a disabled user get the same answer. Tries are limited
-// by address, by user and by both.
+// The response is the same for an unknown user, a wrong password, a user without a password and a disabled user.
+// Attempts are rate limited per address, per user and per combination of both.
 //
 // It calls POST /api/v1/auth/login. It needs no token. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) Login(ctx context.Context, req wire.LoginRequest) (wire.SessionResponse, error) {
@@ -977,9 +980,9 @@ func (c *Client) Login(ctx context.Context, req wire.LoginRequest) (wire.Session
 	})
 }
 
-// SignInWithPasskey signs a user in with a passkey.
+// SignInWithPasskey signs in with a passkey.
 //
-// With confirm the new session replaces that of the request, and must be of the same user.
+// With confirm, the new session replaces the request's session and must belong to the same user.
 //
 // It calls POST /api/v1/auth/passkey. It needs no token. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) SignInWithPasskey(ctx context.Context, req wire.PasskeyAnswer) (wire.SessionResponse, error) {
@@ -990,7 +993,7 @@ func (c *Client) SignInWithPasskey(ctx context.Context, req wire.PasskeyAnswer) 
 	})
 }
 
-// Logout ends the session of the request.
+// Logout signs out of the current session.
 //
 // It calls POST /api/v1/auth/logout. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) Logout(ctx context.Context) error {
@@ -1002,7 +1005,7 @@ func (c *Client) Logout(ctx context.Context) error {
 	return err
 }
 
-// AcceptInvitation makes a user of whoever has an invitation's code.
+// AcceptInvitation accepts an invitation and creates the user.
 //
 // It calls POST /api/v1/auth/invitations/accept. It needs no token. It is not retried if the outcome of an attempt
 // is unknown.
@@ -1025,7 +1028,7 @@ func (c *Client) SignInWays(ctx context.Context) (wire.ProvidersResponse, error)
 	})
 }
 
-// CreateDevice begins the sign-in of a program without a browser (RFC 8628).
+// CreateDevice starts a device login (RFC 8628).
 //
 // It calls POST /api/v1/auth/device. It needs no token. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateDevice(ctx context.Context, req wire.DeviceRequest) (wire.DeviceResponse, error) {
@@ -1036,10 +1039,10 @@ func (c *Client) CreateDevice(ctx context.Context, req wire.DeviceRequest) (wire
 	})
 }
 
-// RedeemDevice gives a program its session once somebody has approved its sign-in.
+// RedeemDevice exchanges an approved device code for a session.
 //
-// Until then the answer is 400 authorization-pending. It is 403 access-denied when somebody denied it, 400 expired
-// when the sign-in is unknown, used or over, and 429 slow-down to a program that asks more often than the interval.
+// Returns 400 authorization-pending until a user decides, 403 access-denied if the login was denied, 400 expired if
+// the code is unknown, used or expired, and 429 slow-down if the client polls faster than the interval.
 //
 // Until the login is approved, the error has CodeDevicePending or a related code.
 //
@@ -1053,7 +1056,7 @@ func (c *Client) RedeemDevice(ctx context.Context, req wire.DeviceTokenRequest) 
 	})
 }
 
-// DecideDevice approves or denies the sign-in that waits under a user code.
+// DecideDevice approves or denies a pending device login.
 //
 // It calls POST /api/v1/auth/device/decide. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DecideDevice(ctx context.Context, req wire.DecideDeviceRequest) (wire.Device, error) {
@@ -1065,7 +1068,7 @@ func (c *Client) DecideDevice(ctx context.Context, req wire.DecideDeviceRequest)
 	})
 }
 
-// Device shows the sign-in that waits under a user code.
+// Device returns the pending device login for a user code.
 //
 // It calls GET /api/v1/device-requests/{code}.
 func (c *Client) Device(ctx context.Context, code string) (wire.Device, error) {
@@ -1077,7 +1080,7 @@ func (c *Client) Device(ctx context.Context, code string) (wire.Device, error) {
 	})
 }
 
-// WhoAmI returns the signed-in user and what they may do.
+// WhoAmI returns the signed-in user and their permissions.
 //
 // It calls GET /api/v1/session.
 func (c *Client) WhoAmI(ctx context.Context) (wire.WhoAmIResponse, error) {
@@ -1111,7 +1114,7 @@ func (c *Client) AllPasskeys(ctx context.Context, p *Page) iter.Seq2[wire.Passke
 	})
 }
 
-// AddPasskey adds a passkey that an authenticator has made.
+// AddPasskey completes passkey registration.
 //
 // It calls POST /api/v1/passkeys. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) AddPasskey(ctx context.Context, req wire.AddPasskeyRequest) (wire.Passkey, error) {
@@ -1123,10 +1126,10 @@ func (c *Client) AddPasskey(ctx context.Context, req wire.AddPasskeyRequest) (wi
 	})
 }
 
-// BeginPasskey begins to make a passkey.
+// BeginPasskey starts passkey registration.
 //
-// The password is needed unless the user has none, or has signed in with a passkey in the last ten minutes. A page
-// calls navigator.credentials.create with the options, and adds the passkey within five minutes.
+// The password is required unless the user has none or signed in with a passkey in the last ten minutes. Pass the
+// options to navigator.credentials.create and complete the registration within five minutes.
 //
 // It calls POST /api/v1/passkeys/begin. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) BeginPasskey(ctx context.Context, req wire.BeginPasskeyRequest) (wire.PasskeyCeremony, error) {
@@ -1140,7 +1143,7 @@ func (c *Client) BeginPasskey(ctx context.Context, req wire.BeginPasskeyRequest)
 
 // RemovePasskey removes one of the user's own passkeys.
 //
-// Other sessions that were made with it end.
+// Other sessions created with the passkey are revoked.
 //
 // It calls DELETE /api/v1/passkeys/{passkey}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RemovePasskey(ctx context.Context, id string) error {
@@ -1152,9 +1155,9 @@ func (c *Client) RemovePasskey(ctx context.Context, id string) error {
 	return err
 }
 
-// RemovePasskeys removes all passkeys of a user who has lost them.
+// RemovePasskeys removes all of a user's passkeys.
 //
-// Sessions that were made with them end.
+// Use this when a user has lost their passkeys. Sessions created with them are revoked.
 //
 // It calls POST /api/v1/users/{user}/remove-passkeys. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RemovePasskeys(ctx context.Context, id string) error {
@@ -1188,7 +1191,7 @@ func (c *Client) AllSessions(ctx context.Context, p *Page) iter.Seq2[wire.Sessio
 	})
 }
 
-// EndSession ends one of the user's own sessions.
+// EndSession revokes one of the user's own sessions.
 //
 // It calls DELETE /api/v1/sessions/{session}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) EndSession(ctx context.Context, id string) error {
@@ -1200,7 +1203,7 @@ func (c *Client) EndSession(ctx context.Context, id string) error {
 	return err
 }
 
-// ChangePassword replaces the user's own password.
+// ChangePassword changes the user's own password.
 //
 // It calls PUT /api/v1/account/password. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangePassword(ctx context.Context, req wire.ChangePasswordRequest) error {
@@ -1213,7 +1216,7 @@ func (c *Client) ChangePassword(ctx context.Context, req wire.ChangePasswordRequ
 	return err
 }
 
-// Roles tells what each role allows.
+// Roles lists the roles and their actions.
 //
 // It calls GET /api/v1/roles.
 func (c *Client) Roles(ctx context.Context) ([]wire.Role, error) {
@@ -1226,7 +1229,7 @@ func (c *Client) Roles(ctx context.Context) ([]wire.Role, error) {
 	return resp.Roles, err
 }
 
-// Users lists the users of the tenant.
+// Users lists the tenant's users.
 //
 // It calls GET /api/v1/users. AllUsers reads the list page by page.
 func (c *Client) Users(ctx context.Context) ([]wire.User, error) {
@@ -1239,7 +1242,7 @@ func (c *Client) Users(ctx context.Context) ([]wire.User, error) {
 	return resp.Users, err
 }
 
-// AllUsers lists the users of the tenant.
+// AllUsers lists the tenant's users.
 //
 // It calls GET /api/v1/users for each page, as the caller iterates.
 func (c *Client) AllUsers(ctx context.Context, p *Page) iter.Seq2[wire.User, error] {
@@ -1248,7 +1251,7 @@ func (c *Client) AllUsers(ctx context.Context, p *Page) iter.Seq2[wire.User, err
 	})
 }
 
-// CreateUser makes a user.
+// CreateUser creates a user.
 //
 // It calls POST /api/v1/users. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateUser(ctx context.Context, req wire.CreateUserRequest) (wire.User, error) {
@@ -1260,7 +1263,7 @@ func (c *Client) CreateUser(ctx context.Context, req wire.CreateUserRequest) (wi
 	})
 }
 
-// User shows a user.
+// User returns a user.
 //
 // It calls GET /api/v1/users/{user}.
 func (c *Client) User(ctx context.Context, id string) (wire.User, error) {
@@ -1274,8 +1277,8 @@ func (c *Client) User(ctx context.Context, id string) (wire.User, error) {
 
 // DeleteUser deletes a user and their sessions.
 //
-// You cannot delete yourself, and the last owner of a tenant stays. Only who may give a role changes a user who has
-// it.
+// You cannot delete yourself or a tenant's last owner. The caller must be allowed to assign every role that the
+// user has.
 //
 // It calls DELETE /api/v1/users/{user}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DeleteUser(ctx context.Context, id string) error {
@@ -1289,7 +1292,7 @@ func (c *Client) DeleteUser(ctx context.Context, id string) error {
 
 // SetUserRoles replaces a user's roles.
 //
-// The caller must be allowed to give every role that the user has or gets.
+// The caller must be allowed to assign all of the user's current and new roles.
 //
 // It calls PUT /api/v1/users/{user}/roles.
 func (c *Client) SetUserRoles(ctx context.Context, id string, req wire.RolesRequest) (wire.User, error) {
@@ -1302,7 +1305,7 @@ func (c *Client) SetUserRoles(ctx context.Context, id string, req wire.RolesRequ
 	})
 }
 
-// DisableUser disables a user and ends their sessions.
+// DisableUser disables a user and revokes their sessions.
 //
 // It calls POST /api/v1/users/{user}/disable.
 func (c *Client) DisableUser(ctx context.Context, id string) (wire.User, error) {
@@ -1326,7 +1329,7 @@ func (c *Client) EnableUser(ctx context.Context, id string) (wire.User, error) {
 	})
 }
 
-// ResetPassword sets another user's password and ends their sessions.
+// ResetPassword resets another user's password and revokes their sessions.
 //
 // It calls POST /api/v1/users/{user}/password.
 func (c *Client) ResetPassword(ctx context.Context, id string, req wire.PasswordRequest) error {
@@ -1340,7 +1343,7 @@ func (c *Client) ResetPassword(ctx context.Context, id string, req wire.Password
 	return err
 }
 
-// EndUserSessions ends all sessions of a user.
+// EndUserSessions revokes all of a user's sessions.
 //
 // It calls POST /api/v1/users/{user}/end-sessions.
 func (c *Client) EndUserSessions(ctx context.Context, id string) error {
@@ -1353,7 +1356,7 @@ func (c *Client) EndUserSessions(ctx context.Context, id string) error {
 	return err
 }
 
-// Invitations lists the invitations that can still be accepted.
+// Invitations lists pending user invitations.
 //
 // It calls GET /api/v1/invitations. AllInvitations reads the list page by page.
 func (c *Client) Invitations(ctx context.Context) ([]wire.Invitation, error) {
@@ -1366,7 +1369,7 @@ func (c *Client) Invitations(ctx context.Context) ([]wire.Invitation, error) {
 	return resp.Invitations, err
 }
 
-// AllInvitations lists the invitations that can still be accepted.
+// AllInvitations lists pending user invitations.
 //
 // It calls GET /api/v1/invitations for each page, as the caller iterates.
 func (c *Client) AllInvitations(ctx context.Context, p *Page) iter.Seq2[wire.Invitation, error] {
@@ -1375,7 +1378,7 @@ func (c *Client) AllInvitations(ctx context.Context, p *Page) iter.Seq2[wire.Inv
 	})
 }
 
-// CreateInvitation invites somebody to become a user.
+// CreateInvitation creates a user invitation.
 //
 // It calls POST /api/v1/invitations. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateInvitation(ctx context.Context, req wire.CreateInvitationRequest) (wire.InvitationResponse, error) {
@@ -1387,7 +1390,7 @@ func (c *Client) CreateInvitation(ctx context.Context, req wire.CreateInvitation
 	})
 }
 
-// DropInvitation withdraws an invitation.
+// DropInvitation revokes a user invitation.
 //
 // It calls DELETE /api/v1/invitations/{invitation}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DropInvitation(ctx context.Context, id string) error {
@@ -1399,7 +1402,7 @@ func (c *Client) DropInvitation(ctx context.Context, id string) error {
 	return err
 }
 
-// Context shows a context, and what follows from its layers.
+// Context returns a context and the requirements derived from its classification.
 //
 // It calls GET /api/v1/contexts/{context}.
 func (c *Client) Context(ctx context.Context, name string) (wire.ContextDetail, error) {
@@ -1411,10 +1414,10 @@ func (c *Client) Context(ctx context.Context, name string) (wire.ContextDetail, 
 	})
 }
 
-// ChangeContext replaces what a context is.
+// ChangeContext replaces a context's configuration.
 //
-// Algorithm and format stay when they are left out; everything else that is left out is emptied. A new algorithm or
-// format makes a new key version; what older versions protected stays readable.
+// An omitted algorithm or format is unchanged; every other omitted member is cleared. Changing the algorithm or
+// format creates a new key version. Data encrypted under older versions remains decryptable.
 //
 // It calls PUT /api/v1/contexts/{context}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangeContext(ctx context.Context, name string, req wire.ChangeContextRequest) (wire.ContextDetail, error) {
@@ -1426,10 +1429,10 @@ func (c *Client) ChangeContext(ctx context.Context, name string, req wire.Change
 	})
 }
 
-// DeleteContext deletes a context that is empty.
+// DeleteContext deletes an empty context.
 //
-// Empty means that every version of its key is destroyed, that it has no key object and that no application may use
-// it.
+// A context is empty when all of its key versions are destroyed, it has no named keys, and no application has a
+// grant for it.
 //
 // It calls DELETE /api/v1/contexts/{context}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DeleteContext(ctx context.Context, name string) error {
@@ -1441,7 +1444,7 @@ func (c *Client) DeleteContext(ctx context.Context, name string) error {
 	return err
 }
 
-// DisableContext makes a context serve nothing until it is enabled.
+// DisableContext disables a context.
 //
 // It calls POST /api/v1/contexts/{context}/disable. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DisableContext(ctx context.Context, name string) (wire.ContextDetail, error) {
@@ -1452,7 +1455,7 @@ func (c *Client) DisableContext(ctx context.Context, name string) (wire.ContextD
 	})
 }
 
-// EnableContext makes a disabled context serve again.
+// EnableContext enables a disabled context.
 //
 // It calls POST /api/v1/contexts/{context}/enable. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) EnableContext(ctx context.Context, name string) (wire.ContextDetail, error) {
@@ -1463,7 +1466,7 @@ func (c *Client) EnableContext(ctx context.Context, name string) (wire.ContextDe
 	})
 }
 
-// ExplainContext tells what layers resolve to, without making a context.
+// ExplainContext resolves a data classification without creating a context.
 //
 // It calls POST /api/v1/context-explanations.
 func (c *Client) ExplainContext(ctx context.Context, layers wire.Layers) (wire.ExplainResponse, error) {
@@ -1498,9 +1501,10 @@ func (c *Client) AllPolicies(ctx context.Context, p *Page) iter.Seq2[wire.Policy
 	})
 }
 
-// CreatePolicy makes a policy.
+// CreatePolicy creates a policy.
 //
-// The expression is CEL: true lets an operation pass. It is compiled and its types are checked before it is saved.
+// The expression is written in CEL and must evaluate to true to allow an operation. It is compiled and type-checked
+// before it is saved.
 //
 // It calls POST /api/v1/policies. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreatePolicy(ctx context.Context, req wire.CreatePolicyRequest) (wire.Policy, error) {
@@ -1512,11 +1516,11 @@ func (c *Client) CreatePolicy(ctx context.Context, req wire.CreatePolicyRequest)
 	})
 }
 
-// ReplayPolicy tries a policy on calls that the audit logs have.
+// ReplayPolicy replays audited requests against a draft policy.
 //
-// Says which calls that succeeded would not have met the policy, and how many cannot be judged, since nothing has
-// an input any more that it reads. What the log does not tell, such as the team of an application, is taken as it
-// is today. An answer takes some seconds and goes on with after, the newest calls first.
+// Reports which successful requests would have violated the policy, and how many cannot be evaluated because an
+// input is no longer available. Attributes missing from the audit log, such as an application's team, use their
+// current values. Each request runs for a few seconds, newest records first; pass after to continue.
 //
 // To continue, pass Next as After, and merge the responses with Add.
 //
@@ -1531,10 +1535,10 @@ func (c *Client) ReplayPolicy(ctx context.Context, req wire.PolicyReplayRequest)
 	})
 }
 
-// TestPolicy explains what policies would make of an operation.
+// TestPolicy evaluates policies for a hypothetical operation.
 //
-// Nothing is protected or processed. The decisions are those that the operation itself would meet; of a rewrap they
-// are those of the half that protects.
+// No cryptographic operation is performed. The decisions are the same as for a real request. For a rewrap, they
+// cover the encryption step.
 //
 // It calls POST /api/v1/policies/test.
 func (c *Client) TestPolicy(ctx context.Context, req wire.PolicyTestRequest) (wire.PolicyTestResponse, error) {
@@ -1547,7 +1551,7 @@ func (c *Client) TestPolicy(ctx context.Context, req wire.PolicyTestRequest) (wi
 	})
 }
 
-// Policy shows a policy.
+// Policy returns a policy.
 //
 // It calls GET /api/v1/policies/{policy}.
 func (c *Client) Policy(ctx context.Context, name string) (wire.Policy, error) {
@@ -1584,7 +1588,7 @@ func (c *Client) DeletePolicy(ctx context.Context, name string) error {
 	return err
 }
 
-// PolicyDefaults lists policies to begin with.
+// PolicyDefaults lists the built-in policy templates.
 //
 // It calls GET /api/v1/policy-defaults.
 func (c *Client) PolicyDefaults(ctx context.Context) ([]wire.Policy, error) {
@@ -1597,7 +1601,7 @@ func (c *Client) PolicyDefaults(ctx context.Context) ([]wire.Policy, error) {
 	return resp.Policies, err
 }
 
-// ContextVersions lists the versions of a context's key.
+// ContextVersions lists a context's key versions.
 //
 // It calls GET /api/v1/contexts/{context}/versions. AllContextVersions reads the list page by page.
 func (c *Client) ContextVersions(ctx context.Context, name string) ([]wire.Version, error) {
@@ -1610,7 +1614,7 @@ func (c *Client) ContextVersions(ctx context.Context, name string) ([]wire.Versi
 	return resp.Versions, err
 }
 
-// AllContextVersions lists the versions of a context's key.
+// AllContextVersions lists a context's key versions.
 //
 // It calls GET /api/v1/contexts/{context}/versions for each page, as the caller iterates.
 func (c *Client) AllContextVersions(ctx context.Context, name string, p *Page) iter.Seq2[wire.Version, error] {
@@ -1619,7 +1623,7 @@ func (c *Client) AllContextVersions(ctx context.Context, name string, p *Page) i
 	})
 }
 
-// KeyVersions lists the versions of a key with their use.
+// KeyVersions lists a named key's versions and their usage.
 //
 // It calls GET /api/v1/keys/{key}/versions. AllKeyVersions reads the list page by page.
 func (c *Client) KeyVersions(ctx context.Context, name string) ([]wire.Version, error) {
@@ -1632,7 +1636,7 @@ func (c *Client) KeyVersions(ctx context.Context, name string) ([]wire.Version, 
 	return resp.Versions, err
 }
 
-// AllKeyVersions lists the versions of a key with their use.
+// AllKeyVersions lists a named key's versions and their usage.
 //
 // It calls GET /api/v1/keys/{key}/versions for each page, as the caller iterates.
 func (c *Client) AllKeyVersions(ctx context.Context, name string, p *Page) iter.Seq2[wire.Version, error] {
@@ -1641,9 +1645,9 @@ func (c *Client) AllKeyVersions(ctx context.Context, name string, p *Page) iter.
 	})
 }
 
-// Version shows a key version by its id.
+// Version returns a key version by ID.
 //
-// Ciphertexts and audit records name the id.
+// The ID appears in ciphertexts and audit records.
 //
 // It calls GET /api/v1/key-versions/{version}.
 func (c *Client) Version(ctx context.Context, keyID string) (wire.Version, error) {
@@ -1655,7 +1659,7 @@ func (c *Client) Version(ctx context.Context, keyID string) (wire.Version, error
 	})
 }
 
-// SuspendVersion stops every use of a version until it is resumed.
+// SuspendVersion suspends a key version, blocking all use.
 //
 // It calls POST /api/v1/key-versions/{version}/suspend. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) SuspendVersion(ctx context.Context, keyID string, reason string) (wire.Version, error) {
@@ -1667,9 +1671,10 @@ func (c *Client) SuspendVersion(ctx context.Context, keyID string, reason string
 	})
 }
 
-// ResumeVersion ends a suspension.
+// ResumeVersion resumes a suspended key version.
 //
-// The version is active again if its context or key still protects with it, and deactivated otherwise.
+// The version becomes active if it is still the current version of its context or named key, and deactivated
+// otherwise.
 //
 // It calls POST /api/v1/key-versions/{version}/resume. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ResumeVersion(ctx context.Context, keyID string, reason string) (wire.Version, error) {
@@ -1681,10 +1686,10 @@ func (c *Client) ResumeVersion(ctx context.Context, keyID string, reason string)
 	})
 }
 
-// DeactivateVersion ends the protection with a version.
+// DeactivateVersion deactivates a key version.
 //
-// What it protected can still be processed. A context or key whose active version it was protects nothing until it
-// is rotated.
+// The version can still decrypt and verify. If it was the active version, its context or named key cannot protect
+// new data until it is rotated.
 //
 // It calls POST /api/v1/key-versions/{version}/deactivate. It is not retried if the outcome of an attempt is
 // unknown.
@@ -1697,9 +1702,10 @@ func (c *Client) DeactivateVersion(ctx context.Context, keyID string, reason str
 	})
 }
 
-// CompromiseVersion marks a version as known to others, for good.
+// CompromiseVersion permanently marks a key version as compromised.
 //
-// It protects nothing any more, and processes only for applications whose grant says so.
+// The version can no longer protect data. It decrypts and verifies only for applications whose grant allows
+// compromised keys.
 //
 // It calls POST /api/v1/key-versions/{version}/compromise. It is not retried if the outcome of an attempt is
 // unknown.
@@ -1712,10 +1718,10 @@ func (c *Client) CompromiseVersion(ctx context.Context, keyID string, reason str
 	})
 }
 
-// DestroyVersion has a version destroyed when its waiting period is over.
+// DestroyVersion schedules the destruction of a key version.
 //
-// Until then it is not used any more, and cancel-destroy takes it back. The version must be deactivated or
-// compromised.
+// The version must be deactivated or compromised. It cannot be used during the waiting period, and cancel-destroy
+// cancels the destruction.
 //
 // It calls POST /api/v1/key-versions/{version}/destroy. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DestroyVersion(ctx context.Context, keyID string, req wire.DestroyRequest) (Changed[wire.DestroyResponse], error) {
@@ -1727,7 +1733,7 @@ func (c *Client) DestroyVersion(ctx context.Context, keyID string, req wire.Dest
 	})
 }
 
-// CancelDestruction takes back the destruction of a version that still waits.
+// CancelDestruction cancels the scheduled destruction of a key version.
 //
 // It calls POST /api/v1/key-versions/{version}/cancel-destroy. It is not retried if the outcome of an attempt is
 // unknown.
@@ -1740,9 +1746,9 @@ func (c *Client) CancelDestruction(ctx context.Context, keyID string, reason str
 	})
 }
 
-// SetContextMinimum closes the versions of a context's key with lower numbers.
+// SetContextMinimum sets a context's minimum key version.
 //
-// They process nothing until the minimum is lowered again.
+// Versions below the minimum cannot be used until the minimum is lowered.
 //
 // It calls PUT /api/v1/contexts/{context}/minimum-version.
 func (c *Client) SetContextMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {
@@ -1755,9 +1761,9 @@ func (c *Client) SetContextMinimum(ctx context.Context, name string, version uin
 	})
 }
 
-// SetKeyMinimum closes the versions of a key with lower numbers.
+// SetKeyMinimum sets a named key's minimum version.
 //
-// They process nothing until the minimum is lowered again.
+// Versions below the minimum cannot be used until the minimum is lowered.
 //
 // It calls PUT /api/v1/keys/{key}/minimum-version.
 func (c *Client) SetKeyMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {
@@ -1770,7 +1776,7 @@ func (c *Client) SetKeyMinimum(ctx context.Context, name string, version uint32)
 	})
 }
 
-// SetKeyRotation sets at which age a key is rotated by itself.
+// SetKeyRotation sets a named key's automatic rotation period.
 //
 // It calls PUT /api/v1/keys/{key}/rotation.
 func (c *Client) SetKeyRotation(ctx context.Context, name string, days int) (wire.KeyRotation, error) {
@@ -1783,7 +1789,7 @@ func (c *Client) SetKeyRotation(ctx context.Context, name string, days int) (wir
 	})
 }
 
-// Settings shows what the owner of the subject's tenant decided.
+// Settings returns the tenant's settings.
 //
 // It calls GET /api/v1/settings.
 func (c *Client) Settings(ctx context.Context) (wire.Settings, error) {
@@ -1795,10 +1801,10 @@ func (c *Client) Settings(ctx context.Context) (wire.Settings, error) {
 	})
 }
 
-// ChangeSettings replaces the settings of the subject's tenant.
+// ChangeSettings replaces the tenant's settings.
 //
-// The revision is that of the settings the change is based on. A rate of 0 a second is no bound. Acts that are not
-// listed need no approval.
+// Set revision to the revision that the change is based on. A rate of 0 means no limit. Operations that are not
+// listed require no approval.
 //
 // It calls PUT /api/v1/settings. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangeSettings(ctx context.Context, req wire.ChangeSettingsRequest) (Changed[wire.Settings], error) {
@@ -1810,7 +1816,7 @@ func (c *Client) ChangeSettings(ctx context.Context, req wire.ChangeSettingsRequ
 	})
 }
 
-// Approvals lists the acts that wait for approval, and what became of others.
+// Approvals lists pending and completed approval requests.
 //
 // It calls GET /api/v1/approvals. AllApprovals reads the list page by page.
 func (c *Client) Approvals(ctx context.Context) ([]wire.Approval, error) {
@@ -1823,7 +1829,7 @@ func (c *Client) Approvals(ctx context.Context) ([]wire.Approval, error) {
 	return resp.Approvals, err
 }
 
-// AllApprovals lists the acts that wait for approval, and what became of others.
+// AllApprovals lists pending and completed approval requests.
 //
 // It calls GET /api/v1/approvals for each page, as the caller iterates.
 func (c *Client) AllApprovals(ctx context.Context, p *Page) iter.Seq2[wire.Approval, error] {
@@ -1832,7 +1838,7 @@ func (c *Client) AllApprovals(ctx context.Context, p *Page) iter.Seq2[wire.Appro
 	})
 }
 
-// Approval shows one request for approval.
+// Approval returns an approval request.
 //
 // It calls GET /api/v1/approvals/{approval}.
 func (c *Client) Approval(ctx context.Context, id string) (wire.Approval, error) {
@@ -1844,7 +1850,7 @@ func (c *Client) Approval(ctx context.Context, id string) (wire.Approval, error)
 	})
 }
 
-// CancelApproval withdraws a request of the subject itself.
+// CancelApproval cancels the caller's own approval request.
 //
 // It calls POST /api/v1/approvals/{approval}/cancel. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CancelApproval(ctx context.Context, id string) (wire.Approval, error) {
@@ -1855,7 +1861,7 @@ func (c *Client) CancelApproval(ctx context.Context, id string) (wire.Approval, 
 	})
 }
 
-// Cluster shows the cluster and each of its nodes.
+// Cluster returns the status of the cluster and its nodes.
 //
 // It calls GET /api/v1/cluster.
 func (c *Client) Cluster(ctx context.Context) (wire.Cluster, error) {
@@ -1867,9 +1873,10 @@ func (c *Client) Cluster(ctx context.Context) (wire.Cluster, error) {
 	})
 }
 
-// InviteMember makes a code with which one node may ask to join.
+// InviteMember creates a single-use invitation for a node to join.
 //
-// The new node asks with it, on the cluster port, and an operator approves it by its fingerprint.
+// The new node presents the code on the cluster port. An operator then verifies its fingerprint and approves the
+// join.
 //
 // It calls POST /api/v1/cluster/invitations. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) InviteMember(ctx context.Context, req wire.InviteMemberRequest) (wire.InvitedMember, error) {
@@ -1881,7 +1888,7 @@ func (c *Client) InviteMember(ctx context.Context, req wire.InviteMemberRequest)
 	})
 }
 
-// JoinInvitations lists the invitations to join that can still be used.
+// JoinInvitations lists pending join invitations.
 //
 // It calls GET /api/v1/cluster/invitations. AllJoinInvitations reads the list page by page.
 func (c *Client) JoinInvitations(ctx context.Context) ([]wire.JoinInvitation, error) {
@@ -1894,7 +1901,7 @@ func (c *Client) JoinInvitations(ctx context.Context) ([]wire.JoinInvitation, er
 	return resp.Invitations, err
 }
 
-// AllJoinInvitations lists the invitations to join that can still be used.
+// AllJoinInvitations lists pending join invitations.
 //
 // It calls GET /api/v1/cluster/invitations for each page, as the caller iterates.
 func (c *Client) AllJoinInvitations(ctx context.Context, p *Page) iter.Seq2[wire.JoinInvitation, error] {
@@ -1903,7 +1910,7 @@ func (c *Client) AllJoinInvitations(ctx context.Context, p *Page) iter.Seq2[wire
 	})
 }
 
-// DropJoinInvitation takes an invitation to join back.
+// DropJoinInvitation revokes a join invitation.
 //
 // It calls DELETE /api/v1/cluster/invitations/{invitation}. It is not retried if the outcome of an attempt is
 // unknown.
@@ -1916,7 +1923,7 @@ func (c *Client) DropJoinInvitation(ctx context.Context, id string) error {
 	return err
 }
 
-// Joins lists the nodes that asked to join.
+// Joins lists join requests.
 //
 // It calls GET /api/v1/cluster/joins. AllJoins reads the list page by page.
 func (c *Client) Joins(ctx context.Context) ([]wire.Join, error) {
@@ -1929,7 +1936,7 @@ func (c *Client) Joins(ctx context.Context) ([]wire.Join, error) {
 	return resp.Joins, err
 }
 
-// AllJoins lists the nodes that asked to join.
+// AllJoins lists join requests.
 //
 // It calls GET /api/v1/cluster/joins for each page, as the caller iterates.
 func (c *Client) AllJoins(ctx context.Context, p *Page) iter.Seq2[wire.Join, error] {
@@ -1938,11 +1945,11 @@ func (c *Client) AllJoins(ctx context.Context, p *Page) iter.Seq2[wire.Join, err
 	})
 }
 
-// ApproveJoin lets a node join.
+// ApproveJoin approves a join request.
 //
-// The fingerprint is the one that the node itself shows, or at least its first 16 hexadecimal digits. With the
-// method wrap a token of the cluster wraps its keys for the token of the node; otherwise that must have them
-// already.
+// Supply the fingerprint that the joining node displays, or at least its first 16 hexadecimal digits. With the wrap
+// method, a member's HSM wraps the cluster keys for the new node's HSM. With any other method, the new node's HSM
+// must already hold the keys.
 //
 // It calls POST /api/v1/cluster/joins/{join}/approve. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ApproveJoin(ctx context.Context, id string, fingerprint string) (wire.Join, error) {
@@ -1954,7 +1961,7 @@ func (c *Client) ApproveJoin(ctx context.Context, id string, fingerprint string)
 	})
 }
 
-// DenyJoin refuses a node.
+// DenyJoin denies a join request.
 //
 // It calls POST /api/v1/cluster/joins/{join}/deny. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DenyJoin(ctx context.Context, id string) (wire.Join, error) {
@@ -1965,10 +1972,10 @@ func (c *Client) DenyJoin(ctx context.Context, id string) (wire.Join, error) {
 	})
 }
 
-// RemoveMember removes a node for good.
+// RemoveMember permanently removes a node.
 //
-// It is refused for the last node, and, unless it is forced, when the rest could not write then. A removed node
-// comes back only as a new one.
+// The last node cannot be removed. Without force, the request is also rejected if the remaining nodes would lose
+// quorum. A removed node can rejoin only as a new node.
 //
 // It calls DELETE /api/v1/cluster/members/{member}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RemoveMember(ctx context.Context, id string, req wire.RemoveMemberRequest) (wire.ClusterMember, error) {
@@ -1996,7 +2003,7 @@ func (c *Client) ConfirmClock(ctx context.Context) error {
 	return err
 }
 
-// TransferLeadership has another node lead.
+// TransferLeadership transfers leadership to another node.
 //
 // It calls POST /api/v1/cluster/transfer. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) TransferLeadership(ctx context.Context, to string) error {
@@ -2009,9 +2016,10 @@ func (c *Client) TransferLeadership(ctx context.Context, to string) error {
 	return err
 }
 
-// Seal has nodes log out of their tokens and forget every key.
+// Seal seals nodes by logging out of their HSMs and zeroizing all keys in memory.
 //
-// The node that answers, another one, or all at once. It needs no approval. Each is unsealed on its own machine.
+// Seals the responding node, another node or all nodes. No approval is required. Each node must then be unsealed on
+// its own host.
 //
 // It calls POST /api/v1/cluster/seal. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) Seal(ctx context.Context, req wire.SealRequest) ([]wire.SealedNode, error) {
@@ -2039,11 +2047,11 @@ func (c *Client) ShutdownCluster(ctx context.Context) ([]wire.StoppedNode, error
 	return resp.Nodes, err
 }
 
-// UpgradeNode has a node restart into the program that is installed on its machine.
+// UpgradeNode restarts a node into the version installed on its host.
 //
-// The node that answers, or another one. It hands over the lead and answers the requests that run, then restarts.
-// It is refused with 503 while no node may fail, and with 409 when the installed program cannot take over. When
-// that program runs already nothing happens, and from is equal to to.
+// Applies to the responding node or another node. The node transfers leadership, finishes in-flight requests and
+// restarts. Returns 503 if the cluster cannot tolerate losing a node, and 409 if the installed version cannot take
+// over. If the installed version is already running, nothing happens and from equals to.
 //
 // It calls POST /api/v1/cluster/upgrade. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) UpgradeNode(ctx context.Context, req wire.UpgradeNodeRequest) (wire.UpgradedNode, error) {
@@ -2055,7 +2063,7 @@ func (c *Client) UpgradeNode(ctx context.Context, req wire.UpgradeNodeRequest) (
 	})
 }
 
-// ClusterDigest compares the states of the nodes.
+// ClusterDigest compares the state digests of all nodes.
 //
 // It calls GET /api/v1/cluster/digest.
 func (c *Client) ClusterDigest(ctx context.Context) (wire.ClusterDigest, error) {
@@ -2067,9 +2075,9 @@ func (c *Client) ClusterDigest(ctx context.Context) (wire.ClusterDigest, error) 
 	})
 }
 
-// FinaliseVersion lets the cluster write commands of a version.
+// FinaliseVersion finalizes a cluster protocol version.
 //
-// All nodes must know it. There is no way back to a program that does not.
+// All nodes must support the version. Afterward, nodes cannot be rolled back to a release that does not support it.
 //
 // It calls POST /api/v1/cluster/finalise. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) FinaliseVersion(ctx context.Context, version uint32) (uint32, error) {
@@ -2082,10 +2090,10 @@ func (c *Client) FinaliseVersion(ctx context.Context, version uint32) (uint32, e
 	return resp.CommandVersion, err
 }
 
-// RotateCA makes a new CA for the certificates of the API, or has the nodes use it.
+// RotateCA creates or activates a new CA for API certificates.
 //
-// The first call makes it, and the nodes go on showing certificates of the one before. When every program trusts
-// both, a second call, with use, has the nodes show certificates of the new one.
+// The first request creates the CA, while nodes keep serving certificates from the previous one. Once all clients
+// trust both CAs, send a second request with use to switch the nodes to the new CA.
 //
 // It calls POST /api/v1/cluster/ca. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RotateCA(ctx context.Context, req wire.RotateCARequest) (wire.RotateCAResponse, error) {
@@ -2097,7 +2105,7 @@ func (c *Client) RotateCA(ctx context.Context, req wire.RotateCARequest) (wire.R
 	})
 }
 
-// MasterKeys lists the generations of the master key, who has them and what needs them.
+// MasterKeys lists master key generations, the nodes that hold them and their dependents.
 //
 // It calls GET /api/v1/cluster/master-keys.
 func (c *Client) MasterKeys(ctx context.Context) (wire.MasterKeys, error) {
@@ -2109,10 +2117,11 @@ func (c *Client) MasterKeys(ctx context.Context) (wire.MasterKeys, error) {
 	})
 }
 
-// RotateMasterKey begins a new master key.
+// RotateMasterKey starts a master key rotation.
 //
-// The token of the node that is asked makes it, every other node's token gets it, and it is active when all have
-// it: the list tells. Keys that exist stay as they are, under the master key before.
+// The responding node's HSM generates the key, which is then copied to every other node's HSM. It becomes active
+// once all nodes hold it; list the master keys to follow progress. Existing keys remain under the previous master
+// key.
 //
 // It calls POST /api/v1/cluster/master-keys. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RotateMasterKey(ctx context.Context, req wire.RotateMasterKeyRequest) (wire.MasterKeys, error) {
@@ -2138,11 +2147,11 @@ func (c *Client) CancelRotation(ctx context.Context) (wire.MasterKeys, error) {
 	})
 }
 
-// RetireMasterKey has every node delete a master key from its token that nothing needs.
+// RetireMasterKey deletes an unused master key generation from every HSM.
 //
-// It is refused for the first master key and the active one, while any record needs the generation, and while there
-// are backups that only it opens. Where there are two operators the first one only asks for it, and another one
-// sends the same request within a day.
+// The request is rejected for the first and the active generation, while any record depends on the generation, and
+// while any backup requires it. If there are at least two operators, the first request is only recorded, and a
+// second operator must send the same request within one day.
 //
 // It calls DELETE /api/v1/cluster/master-keys/{generation}. It is not retried if the outcome of an attempt is
 // unknown.
@@ -2155,7 +2164,7 @@ func (c *Client) RetireMasterKey(ctx context.Context, generation string, req wir
 	})
 }
 
-// Backups lists the backups in the targets of the node, and the newest runs.
+// Backups lists the backups in the node's targets and recent backup runs.
 //
 // It calls GET /api/v1/backups.
 func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
@@ -2167,9 +2176,9 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 	})
 }
 
-// CreateBackup writes the replicated state to a target.
+// CreateBackup backs up the replicated state to a target.
 //
-// It takes as long as the state is large. There is one backup, rehearsal or restore at a time on a node.
+// The duration depends on the size of the state. A node runs only one backup, rehearsal or restore at a time.
 //
 // Its duration grows with the state: Config.Timeout must allow for that.
 //
@@ -2183,7 +2192,7 @@ func (c *Client) CreateBackup(ctx context.Context, req wire.CreateBackupRequest)
 	})
 }
 
-// RehearseBackup reads a backup as a restore does, and changes nothing.
+// RehearseBackup rehearses a restore without changing anything.
 //
 // It calls POST /api/v1/backups/{backup}/rehearse. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RehearseBackup(ctx context.Context, id string, req wire.RehearseBackupRequest) (wire.BackupReport, error) {
@@ -2195,10 +2204,10 @@ func (c *Client) RehearseBackup(ctx context.Context, id string, req wire.Rehears
 	})
 }
 
-// RestoreBackup puts the state of a backup in the place of the present one.
+// RestoreBackup replaces the replicated state with a backup.
 //
-// Only the node that leads does it. The whole backup is read and proved before anything changes, and a state that
-// holds tenants is backed up to the same target first. All sessions and access tokens end.
+// Only the leader can restore. The whole backup is verified before anything changes. If the current state has
+// tenants, it is first backed up to the same target. All sessions and access tokens are revoked.
 //
 // It calls POST /api/v1/backups/{backup}/restore. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RestoreBackup(ctx context.Context, id string, req wire.RestoreBackupRequest) (wire.BackupReport, error) {
@@ -2210,7 +2219,7 @@ func (c *Client) RestoreBackup(ctx context.Context, id string, req wire.RestoreB
 	})
 }
 
-// BackupSchedule shows when backups are made by themselves.
+// BackupSchedule returns the backup schedule.
 //
 // It calls GET /api/v1/backup-schedule.
 func (c *Client) BackupSchedule(ctx context.Context) (wire.BackupSchedule, error) {
@@ -2222,9 +2231,9 @@ func (c *Client) BackupSchedule(ctx context.Context) (wire.BackupSchedule, error
 	})
 }
 
-// SetBackupSchedule says when backups are made by themselves, and which are kept.
+// SetBackupSchedule sets the backup schedule and retention.
 //
-// The revision is the one that was seen; the new schedule has the next.
+// Send the revision that the change is based on. The new schedule has the next revision.
 //
 // It calls PUT /api/v1/backup-schedule. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) SetBackupSchedule(ctx context.Context, req wire.BackupSchedule) (wire.BackupSchedule, error) {
@@ -2236,10 +2245,10 @@ func (c *Client) SetBackupSchedule(ctx context.Context, req wire.BackupSchedule)
 	})
 }
 
-// CheckFirstRun tries the answers of a first run and keeps nothing.
+// CheckFirstRun validates the setup answers without applying them.
 //
-// The token is logged in to once, ports are opened for a moment, and a file is written to each place for backups
-// and removed.
+// The node logs in to the HSM once, briefly binds its ports, and writes and deletes a test file in each backup
+// target.
 //
 // It calls POST /api/v1/setup/check. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CheckFirstRun(ctx context.Context, req wire.FirstRun) (wire.FirstRunCheck, error) {
@@ -2251,7 +2260,7 @@ func (c *Client) CheckFirstRun(ctx context.Context, req wire.FirstRun) (wire.Fir
 	})
 }
 
-// SetupPlace tells about the machine, for those who are asked about it.
+// SetupPlace returns host information for the setup questions.
 //
 // It calls GET /api/v1/setup.
 func (c *Client) SetupPlace(ctx context.Context) (wire.SetupPlace, error) {
@@ -2263,10 +2272,10 @@ func (c *Client) SetupPlace(ctx context.Context) (wire.SetupPlace, error) {
 	})
 }
 
-// FirstRun makes the first node of a cluster.
+// FirstRun sets up the first node of a new cluster.
 //
-// Until it is confirmed nothing is kept: the same answers give the same record, and others begin again. It can take
-// minutes, as some tokens are slow to make keys.
+// The setup is provisional until it is confirmed. Repeating the same answers returns the same record, and different
+// answers restart the setup. The request can take minutes, because some HSMs generate keys slowly.
 //
 // It calls POST /api/v1/setup. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) FirstRun(ctx context.Context, req wire.FirstRun) (wire.FirstRunRecord, error) {
@@ -2278,7 +2287,7 @@ func (c *Client) FirstRun(ctx context.Context, req wire.FirstRun) (wire.FirstRun
 	})
 }
 
-// ConfirmFirstRun says that the record was kept; then the node serves.
+// ConfirmFirstRun confirms that the setup record was saved and starts the node.
 //
 // It calls POST /api/v1/setup/confirm. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ConfirmFirstRun(ctx context.Context, node string) error {
@@ -2291,10 +2300,10 @@ func (c *Client) ConfirmFirstRun(ctx context.Context, node string) error {
 	return err
 }
 
-// JoinCluster makes the node one of a cluster that there is.
+// JoinCluster joins the node to an existing cluster.
 //
-// The first call begins. Each further one with the same invitation says how far it has come; an operator of the
-// cluster compares the fingerprint and approves. When the node has joined it opens its API.
+// The first request starts the join, and repeating it with the same invitation reports progress. A cluster operator
+// must verify the fingerprint and approve the join. The node then starts its API.
 //
 // It calls POST /api/v1/setup/join.
 func (c *Client) JoinCluster(ctx context.Context, req wire.JoinCluster) (wire.JoinProgress, error) {
@@ -2307,9 +2316,9 @@ func (c *Client) JoinCluster(ctx context.Context, req wire.JoinCluster) (wire.Jo
 	})
 }
 
-// Unseal opens the token; then the node serves.
+// Unseal logs in to the HSM and starts the node.
 //
-// A token allows few wrong PINs in a row and then locks, so a refused one is never tried again.
+// A rejected PIN is never retried, because an HSM locks after a few consecutive wrong PINs.
 //
 // It calls POST /api/v1/unseal. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) Unseal(ctx context.Context, req wire.UnsealRequest) error {

@@ -7,11 +7,11 @@ type EncryptRequest struct {
 	// May be empty, but must be present.
 	Plaintext []byte `json:"plaintext"`
 	Context   string `json:"context"`
-	// Authenticated with the ciphertext and not kept in it; decryption needs the same.
+	// Authenticated but not stored in the ciphertext. Decryption requires the same value.
 	AssociatedData []byte `json:"associated_data,omitempty"`
-	// What the data is for (at_rest, in_transit, in_use or streaming), which may choose another algorithm.
+	// How the data is used (at_rest, in_transit, in_use or streaming). May select a different algorithm.
 	Usage string `json:"usage,omitempty"`
-	// To be used instead of the context's own, if its policy allows it.
+	// Overrides the context's algorithm, if its policy allows.
 	Algorithm string `json:"algorithm,omitempty"`
 }
 
@@ -19,7 +19,7 @@ type EncryptRequest struct {
 type EncryptResponse struct {
 	Ciphertext []byte `json:"ciphertext"`
 	Algorithm  string `json:"algorithm"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID string `json:"key_id"`
 	// One of: 3, 4.
 	Format   int      `json:"format"`
@@ -37,9 +37,9 @@ type DecryptRequest struct {
 // DecryptResponse is the response of POST /api/v1/crypto/decrypt.
 type DecryptResponse struct {
 	Plaintext []byte `json:"plaintext"`
-	// The id of a key version, in another form if it was imported from a deployment of the public original.
+	// A key version ID. Versions imported from upstream CryptoServe use a different ID format.
 	KeyID string `json:"key_id"`
-	// Another key version or format protects in the context by now.
+	// Whether the context now uses a different key version or format, so the ciphertext should be rewrapped.
 	Rewrap bool `json:"rewrap"`
 }
 
@@ -70,7 +70,7 @@ type Context struct {
 	Derivation string `json:"derivation"`
 	// One of: active, disabled.
 	Status string `json:"status"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID   string `json:"key_id"`
 	Version uint32 `json:"version"`
 	// An RFC 3339 time.
@@ -82,35 +82,37 @@ type Context struct {
 	SelfService     bool            `json:"self_service"`
 	// One of: lease, strict.
 	Consistency string `json:"consistency"`
-	// Versions with lower numbers process nothing any more.
+	// Key versions below this number cannot be used.
 	MinimumVersion uint32 `json:"minimum_version,omitzero"`
-	// How long applications may seal and open messages with a message key by themselves. 0 gives them none.
+	// How long, in seconds, applications may use a message key for client-side encryption and decryption. 0 disables
+	// message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
-	// For a change that is based on this.
+	// The revision to send when updating the context.
 	Revision uint32 `json:"revision"`
-	// Of the change that was made, and where the algorithm falls short of the layers.
+	// Warnings about the change just made, or about an algorithm that does not meet the classification's requirements.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
 // AlgorithmPolicy is used in Context.AlgorithmPolicy.
 //
-// What requests may name instead of the context's own algorithm.
+// The algorithms that a request may choose instead of the context's algorithm.
 type AlgorithmPolicy struct {
-	// What becomes of an algorithm that the policy does not list. Enforce, the default, refuses it. One of: none, warn,
+	// How to handle an algorithm that the policy does not list. The default, enforce, rejects it. One of: none, warn,
 	// enforce.
 	Enforcement        string   `json:"enforcement"`
 	AllowedAlgorithms  []string `json:"allowed_algorithms"`
 	MinimumBits        int      `json:"minimum_bits"`
 	RequireQuantumSafe bool     `json:"require_quantum_safe"`
-	// AES, ChaCha20. If not empty only algorithms made of these; without allowed_algorithms they are the list.
+	// Restricts algorithms to these ciphers (AES, ChaCha20), unless empty. Without allowed_algorithms, every matching
+	// algorithm is allowed.
 	AllowedCiphers []string `json:"allowed_ciphers,omitempty"`
-	// gcm, gcm-siv, ccm, cbc, ctr, poly1305. In the same way.
+	// Restricts algorithms to these modes (gcm, gcm-siv, ccm, cbc, ctr, poly1305), in the same way as allowed_ciphers.
 	AllowedModes []string `json:"allowed_modes,omitempty"`
 }
 
 // Layers is used in Context.Layers.
 //
-// What people say of a context's data. Category and sensitivity are needed; everything else may be left out.
+// The classification of a context's data. Only category and sensitivity are required.
 type Layers struct {
 	DataIdentity   DataIdentity   `json:"data_identity,omitzero"`
 	Regulatory     Regulatory     `json:"regulatory,omitzero"`
@@ -164,7 +166,7 @@ type ThreatModel struct {
 	// opportunistic_attacker, organized_crime, nation_state, insider_threat, quantum_computer.
 	Adversaries   []string `json:"adversaries,omitempty"`
 	AttackVectors []string `json:"attack_vectors,omitempty"`
-	// A year counts as 365 days.
+	// How long the data must stay protected, in days. A year counts as 365 days.
 	ProtectionLifetimeDays uint32 `json:"protection_lifetime_days,omitzero"`
 }
 
@@ -182,29 +184,29 @@ type AccessPatterns struct {
 type CreateContextRequest struct {
 	Name        string `json:"name"`
 	Description string `json:"description,omitempty"`
-	// If absent what the layers resolve to; without layers AES-256-GCM, or a hybrid of a classical and a post-quantum
-	// algorithm where quantum safety is required.
+	// The default is derived from the layers. Without layers it is AES-256-GCM, or a hybrid classical and post-quantum
+	// algorithm if quantum safety is required.
 	Algorithm string `json:"algorithm,omitempty"`
-	// 0 or absent means 4. One of: 0, 3, 4.
+	// The ciphertext format. If 0 or omitted, format 4 is used. One of: 0, 3, 4.
 	Format int `json:"format,omitempty"`
 	// The default is salted. One of: salted, deterministic.
 	Derivation      string           `json:"derivation,omitempty"`
 	AlgorithmPolicy *AlgorithmPolicy `json:"algorithm_policy,omitempty"`
 	// Classifies the data. Other members of the request take precedence over what the layers resolve to.
 	Layers *Layers `json:"layers,omitempty"`
-	// The context rotates by itself when its key is so many days old. 0 means never; if absent as the layers ask, else
-	// never.
+	// The key age in days at which the context rotates automatically. 0 means never. The default is derived from the
+	// layers, or never if there are none.
 	RotationDays *int `json:"rotation_days,omitempty"`
-	// The context rotates by itself when its key has protected about so many messages. 0 means never.
+	// The approximate number of encrypted messages after which the context rotates automatically. 0 means never.
 	RotateAfter uint32 `json:"rotate_after,omitempty"`
-	// Developers may grant the context to applications of their own.
+	// Whether developers may grant the context to their own applications.
 	SelfService bool `json:"self_service,omitempty"`
-	// How a node makes sure, before it answers a use of the context, that no right was taken away elsewhere: by its
-	// lease, which costs nothing and needs a clock that runs evenly, or, when strict, by asking the cluster's log each
-	// time, which costs a round through a majority of the nodes and trusts no clock. If absent, lease. One of: lease,
-	// strict.
+	// How a node checks for revocations before it serves the context. The default, lease, adds no latency but relies on
+	// a steady clock rate. With strict, every request makes a round trip to a quorum and no clock is trusted. One of:
+	// lease, strict.
 	Consistency string `json:"consistency,omitempty"`
-	// How long applications may seal and open messages with a message key by themselves. 0 gives them none.
+	// How long, in seconds, applications may use a message key for client-side encryption and decryption. 0 disables
+	// message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
 }
 
@@ -217,16 +219,16 @@ type ContextsResponse struct {
 // RotateResponse is the response of POST /api/v1/contexts/{context}/rotate.
 type RotateResponse struct {
 	Context string `json:"context"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID   string `json:"key_id"`
 	Version uint32 `json:"version"`
-	// The id of a key version.
+	// The key version ID.
 	Previous string `json:"previous_key_id"`
 }
 
 // BatchEncryptRequest is the request body of POST /api/v1/crypto/batch/encrypt.
 //
-// At most 1,000 items and 16 MiB.
+// A batch of at most 1,000 items and 16 MiB.
 type BatchEncryptRequest struct {
 	Context   string             `json:"context"`
 	Usage     string             `json:"usage,omitempty"`
@@ -236,9 +238,9 @@ type BatchEncryptRequest struct {
 
 // BatchEncryptItem is used in BatchEncryptRequest.Items.
 type BatchEncryptItem struct {
-	// The caller's own name of an item, which comes back with its result.
+	// A caller-chosen label that is returned with the item's result.
 	Reference string `json:"reference,omitempty"`
-	// Instead of reference, for clients of the public original.
+	// An alias of reference for upstream CryptoServe clients.
 	ID             string `json:"id,omitempty"`
 	Plaintext      []byte `json:"plaintext"`
 	AssociatedData []byte `json:"associated_data,omitempty"`
@@ -247,7 +249,7 @@ type BatchEncryptItem struct {
 // BatchEncryptResponse is the response of POST /api/v1/crypto/batch/encrypt and the response of POST
 // /api/v1/crypto/batch/rewrap.
 //
-// Results are in the order of the items. All were encrypted under one key version.
+// Results are in request order. All items are encrypted under the same key version.
 type BatchEncryptResponse struct {
 	Results   []BatchEncryptResult `json:"results"`
 	Succeeded int                  `json:"succeeded"`
@@ -259,13 +261,13 @@ type BatchEncryptResponse struct {
 //
 // The result of one item, either a ciphertext frame or an error.
 type BatchEncryptResult struct {
-	// The caller's own name of an item, which comes back with its result.
+	// A caller-chosen label that is returned with the item's result.
 	Reference string `json:"reference,omitempty"`
-	// Instead of reference, for clients of the public original.
+	// An alias of reference for upstream CryptoServe clients.
 	ID         string `json:"id,omitempty"`
 	Ciphertext []byte `json:"ciphertext,omitempty"`
 	Algorithm  string `json:"algorithm,omitempty"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID string `json:"key_id,omitempty"`
 	// One of: 3, 4.
 	Format int        `json:"format,omitzero"`
@@ -274,7 +276,7 @@ type BatchEncryptResult struct {
 
 // ItemError is used in BatchEncryptResult.Error.
 //
-// Code and detail as a Problem has them.
+// The error of one batch item, with the same code and detail as a Problem.
 type ItemError struct {
 	// One of: malformed-request, unauthenticated, forbidden, not-found, conflict, key-state, algorithm-disallowed,
 	// algorithm-not-approved, decrypt-failed, context-mismatch, too-large, rate-limited, not-leader, hsm-unavailable,
@@ -294,9 +296,9 @@ type BatchDecryptRequest struct {
 
 // BatchDecryptItem is used in BatchDecryptRequest.Items.
 type BatchDecryptItem struct {
-	// The caller's own name of an item, which comes back with its result.
+	// A caller-chosen label that is returned with the item's result.
 	Reference string `json:"reference,omitempty"`
-	// Instead of reference, for clients of the public original.
+	// An alias of reference for upstream CryptoServe clients.
 	ID             string `json:"id,omitempty"`
 	Ciphertext     []byte `json:"ciphertext"`
 	AssociatedData []byte `json:"associated_data,omitempty"`
@@ -304,7 +306,7 @@ type BatchDecryptItem struct {
 
 // BatchDecryptResponse is the response of POST /api/v1/crypto/batch/decrypt.
 //
-// Results are in the order of the items.
+// Results are in request order.
 type BatchDecryptResponse struct {
 	Results   []BatchDecryptResult `json:"results"`
 	Succeeded int                  `json:"succeeded"`
@@ -315,12 +317,12 @@ type BatchDecryptResponse struct {
 //
 // The result of one item, either a plaintext, which may be empty, or an error.
 type BatchDecryptResult struct {
-	// The caller's own name of an item, which comes back with its result.
+	// A caller-chosen label that is returned with the item's result.
 	Reference string `json:"reference,omitempty"`
-	// Instead of reference, for clients of the public original.
+	// An alias of reference for upstream CryptoServe clients.
 	ID        string `json:"id,omitempty"`
 	Plaintext []byte `json:"plaintext,omitempty"`
-	// The id of a key version, in another form if it was imported from a deployment of the public original.
+	// A key version ID. Versions imported from upstream CryptoServe use a different ID format.
 	KeyID  string     `json:"key_id,omitempty"`
 	Rewrap bool       `json:"rewrap,omitzero"`
 	Error  *ItemError `json:"error,omitempty"`
@@ -331,7 +333,7 @@ type BatchDecryptResult struct {
 type DataKeyRequest struct {
 	Context        string `json:"context"`
 	AssociatedData []byte `json:"associated_data,omitempty"`
-	// 0, like none, means 32. One of: 0, 16, 24, 32, 64.
+	// The key length in bytes. If 0 or omitted, 32 is used. One of: 0, 16, 24, 32, 64.
 	Bytes int `json:"bytes,omitempty"`
 }
 
@@ -341,7 +343,7 @@ type DataKeyResponse struct {
 	Plaintext  []byte `json:"plaintext,omitempty"`
 	Ciphertext []byte `json:"ciphertext"`
 	Algorithm  string `json:"algorithm"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID string `json:"key_id"`
 	// One of: 3, 4.
 	Format   int      `json:"format"`
@@ -351,16 +353,16 @@ type DataKeyResponse struct {
 // MessageKeyRequest is the request body of POST /api/v1/crypto/message-key.
 type MessageKeyRequest struct {
 	Context string `json:"context"`
-	// How many messages the key is for. 0, like none, means 1,000; more than 1,048,576 count as that.
+	// The number of messages that the key may encrypt. If 0 or omitted, 1,000 is used. Capped at 1,048,576.
 	Messages int `json:"messages,omitzero"`
 }
 
 // OpenMessageKeyRequest is the request body of POST /api/v1/crypto/message-key/open.
 type OpenMessageKeyRequest struct {
 	Context string `json:"context"`
-	// The beginning of a frame, up to its nonce.
+	// The start of a frame, up to but excluding the nonce.
 	Head []byte `json:"head"`
-	// How many messages the key is for. 0, like none, means 1,000; more than 1,048,576 count as that.
+	// The number of messages that the key may encrypt. If 0 or omitted, 1,000 is used. Capped at 1,048,576.
 	Messages int `json:"messages,omitzero"`
 }
 
@@ -370,17 +372,17 @@ type OpenMessageKeyRequest struct {
 // A key for a limited number of messages and seconds. A frame consists of the head, a random 12-byte nonce and the
 // AES-GCM output. The associated data is the length and the header from the head, followed by the caller's.
 type MessageKeyResponse struct {
-	// How frames begin. Only with a key to seal with.
+	// The prefix of every frame. Present only for encryption keys.
 	Head      []byte `json:"head,omitempty"`
 	Key       []byte `json:"key"`
 	Algorithm string `json:"algorithm"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID string `json:"key_id"`
-	// How many messages the key may be used for.
+	// The maximum number of messages for this key.
 	Messages int `json:"messages"`
-	// How long it may be used.
+	// How long the key may be used, in seconds.
 	Seconds int `json:"seconds"`
-	// As in the answer of decrypt.
+	// Same as rewrap in the decrypt response.
 	Rewrap   bool     `json:"rewrap,omitzero"`
 	Warnings []string `json:"warnings"`
 }
@@ -388,14 +390,15 @@ type MessageKeyResponse struct {
 // SignRequest is the request body of POST /api/v1/crypto/sign.
 type SignRequest struct {
 	Key string `json:"key,omitempty"`
-	// Instead of key, for clients of the public original.
+	// An alternative to key for upstream CryptoServe clients.
 	KeyID   string `json:"key_id,omitempty"`
 	Message []byte `json:"message"`
-	// The message is its digest already.
+	// Whether the message is already a digest.
 	Prehashed bool `json:"prehashed,omitempty"`
-	// For ECDSA and RSA; the algorithm's own if absent.
+	// The hash function for ECDSA and RSA. The default depends on the algorithm.
 	Hash string `json:"hash,omitempty"`
-	// der or raw for ECDSA, or jws for a detached JWS; the usual one if absent.
+	// The signature encoding: der or raw for ECDSA, or jws for a detached JWS. The default is the algorithm's standard
+	// encoding.
 	SignatureFormat string `json:"signature_format,omitempty"`
 	// The context string of ML-DSA and SLH-DSA.
 	SignatureContext []byte `json:"signature_context,omitempty"`
@@ -405,7 +408,7 @@ type SignRequest struct {
 type SignResponse struct {
 	Signature []byte `json:"signature,omitempty"`
 	JWS       string `json:"jws,omitempty"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string   `json:"key_id"`
 	Version   uint32   `json:"version"`
 	Algorithm string   `json:"algorithm"`
@@ -416,16 +419,16 @@ type SignResponse struct {
 type VerifyRequest struct {
 	SignRequest
 	Signature []byte `json:"signature,omitempty"`
-	// Instead of the signature, with format jws.
+	// A detached JWS, sent instead of signature when the format is jws.
 	JWS string `json:"jws,omitempty"`
-	// The id of the version to use. Which one is used if absent depends on the operation.
+	// The ID of the key version to use. The default depends on the operation.
 	KeyID string `json:"key_id,omitempty"`
 }
 
 // VerifyResponse is the response of POST /api/v1/crypto/verify and the response of POST /api/v1/crypto/mac/verify.
 type VerifyResponse struct {
 	Valid bool `json:"valid"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string   `json:"key_id,omitempty"`
 	Algorithm string   `json:"algorithm"`
 	Warnings  []string `json:"warnings"`
@@ -435,7 +438,7 @@ type VerifyResponse struct {
 type MACRequest struct {
 	Key     string `json:"key"`
 	Message []byte `json:"message"`
-	// Of KMAC.
+	// The KMAC customization string.
 	Customization []byte `json:"customization,omitempty"`
 	OutputBytes   int    `json:"output_bytes,omitempty"`
 }
@@ -443,7 +446,7 @@ type MACRequest struct {
 // MACResponse is the response of POST /api/v1/crypto/mac.
 type MACResponse struct {
 	MAC []byte `json:"mac"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string   `json:"key_id"`
 	Version   uint32   `json:"version"`
 	Algorithm string   `json:"algorithm"`
@@ -454,7 +457,7 @@ type MACResponse struct {
 type MACVerifyRequest struct {
 	MACRequest
 	MAC []byte `json:"mac"`
-	// The id of the version to use. Which one is used if absent depends on the operation.
+	// The ID of the key version to use. The default depends on the operation.
 	KeyID string `json:"key_id,omitempty"`
 }
 
@@ -467,7 +470,7 @@ type EncapsulateRequest struct {
 type EncapsulateResponse struct {
 	Ciphertext   []byte `json:"ciphertext"`
 	SharedSecret []byte `json:"shared_secret"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string   `json:"key_id"`
 	Algorithm string   `json:"algorithm"`
 	Warnings  []string `json:"warnings"`
@@ -476,7 +479,7 @@ type EncapsulateResponse struct {
 // DecapsulateRequest is the request body of POST /api/v1/crypto/kem/decapsulate.
 type DecapsulateRequest struct {
 	Key string `json:"key"`
-	// The id of the version to use. Which one is used if absent depends on the operation.
+	// The ID of the key version to use. The default depends on the operation.
 	KeyID      string `json:"key_id,omitempty"`
 	Ciphertext []byte `json:"ciphertext"`
 }
@@ -486,7 +489,7 @@ type DecapsulateRequest struct {
 // A ciphertext that was not created for the key yields a random secret (implicit rejection).
 type DecapsulateResponse struct {
 	SharedSecret []byte `json:"shared_secret"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string   `json:"key_id"`
 	Algorithm string   `json:"algorithm"`
 	Warnings  []string `json:"warnings"`
@@ -495,15 +498,15 @@ type DecapsulateResponse struct {
 // AgreeRequest is the request body of POST /api/v1/crypto/agree.
 type AgreeRequest struct {
 	Key string `json:"key"`
-	// The id of the version to use. Which one is used if absent depends on the operation.
+	// The ID of the key version to use. The default depends on the operation.
 	KeyID string `json:"key_id,omitempty"`
-	// 32 bytes of X25519, or an uncompressed point.
+	// A 32-byte X25519 public key or an uncompressed elliptic-curve point.
 	PeerPublicKey []byte `json:"peer_public_key,omitempty"`
-	// SubjectPublicKeyInfo, instead of peer_public_key.
+	// The peer's public key as a PEM SubjectPublicKeyInfo. An alternative to peer_public_key.
 	PeerPublicKeyPEM string `json:"peer_public_key_pem,omitempty"`
 	Salt             []byte `json:"salt,omitempty"`
 	Info             []byte `json:"info,omitempty"`
-	// 16 to 1024; 0, like none, means 32.
+	// The key length in bytes, from 16 to 1024. If 0 or omitted, 32 is used.
 	Bytes int `json:"bytes,omitempty"`
 }
 
@@ -511,7 +514,7 @@ type AgreeRequest struct {
 type AgreeResponse struct {
 	// HKDF-SHA256 over the shared secret of the curve.
 	DerivedKey []byte `json:"derived_key"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string   `json:"key_id"`
 	Algorithm string   `json:"algorithm"`
 	Warnings  []string `json:"warnings"`
@@ -521,7 +524,7 @@ type AgreeResponse struct {
 type KeyEncryptRequest struct {
 	Key       string `json:"key"`
 	Plaintext []byte `json:"plaintext"`
-	// Of HPKE and ECIES.
+	// The info parameter for HPKE and ECIES.
 	Info           []byte `json:"info,omitempty"`
 	AssociatedData []byte `json:"associated_data,omitempty"`
 }
@@ -529,7 +532,7 @@ type KeyEncryptRequest struct {
 // KeyEncryptResponse is the response of POST /api/v1/crypto/key/encrypt.
 type KeyEncryptResponse struct {
 	Ciphertext []byte `json:"ciphertext"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string   `json:"key_id"`
 	Algorithm string   `json:"algorithm"`
 	Warnings  []string `json:"warnings"`
@@ -538,7 +541,7 @@ type KeyEncryptResponse struct {
 // KeyDecryptRequest is the request body of POST /api/v1/crypto/key/decrypt.
 type KeyDecryptRequest struct {
 	Key string `json:"key"`
-	// The id of the version to use. Which one is used if absent depends on the operation.
+	// The ID of the key version to use. The default depends on the operation.
 	KeyID          string `json:"key_id,omitempty"`
 	Ciphertext     []byte `json:"ciphertext"`
 	Info           []byte `json:"info,omitempty"`
@@ -548,7 +551,7 @@ type KeyDecryptRequest struct {
 // KeyDecryptResponse is the response of POST /api/v1/crypto/key/decrypt.
 type KeyDecryptResponse struct {
 	Plaintext []byte `json:"plaintext"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string   `json:"key_id"`
 	Algorithm string   `json:"algorithm"`
 	Warnings  []string `json:"warnings"`
@@ -559,9 +562,9 @@ type KeyDecryptResponse struct {
 // The default algorithm is SHA-256. The output length applies to SHAKE.
 type HashRequest struct {
 	Data []byte `json:"data"`
-	// SHA-256 if absent.
+	// The default is SHA-256.
 	Algorithm string `json:"algorithm,omitempty"`
-	// Of SHAKE.
+	// The output length for SHAKE.
 	OutputBytes int `json:"output_bytes,omitempty"`
 }
 
@@ -575,8 +578,8 @@ type HashResponse struct {
 
 // KDFRequest is the request body of POST /api/v1/crypto/kdf.
 //
-// HKDF takes secret, salt and info; KBKDF takes secret, label and context; PBKDF2, Argon2id and scrypt take secret
-// (the password), salt and cost, whose members must be given all or none.
+// HKDF takes secret, salt and info. KBKDF takes secret, label and context. PBKDF2, Argon2id and scrypt take secret
+// (the password), salt and cost.
 type KDFRequest struct {
 	Algorithm   string `json:"algorithm"`
 	Secret      []byte `json:"secret"`
@@ -585,27 +588,27 @@ type KDFRequest struct {
 	Label       []byte `json:"label,omitempty"`
 	Context     []byte `json:"context,omitempty"`
 	OutputBytes int    `json:"output_bytes"`
-	// How much work a password costs. Those of the algorithm are given all or none.
+	// The password hashing cost. Set either all or none of the algorithm's parameters.
 	Cost *KDFCost `json:"cost,omitempty"`
 }
 
 // KDFCost is used in KDFRequest.Cost.
 //
-// How much work a password costs. Those of the algorithm are given all or none.
+// The password hashing cost. Set either all or none of the algorithm's parameters.
 type KDFCost struct {
-	// Of PBKDF2.
+	// The PBKDF2 iteration count.
 	Iterations int `json:"iterations,omitempty"`
-	// Of Argon2id.
+	// The Argon2id memory size in KiB.
 	MemoryKiB int `json:"memory_kib,omitempty"`
-	// Of Argon2id.
+	// The Argon2id memory size in KiB.
 	Time int `json:"time,omitempty"`
-	// Of Argon2id.
+	// The Argon2id memory size in KiB.
 	Parallelism int `json:"parallelism,omitempty"`
-	// Of scrypt.
+	// The scrypt CPU and memory cost.
 	N int `json:"n,omitempty"`
-	// Of scrypt.
+	// The scrypt CPU and memory cost.
 	R int `json:"r,omitempty"`
-	// Of scrypt.
+	// The scrypt CPU and memory cost.
 	P int `json:"p,omitempty"`
 }
 
@@ -618,7 +621,7 @@ type KDFResponse struct {
 
 // RandomRequest is the request body of POST /api/v1/crypto/random.
 type RandomRequest struct {
-	// 1 to 65,536.
+	// The number of bytes, from 1 to 65,536.
 	Bytes int `json:"bytes"`
 }
 
@@ -630,7 +633,7 @@ type RandomResponse struct {
 // PasswordHashRequest is the request body of POST /api/v1/crypto/password/hash.
 type PasswordHashRequest struct {
 	Password string `json:"password"`
-	// Argon2id, scrypt, PBKDF2-SHA256 or PBKDF2-SHA512. If absent Argon2id, or PBKDF2 where the FIPS mode asks for
+	// Argon2id, scrypt, PBKDF2-SHA256 or PBKDF2-SHA512. The default is Argon2id, or PBKDF2 if the FIPS mode requires
 	// approved algorithms.
 	Algorithm string `json:"algorithm,omitempty"`
 }
@@ -651,7 +654,7 @@ type PasswordVerifyRequest struct {
 // PasswordVerifyResponse is the response of POST /api/v1/crypto/password/verify.
 type PasswordVerifyResponse struct {
 	Valid bool `json:"valid"`
-	// The password is right, and its string should be made anew now.
+	// Whether the password matches but its stored hash should be regenerated.
 	NeedsRehash bool     `json:"needs_rehash"`
 	Algorithm   string   `json:"algorithm"`
 	Warnings    []string `json:"warnings"`
@@ -664,8 +667,8 @@ type CreateKeyRequest struct {
 	Algorithm string `json:"algorithm"`
 	// The default is the purpose of the algorithm. One of: sign, mac, kem, agree, encrypt.
 	Purpose string `json:"purpose,omitempty"`
-	// Where the key is used. Of protection hsm it never leaves the token in clear; host, the default, seals it at rest
-	// and uses it in the node's memory. One of: host, hsm.
+	// Where the key is used. With hsm, it never leaves the HSM in plaintext. With host, the default, it is encrypted at
+	// rest and used in the node's memory. One of: host, hsm.
 	Protection  string `json:"protection,omitempty"`
 	Description string `json:"description,omitempty"`
 }
@@ -684,31 +687,32 @@ type Key struct {
 	Protection string `json:"protection"`
 	// One of: active, disabled.
 	Status string `json:"status"`
-	// The id of a key version.
+	// The key version ID.
 	KeyID string `json:"key_id"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
-	// Distinguishes whether the algorithm is approved from what computes it.
+	// The FIPS status of the algorithm and, separately, of its implementation.
 	FIPS KeyFIPS `json:"fips"`
-	// Newest first.
+	// The versions, newest first.
 	Versions []KeyVersion `json:"versions"`
 }
 
 // KeyFIPS is used in Key.FIPS.
 //
-// Distinguishes whether the algorithm is approved from what computes it.
+// The FIPS status of the algorithm and, separately, of its implementation.
 type KeyFIPS struct {
-	// About the algorithm alone. One of: yes, process, no.
+	// Whether the algorithm is approved, regardless of its implementation. One of: yes, process, no.
 	ApprovedAlgorithm string `json:"approved_algorithm"`
 	// One of: module, composed, library, token.
 	RunsIn string `json:"runs_in"`
-	// Of a token the appliance cannot know and says false.
+	// Whether the implementation is a validated module. Always false for HSM-protected keys, because the appliance
+	// cannot determine an HSM's validation status.
 	ValidatedModule bool `json:"validated_module"`
 }
 
 // KeyVersion is used in Key.Versions.
 type KeyVersion struct {
-	// The id of a key version.
+	// The key version ID.
 	KeyID   string `json:"key_id"`
 	Version uint32 `json:"version"`
 	// One of: pre-activation, active, suspended, deactivated, compromised, destroyed.
@@ -716,7 +720,7 @@ type KeyVersion struct {
 	Imported bool   `json:"imported"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
-	// In the algorithm's own encoding; absent for secret keys.
+	// The public key in the algorithm's native encoding. Absent for secret keys.
 	PublicKey []byte `json:"public_key,omitempty"`
 }
 
@@ -730,22 +734,22 @@ type KeysResponse struct {
 //
 // The PEM and JWK forms are absent where no standard defines them.
 type PublicKeyResponse struct {
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string `json:"key_id"`
 	Version   uint32 `json:"version"`
 	Algorithm string `json:"algorithm"`
-	// In the algorithm's own encoding.
+	// The public key in the algorithm's native encoding.
 	PublicKey []byte `json:"public_key"`
-	// SubjectPublicKeyInfo. Absent where no standard has a form.
+	// The PEM SubjectPublicKeyInfo. Absent if no standard defines one for the algorithm.
 	PEM string `json:"pem,omitempty"`
-	// A JSON Web Key (RFC 7517). Absent where no standard has a form.
+	// The JSON Web Key (RFC 7517). Absent if no standard defines one for the algorithm.
 	JWK map[string]any `json:"jwk,omitempty"`
 }
 
 // CreateImportRequest is the request body of POST /api/v1/key-imports.
 type CreateImportRequest struct {
-	// Where the key is used. Of protection hsm it never leaves the token in clear; host, the default, seals it at rest
-	// and uses it in the node's memory. One of: host, hsm.
+	// Where the key is used. With hsm, it never leaves the HSM in plaintext. With host, the default, it is encrypted at
+	// rest and used in the node's memory. One of: host, hsm.
 	Protection string `json:"protection,omitempty"`
 }
 
@@ -757,9 +761,9 @@ type ImportResponse struct {
 	ImportID string `json:"import_id"`
 	// One of: host, hsm.
 	Protection string `json:"protection"`
-	// RSA, SubjectPublicKeyInfo in PEM.
+	// The RSA public key as a PEM SubjectPublicKeyInfo.
 	PublicKey string `json:"public_key"`
-	// SHA-256, or SHA-1 where the token knows no other.
+	// SHA-256, or SHA-1 if the HSM supports nothing else.
 	OAEPHash string `json:"oaep_hash"`
 	// An RFC 3339 time.
 	ExpiresAt string `json:"expires_at"`
@@ -772,7 +776,7 @@ type Import struct {
 	ImportID string `json:"import_id"`
 	// One of: host, hsm.
 	Protection string `json:"protection"`
-	// The id of a user; empty when it is not known.
+	// The ID of the user who created the import. Empty if unknown.
 	CreatedBy string `json:"created_by"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
@@ -791,22 +795,23 @@ type ImportsResponse struct {
 // The wrapped key is a PKCS#8 private key or the bytes of a secret key. An existing named key gets a new version.
 type ImportKeyRequest struct {
 	CreateKeyRequest
-	// PKCS#8 of a private key, or the bytes of a secret key.
+	// The wrapped PKCS#8 private key or raw secret key.
 	WrappedKey []byte `json:"wrapped_key"`
-	// SubjectPublicKeyInfo in PEM, needed with protection hsm for elliptic-curve keys, and for RSA keys that are
-	// restricted to a hash function (RFC 4055).
+	// The public key as a PEM SubjectPublicKeyInfo. With protection hsm, it is required for elliptic-curve keys and for
+	// RSA keys restricted to one hash function (RFC 4055).
 	PublicKey string `json:"public_key,omitempty"`
 }
 
 // LegacyImportRequest is the request body of POST /api/v1/legacy-imports.
 //
-// The master key is HMAC-SHA256(salt, master string), wrapped as ImportResponse describes, for protection hsm.
+// The master key is HMAC-SHA256(salt, master string). Wrap it as described in ImportResponse, using an import with
+// protection hsm.
 type LegacyImportRequest struct {
-	// Of a key import of protection hsm, for wrapped_master.
+	// The ID of the key import (protection hsm) used for wrapped_master.
 	ImportID string `json:"import_id,omitempty"`
-	// HMAC-SHA256(salt, master string) of the deployment, wrapped.
+	// The deployment's wrapped master key, HMAC-SHA256(salt, master string).
 	WrappedMaster []byte `json:"wrapped_master,omitempty"`
-	// Number of a master key imported before, instead of the two.
+	// The number of a previously imported master key. An alternative to import_id and wrapped_master.
 	Master     uint32          `json:"master,omitempty"`
 	Keys       []LegacyVersion `json:"keys,omitempty"`
 	HybridKeys []LegacyPair    `json:"hybrid_keys,omitempty"`
@@ -818,7 +823,7 @@ type LegacyImportRequest struct {
 type LegacyVersion struct {
 	KeyID   string `json:"key_id"`
 	Context string `json:"context"`
-	// Id of the tenant in the deployment.
+	// The tenant ID in the upstream deployment.
 	Tenant  string `json:"tenant"`
 	Version uint32 `json:"version"`
 }
@@ -848,7 +853,7 @@ type LegacyImport struct {
 	// An RFC 3339 time.
 	CreatedAt string          `json:"created_at"`
 	Contexts  []LegacyContext `json:"contexts"`
-	// When it will be destroyed. Absent unless that is scheduled. An RFC 3339 time.
+	// The scheduled destruction time, if any. An RFC 3339 time.
 	DestroyAt string `json:"destroy_at,omitempty"`
 }
 
@@ -860,15 +865,15 @@ type LegacyContext struct {
 	Context    string `json:"context"`
 	Keys       int    `json:"keys"`
 	HybridKeys int    `json:"hybrid_keys"`
-	// How many ciphertexts they have opened.
+	// The number of ciphertexts decrypted with these keys.
 	Opened uint64 `json:"opened"`
-	// Absent if they never opened any. An RFC 3339 time.
+	// The time of the last decryption, if any. An RFC 3339 time.
 	LastOpenedAt string `json:"last_opened_at,omitempty"`
 }
 
 // LegacyImportResponse is the response of POST /api/v1/legacy-imports.
 type LegacyImportResponse struct {
-	// The token object is cs-legacy-<master>.
+	// The master key number. Its HSM object is named cs-legacy-<master>.
 	Master uint32 `json:"master"`
 	Keys   int    `json:"keys"`
 }
@@ -880,27 +885,27 @@ type Algorithm struct {
 	Name string `json:"name"`
 	// One of: aead, hybrid, hash, mac, kdf, password, signature, kem, agreement, public-encryption.
 	Class string `json:"class"`
-	// 0 where keys are pairs or come with the request.
+	// The key size. 0 for key pairs and caller-supplied keys.
 	KeyBits int `json:"key_bits"`
-	// Against classical computers.
+	// The security strength against classical attacks.
 	SecurityBits int  `json:"security_bits"`
 	QuantumSafe  bool `json:"quantum_safe"`
-	// The standard that has it.
+	// The standard that defines the algorithm.
 	Source string `json:"source"`
-	// About the algorithm alone. One of: yes, process, no.
+	// Whether the algorithm is approved, regardless of its implementation. One of: yes, process, no.
 	ApprovedAlgorithm string `json:"approved_algorithm"`
-	// What computes it on a node: the Go Cryptographic Module, a combination of what the module computes, or a library
-	// outside it. One of: module, composed, library.
+	// The implementation on the node: the Go Cryptographic Module, a construction built from the module's primitives,
+	// or a library outside the module. One of: module, composed, library.
 	RunsIn string `json:"runs_in"`
-	// About what computes it.
+	// Whether the implementation is a validated module.
 	ValidatedModule bool `json:"validated_module"`
-	// Keys can also be made and used in this node's token.
+	// Whether this node's HSM can also generate and use keys for the algorithm.
 	TokenKeys bool `json:"token_keys"`
-	// The FIPS mode of this node allows it to protect.
+	// Whether this node's FIPS mode allows the algorithm to protect new data (encrypt, sign).
 	Protect bool `json:"protect"`
-	// The FIPS mode of this node allows it to process.
+	// Whether this node's FIPS mode allows the algorithm to process protected data (decrypt, verify).
 	Process bool `json:"process"`
-	// The longest message in bytes.
+	// The maximum message size in bytes.
 	MaxPlaintext uint64 `json:"max_plaintext,omitzero"`
 }
 
@@ -913,19 +918,19 @@ type AlgorithmsResponse struct {
 type FIPSResponse struct {
 	// One of: disabled, preferred, enabled.
 	Mode string `json:"mode"`
-	// Version of the Go Cryptographic Module; latest is not validated.
+	// The version of the Go Cryptographic Module. The version latest is not validated.
 	Module string `json:"module"`
-	// It runs in its FIPS mode, and its self-tests passed.
+	// Whether the module runs in FIPS mode and has passed its self-tests.
 	ModuleEnabled bool `json:"module_enabled"`
-	// It refuses by itself what is not approved.
+	// Whether the module itself rejects unapproved algorithms.
 	ModuleEnforced bool `json:"module_enforced"`
-	// It is a version made for validation, in its FIPS mode.
+	// Whether the module is a version frozen for validation and runs in FIPS mode.
 	ValidatedModule    bool `json:"validated_module"`
 	ApprovedAlgorithms int  `json:"approved_algorithms"`
 	Algorithms         int  `json:"algorithms"`
-	// Approved algorithms that the module does not compute.
+	// Approved algorithms that are implemented outside the module.
 	OutsideModule []string `json:"approved_outside_module"`
-	// What can be said of the HSM's validation.
+	// A statement about the HSM's validation status.
 	Token string `json:"token"`
 }
 
@@ -933,7 +938,7 @@ type FIPSResponse struct {
 type Health struct {
 	// One of: ok, unavailable.
 	Status string `json:"status"`
-	// Why it is unavailable.
+	// Why the node is unavailable.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -941,40 +946,39 @@ type Health struct {
 type State struct {
 	// One of: unprovisioned, sealed, operational, degraded, failed.
 	State string `json:"state"`
-	// A sentence or two about how things are: the worst, or that all is well.
+	// A short status summary that names the most severe finding, or reports that the node is healthy.
 	Summary string   `json:"summary,omitempty"`
 	Reasons []Reason `json:"reasons"`
 	Version string   `json:"version"`
 	Node    string   `json:"node"`
 	Cluster string   `json:"cluster"`
-	// In how many days the disk of the audit log is full if the log goes on growing as it does. 3650 stands for more,
-	// and for never. Absent for the first moments after a start.
+	// The estimated days until the audit disk is full at the current growth rate, capped at 3650. Absent shortly after
+	// startup.
 	AuditDaysLeft int `json:"audit_days_left,omitzero"`
-	// How many more nodes can fail, as in the status of the cluster. Absent without other nodes, and while it is not
-	// known.
+	// The number of additional node failures that the cluster can tolerate. Absent for a single node or if unknown.
 	CanFail *int `json:"can_fail,omitempty"`
 }
 
 // Reason is used in State.Reasons.
 //
-// A reason why a node is not simply operational, with the next step for its operator.
+// A finding about a node, with the next step for its operator.
 type Reason struct {
 	Code     string `json:"code"`
 	Detail   string `json:"detail"`
 	NextStep string `json:"next_step"`
-	// How soon somebody has to look, at once, in the next days, or when there is time. One of: page, ticket, notice.
+	// How soon operator action is required: immediately, within days, or when convenient. One of: page, ticket, notice.
 	Urgency string `json:"urgency,omitempty"`
 }
 
 // Overview is the response of GET /api/v1/overview.
 type Overview struct {
-	// A sentence or two about how things are: the worst, or that all is well.
+	// A short status summary that names the most severe finding, or reports that the node is healthy.
 	Summary string `json:"summary"`
 	// The state of the responding node. One of: unprovisioned, sealed, operational, degraded, failed.
 	State string `json:"state"`
-	// What needs a person, the worst first.
+	// Findings that require operator action, most severe first.
 	Reasons []Reason `json:"reasons"`
-	// What whoever asks can decide, by deadline.
+	// Decisions awaiting the caller, sorted by deadline.
 	Waiting []Waiting `json:"waiting"`
 }
 
@@ -986,29 +990,31 @@ type Waiting struct {
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	What string `json:"what"`
-	// When it is too late. An RFC 3339 time.
+	// The deadline for the decision. An RFC 3339 time.
 	Due      string `json:"due"`
 	NextStep string `json:"next_step"`
 }
 
 // AuditResponse is the response of GET /api/v1/audit.
 type AuditResponse struct {
-	// Newest first.
+	// The versions, newest first.
 	Records []AuditRecord `json:"records"`
-	// From this time on everything was searched; absent when the search ended otherwise. An RFC 3339 time.
+	// The earliest time that the search covered completely. Absent if the search ended for another reason. An RFC 3339
+	// time.
 	SearchedTo string `json:"searched_to,omitempty"`
 	// Nodes whose logs were not searched.
 	Missing []AuditMissing `json:"missing"`
-	// When the last session began; absent unless missed was true and there was one. An RFC 3339 time.
+	// The start of the caller's previous session. Present only if missed was true and such a session exists. An RFC
+	// 3339 time.
 	Since string `json:"since,omitempty"`
-	// There is no record of the receipt that was given: it was changed or removed, or the caller may not see it.
+	// Whether no record matches the given receipt. The record was modified or deleted, or the caller may not see it.
 	Absent string `json:"absent,omitempty"`
 	More
 }
 
 // AuditRecord is used in AuditResponse.Records.
 //
-// A record as its line in the log has it; what is empty is absent.
+// An audit record as stored in the log. Empty members are omitted.
 type AuditRecord struct {
 	Version  int    `json:"v"`
 	Sequence uint64 `json:"seq"`
@@ -1022,7 +1028,7 @@ type AuditRecord struct {
 	Subject   string `json:"subject,omitempty"`
 	Kind      string `json:"kind,omitempty"`
 	Source    string `json:"source,omitempty"`
-	// What the program of the caller calls itself.
+	// The client's User-Agent.
 	UserAgent string `json:"user_agent,omitempty"`
 	Action    string `json:"action,omitempty"`
 	Resource  string `json:"resource,omitempty"`
@@ -1053,28 +1059,28 @@ type AuditMissing struct {
 // SetAuditHoldRequest is the request body of POST /api/v1/audit/holds.
 type SetAuditHoldRequest struct {
 	Name string `json:"name"`
-	// Those who look back read it.
+	// The reason for the hold, recorded for later review.
 	Reason string `json:"reason"`
-	// The records from this time on are kept. An RFC 3339 time.
+	// The start of the held time range, inclusive. An RFC 3339 time.
 	From string `json:"from"`
-	// those before this one; when it is absent, those that are yet to come, too. An RFC 3339 time.
+	// The end of the held time range, exclusive. If omitted, the hold also covers future records. An RFC 3339 time.
 	To string `json:"to,omitempty"`
 }
 
 // AuditHold is the response of POST /api/v1/audit/holds.
 //
-// Keeps the audit records of a time on all nodes, whoever they are about.
+// A legal hold, which preserves all audit records in a time range on all nodes, regardless of tenant.
 type AuditHold struct {
 	ID string `json:"id"`
-	// Whose people set it.
+	// The tenant whose user placed the hold.
 	Tenant string `json:"tenant"`
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
 	// An RFC 3339 time.
 	From string `json:"from"`
-	// Absent when it is open. An RFC 3339 time.
+	// The end of the time range. Absent for an open-ended hold. An RFC 3339 time.
 	To string `json:"to,omitempty"`
-	// Id of a user.
+	// The ID of the user who placed the hold.
 	SetBy string `json:"set_by"`
 	// An RFC 3339 time.
 	SetAt string `json:"set_at"`
@@ -1091,8 +1097,8 @@ type AuditHoldsResponse struct {
 // Rows are ordered by month, tenant, subject and operation.
 type AuditUsageResponse struct {
 	Usage []AuditUsage `json:"usage"`
-	// From this time on every record was counted: older ones were removed, or there was no time for them. An RFC 3339
-	// time.
+	// The time from which the counts are complete. Older records were deleted or not reached before the time limit. An
+	// RFC 3339 time.
 	Since string `json:"since,omitempty"`
 	// Nodes whose logs were not counted.
 	Missing []AuditMissing `json:"missing"`
@@ -1101,41 +1107,41 @@ type AuditUsageResponse struct {
 
 // AuditUsage is used in AuditUsageResponse.Usage.
 //
-// What an application, or a person, had the appliance do in a month by one operation.
+// The monthly usage of one operation by one application or user.
 type AuditUsage struct {
-	// Such as 2026-12, in UTC.
+	// The month in UTC, such as 2026-12.
 	Month  string `json:"month"`
 	Tenant string `json:"tenant"`
-	// As it is called now; absent when it is gone.
+	// The tenant's current name. Absent if the tenant was deleted.
 	TenantName string `json:"tenant_name,omitempty"`
-	// Empty for the tenant as a whole.
+	// The application or user ID. Empty for a tenant total.
 	Subject string `json:"subject"`
-	// What the subject is called now; absent when it is gone.
+	// The subject's current name. Absent if the subject was deleted.
 	Name   string `json:"name,omitempty"`
 	Action string `json:"action"`
-	// Calls that succeeded; a batch is one.
+	// The number of successful requests. A batch counts as one.
 	Calls uint64 `json:"calls"`
-	// Items of those batches.
+	// The number of items in successful batches.
 	Items uint64 `json:"items"`
-	// Calls that did not succeed.
+	// The number of failed requests.
 	Refused uint64 `json:"refused"`
 }
 
 // AuditLogsResponse is the response of GET /api/v1/audit/logs.
 type AuditLogsResponse struct {
 	Logs []AuditLog `json:"logs"`
-	// Nodes that did not answer.
+	// Nodes that did not respond.
 	Missing []AuditMissing `json:"missing"`
 }
 
 // AuditLog is used in AuditLogsResponse.Logs.
 //
-// A part of the audit log of one node.
+// A range of records in one node's audit log.
 type AuditLog struct {
 	Node string `json:"node"`
-	// Sequence number of its first record; 0 when it has none.
+	// The sequence number of the first record, or 0 if the range is empty.
 	First uint64 `json:"first"`
-	// That of its last record.
+	// The sequence number of the last record.
 	Last uint64 `json:"last"`
 }
 
@@ -1179,9 +1185,9 @@ type IncidentPlan struct {
 	Incident string `json:"incident"`
 	ID       string `json:"id"`
 	Name     string `json:"name"`
-	// Whether it was carried out, or only shown.
+	// Whether the plan was executed rather than only previewed.
 	Done bool `json:"done"`
-	// Its digest.
+	// The plan digest.
 	Plan  string         `json:"plan"`
 	Ends  []IncidentItem `json:"ends"`
 	Stays []IncidentItem `json:"stays"`
@@ -1190,39 +1196,39 @@ type IncidentPlan struct {
 
 // IncidentItem is used in IncidentPlan.Ends.
 //
-// One kind of object in a plan, with the first 100 of them.
+// The objects of one kind that a plan affects.
 type IncidentItem struct {
 	What string `json:"what"`
-	// How many things there are.
+	// The total number of objects.
 	Count int `json:"count,omitempty"`
-	// The first 100 of them.
+	// The first 100 objects.
 	Things []string `json:"things,omitempty"`
-	// A command that does something about it.
+	// A suggested follow-up command.
 	Next string `json:"next,omitempty"`
 }
 
 // ActPlan is the response of POST /api/v1/plan.
 type ActPlan struct {
-	// That of the action in the audit log, or one of its own where an action has several acts. One of: context.rotate,
-	// context.disable, context.delete, context.minimum-version, key.rotate, key.disable, key.minimum-version,
-	// key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, policy.delete, application.disable,
-	// application.delete, application.revoke-grant, token.rotate, token.revoke-all, user.disable, user.delete,
-	// user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete,
-	// cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.confirm-clock,
-	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.ca-rotate, audit.hold-release,
-	// backup.restore, settings.change.
+	// The operation name. It matches the audit action, unless that action covers several operations. One of:
+	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
+	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, policy.delete,
+	// application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all, user.disable,
+	// user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable,
+	// tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer,
+	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.ca-rotate,
+	// audit.hold-release, backup.restore, settings.change.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
-	// What people call the target.
+	// The target's display name.
 	Name string `json:"name"`
-	// How much care it needs: 1 shows what will happen, at 2 people type the name as well, at 3 others can be asked to
-	// agree and a waiting period follows.
+	// The confirmation level. Level 1 shows the effects, level 2 also requires typing the target's name, and level 3
+	// adds a waiting period and may require approval.
 	Level int `json:"level"`
-	// What will happen, in sentences.
+	// The effects of the operation, as sentences.
 	Effects []string `json:"effects"`
-	// How many others must agree first.
+	// The number of approvals required from other users.
 	Approvers int `json:"approvers,omitempty"`
-	// Its digest, for the header Act-Plan.
+	// The plan digest to send in the Act-Plan header.
 	Plan string `json:"plan"`
 }
 
@@ -1230,16 +1236,16 @@ type ActPlan struct {
 //
 // The target is an ID or name, as the operation's own route takes it. Some operations have none.
 type ActRequest struct {
-	// That of the action in the audit log, or one of its own where an action has several acts. One of: context.rotate,
-	// context.disable, context.delete, context.minimum-version, key.rotate, key.disable, key.minimum-version,
-	// key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, policy.delete, application.disable,
-	// application.delete, application.revoke-grant, token.rotate, token.revoke-all, user.disable, user.delete,
-	// user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete,
-	// cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.confirm-clock,
-	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.ca-rotate, audit.hold-release,
-	// backup.restore, settings.change.
+	// The operation name. It matches the audit action, unless that action covers several operations. One of:
+	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
+	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, policy.delete,
+	// application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all, user.disable,
+	// user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable,
+	// tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer,
+	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.ca-rotate,
+	// audit.hold-release, backup.restore, settings.change.
 	Act string `json:"act"`
-	// Its id or name, as the route of the act takes it. APPLICATION/CONTEXT for a grant.
+	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT.
 	Target string `json:"target,omitempty"`
 }
 
@@ -1251,7 +1257,7 @@ type Tenant struct {
 	Status string `json:"status"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
-	// When it is deleted with all its keys. Absent when it is not to be. An RFC 3339 time.
+	// When the tenant and all of its keys will be deleted. Absent unless deletion is scheduled. An RFC 3339 time.
 	DeleteAt string `json:"delete_at,omitempty"`
 }
 
@@ -1264,13 +1270,13 @@ type TenantsResponse struct {
 // CreateTenantRequest is the request body of POST /api/v1/tenants.
 type CreateTenantRequest struct {
 	Name string `json:"name"`
-	// Whom the invitation is for. It decides nothing.
+	// The invitee's email address. Informational only.
 	OwnerEmail string `json:"owner_email,omitempty"`
 }
 
 // InviteOwnerRequest is the request body of POST /api/v1/tenants/{tenant}/invite.
 type InviteOwnerRequest struct {
-	// Whom the invitation is for. It decides nothing.
+	// The invitee's email address. Informational only.
 	OwnerEmail string `json:"owner_email,omitempty"`
 }
 
@@ -1288,7 +1294,7 @@ type InvitedTenant struct {
 // DeleteTenantRequest is the request body of DELETE /api/v1/tenants/{tenant}.
 type DeleteTenantRequest struct {
 	Reason string `json:"reason,omitempty"`
-	// 30 if absent. The node's configuration sets the least, which is 7 unless it says otherwise.
+	// The waiting period in days. The default is 30. The node's configuration sets the minimum, which defaults to 7.
 	WaitDays *uint32 `json:"wait_days,omitempty"`
 }
 
@@ -1302,19 +1308,19 @@ type Application struct {
 	// One of: active, disabled.
 	Status string  `json:"status"`
 	Grants []Grant `json:"grants"`
-	// The kid of its access tokens.
+	// The kid header of the application's access tokens.
 	KeyID string `json:"key_id"`
-	// The raw Ed25519 key that verifies them.
+	// The raw Ed25519 public key that verifies the application's access tokens.
 	PublicKey []byte `json:"public_key,omitempty"`
-	// The private half is on the appliance, which issues the tokens.
+	// Whether the appliance holds the private key and issues the tokens.
 	KeptHere bool `json:"kept_here"`
-	// Of the SubjectPublicKeyInfo of its client certificate.
+	// The SHA-256 digest of the client certificate's SubjectPublicKeyInfo.
 	CertificateKey string `json:"certificate_key_sha256,omitempty"`
-	// The id of a user. Empty for the appliance.
+	// The ID of the user who created the application. Empty if the appliance created it.
 	CreatedBy string `json:"created_by"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
-	// Access tokens that were issued up to then are refused. An RFC 3339 time.
+	// Access tokens issued up to this time are rejected. An RFC 3339 time.
 	TokensRevokedAt string `json:"tokens_revoked_at,omitempty"`
 }
 
@@ -1325,7 +1331,7 @@ type Grant struct {
 	Context string `json:"context"`
 	Encrypt bool   `json:"encrypt,omitempty"`
 	Decrypt bool   `json:"decrypt,omitempty"`
-	// To decrypt with key versions that are marked as compromised.
+	// Whether the application may decrypt with key versions marked as compromised.
 	Compromised bool `json:"compromised,omitempty"`
 	// The default is the budget in the tenant's settings.
 	Budget *GrantBudget `json:"budget,omitempty"`
@@ -1333,8 +1339,8 @@ type Grant struct {
 
 // GrantBudget is used in Grant.Budget.
 //
-// What the application decrypts in the context in any window of so many seconds; without one, what the settings of
-// the tenant say. 0 is no bound.
+// The application's decryption budget in the context, over a sliding window. The default comes from the tenant's
+// settings. 0 means no limit.
 type GrantBudget struct {
 	Records uint64 `json:"records,omitempty"`
 	Bytes   uint64 `json:"bytes,omitempty"`
@@ -1343,47 +1349,47 @@ type GrantBudget struct {
 
 // ApplicationIncident is the request body of POST /api/v1/incidents/application.
 type ApplicationIncident struct {
-	// Its id.
+	// The application ID.
 	Application string `json:"application"`
-	// Disable it too.
+	// Whether to also disable the application.
 	Disable bool `json:"disable,omitempty"`
-	// The digest of the plan that was seen, or any. If the plan is another by now, the act is refused with the new one
-	// in the problem document. Without it nothing is done.
+	// The digest of the reviewed plan, or any. If the plan has changed, the request fails and the problem document
+	// contains the new plan. If omitted, the plan is returned and nothing is changed.
 	Plan string `json:"plan,omitempty"`
 }
 
 // PersonIncident is the request body of POST /api/v1/incidents/person.
 type PersonIncident struct {
-	// The user's id.
+	// The user ID.
 	User string `json:"user"`
-	// The user has left and is disabled.
+	// Whether the user has left the organization and should be disabled.
 	Left bool `json:"left,omitempty"`
-	// End the tokens of the applications that they created.
+	// Whether to revoke the tokens of the applications that the user created.
 	RevokeApplications bool `json:"revoke_applications,omitempty"`
-	// Id of the user who looks after these applications from now on.
+	// The ID of the user who takes over those applications.
 	HandOverTo string `json:"hand_over_to,omitempty"`
-	// The digest of the plan that was seen, or any. If the plan is another by now, the act is refused with the new one
-	// in the problem document. Without it nothing is done.
+	// The digest of the reviewed plan, or any. If the plan has changed, the request fails and the problem document
+	// contains the new plan. If omitted, the plan is returned and nothing is changed.
 	Plan string `json:"plan,omitempty"`
 }
 
 // NodeIncident is the request body of POST /api/v1/incidents/node.
 type NodeIncident struct {
-	// Its id.
+	// The application ID.
 	Node string `json:"node"`
-	// Remove it even if the nodes that are left cannot write then.
+	// Removes the node even if the remaining nodes would lose quorum.
 	Force bool `json:"force,omitempty"`
-	// The digest of the plan that was seen, or any. If the plan is another by now, the act is refused with the new one
-	// in the problem document. Without it nothing is done.
+	// The digest of the reviewed plan, or any. If the plan has changed, the request fails and the problem document
+	// contains the new plan. If omitted, the plan is returned and nothing is changed.
 	Plan string `json:"plan,omitempty"`
 }
 
 // RecoveryIncident is the request body of POST /api/v1/incidents/recovery.
 type RecoveryIncident struct {
-	// The user or the invitation, by id, by name, or as the status of the cluster names them.
+	// The user or invitation, by ID, by name, or as shown in the cluster status.
 	Who string `json:"who"`
-	// The digest of the plan that was seen, or any. If the plan is another by now, the act is refused with the new one
-	// in the problem document. Without it nothing is done.
+	// The digest of the reviewed plan, or any. If the plan has changed, the request fails and the problem document
+	// contains the new plan. If omitted, the plan is returned and nothing is changed.
 	Plan string `json:"plan,omitempty"`
 }
 
@@ -1395,15 +1401,15 @@ type ApplicationsResponse struct {
 
 // ApplicationKey is the request body of POST /api/v1/applications/{application}/tokens/rotate.
 type ApplicationKey struct {
-	// The Ed25519 key that verifies the tokens which the application signs itself: PEM (PUBLIC KEY), or base64 of its
-	// 32 bytes.
+	// The Ed25519 public key that verifies the application's self-signed tokens, as PEM (PUBLIC KEY) or as 32 bytes in
+	// base64.
 	PublicKey string `json:"public_key,omitempty"`
-	// In PEM. The application then authenticates with any valid certificate of the same key, where the node asks for
-	// certificates.
+	// A PEM client certificate. If the node requests client certificates, the application can authenticate with any
+	// valid certificate for the same key.
 	ClientCertificate string `json:"client_certificate,omitempty"`
-	// Shows that the private key is there: a certificate request (PKCS#10, RFC 2986) in PEM whose subject has the name
-	// or id of the tenant as O and the name or id of the application as CN, cut at 64 characters; one for each key.
-	// Made by openssl req -new -key key.pem -subj "/O=TENANT/CN=NAME". Required when the appliance has several tenants.
+	// Proof of possession of the private key, as one PEM certificate request (PKCS#10, RFC 2986) per key. The subject's
+	// O must be the tenant's name or ID and its CN the application's name or ID, truncated to 64 characters. Create it
+	// with openssl req -new -key key.pem -subj "/O=TENANT/CN=NAME". Required if the appliance has more than one tenant.
 	Proof string `json:"proof,omitempty"`
 }
 
@@ -1439,13 +1445,13 @@ type IssuedApplication struct {
 
 // TokensResponse is the response of GET /api/v1/applications/{application}/tokens.
 type TokensResponse struct {
-	// Of access tokens. Empty when there are none. One of: EdDSA.
+	// The signature algorithm of the access tokens. Empty if the application has none. One of: EdDSA.
 	Algorithm string `json:"algorithm"`
 	KeyID     string `json:"key_id"`
 	KeptHere  bool   `json:"kept_here"`
-	// The longest life of an access token.
+	// The maximum lifetime of an access token.
 	AccessSeconds int `json:"access_seconds"`
-	// The life of a refresh token that is not used.
+	// The lifetime of an unused refresh token.
 	RefreshSeconds  int            `json:"refresh_seconds"`
 	RefreshFamilies []TokensFamily `json:"refresh_families"`
 	// An RFC 3339 time.
@@ -1454,13 +1460,13 @@ type TokensResponse struct {
 
 // TokensFamily is used in TokensResponse.RefreshFamilies.
 //
-// All refresh tokens that came from the same first one, of which the newest is good.
+// A family of refresh tokens descended from one initial token. The newest one is valid.
 type TokensFamily struct {
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
 	// An RFC 3339 time.
 	ExpiresAt string `json:"expires_at"`
-	// How often.
+	// The number of times that the family was refreshed.
 	Refreshed int `json:"refreshed"`
 }
 
@@ -1515,7 +1521,7 @@ type TokenRevokeRequest struct {
 
 // LoginRequest is the request body of POST /api/v1/auth/login.
 type LoginRequest struct {
-	// The name of the tenant; default if absent.
+	// The tenant name. If omitted, the tenant named default is used.
 	Tenant   string `json:"tenant,omitempty"`
 	Username string `json:"username"`
 	Password string `json:"password"`
@@ -1527,8 +1533,8 @@ type SessionResponse struct {
 	// An RFC 3339 time.
 	ExpiresAt string `json:"expires_at"`
 	User      User   `json:"user"`
-	// What the session lacks before it may do what the user's roles allow. Sign in with the passkey that the user has,
-	// or add one. Absent is nothing. One of: show, add.
+	// The passkey step that the session must complete before the user's roles take effect: signing in with an existing
+	// passkey, or registering one. Absent if no step is required. One of: show, add.
 	PasskeyNeeded string `json:"passkey_needed,omitempty"`
 }
 
@@ -1542,7 +1548,7 @@ type User struct {
 	// One of: active, disabled.
 	Status      string `json:"status"`
 	HasPassword bool   `json:"has_password"`
-	// How many they have. Absent is none.
+	// The number of registered passkeys. Absent if there are none.
 	Passkeys int `json:"passkeys,omitzero"`
 	// The issuer of the user's identity provider; empty for local users.
 	Issuer string `json:"issuer"`
@@ -1590,7 +1596,7 @@ type Role struct {
 
 // RolesResponse is the response of GET /api/v1/roles.
 type RolesResponse struct {
-	// Tenant roles first, from the weakest to the strongest.
+	// The roles, with tenant roles first, from least to most privileged.
 	Roles []Role `json:"roles"`
 }
 
@@ -1599,14 +1605,15 @@ type RolesResponse struct {
 // With confirm, the sign-in is for the user of the request's session, whose tenant requires a passkey after another
 // sign-in method. Otherwise it is for any user.
 type BeginPasskeySignInRequest struct {
-	// The user of the request's session shows their passkey, as their tenant asks for after another way of signing in.
+	// Whether this is a passkey confirmation for the current session's user, as the tenant requires after another
+	// sign-in method.
 	Confirm bool `json:"confirm,omitzero"`
 }
 
 // PasskeyCeremony is the response of POST /api/v1/auth/passkey/begin and the response of POST
 // /api/v1/passkeys/begin.
 //
-// The input for a page that talks to an authenticator. The options are JSON text for
+// The input for a WebAuthn ceremony in the browser. The options are JSON text for
 // PublicKeyCredential.parseCreationOptionsFromJSON or parseRequestOptionsFromJSON. The state must be sent back
 // within five minutes.
 type PasskeyCeremony struct {
@@ -1618,7 +1625,7 @@ type PasskeyCeremony struct {
 // PasskeyAnswer is the request body of POST /api/v1/auth/passkey.
 type PasskeyAnswer struct {
 	State string `json:"state"`
-	// JSON text of the credential that the browser returned, by its method toJSON.
+	// The credential that the browser returned, as JSON text from its toJSON method.
 	Answer string `json:"answer"`
 }
 
@@ -1633,7 +1640,7 @@ type BeginPasskeyRequest struct {
 type AddPasskeyRequest struct {
 	Name  string `json:"name"`
 	State string `json:"state"`
-	// JSON text of the credential that the browser returned, by its method toJSON.
+	// The credential that the browser returned, as JSON text from its toJSON method.
 	Answer string `json:"answer"`
 }
 
@@ -1641,9 +1648,9 @@ type AddPasskeyRequest struct {
 type Passkey struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// The DNS name that it works at.
+	// The DNS name for which the passkey is valid.
 	Site string `json:"site"`
-	// It may be on several devices.
+	// Whether the passkey may be synced across devices.
 	Synced bool `json:"synced"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
@@ -1662,18 +1669,18 @@ type PasskeysResponse struct {
 // A user's session. Its ID grants no access.
 type Session struct {
 	ID string `json:"id"`
-	// password, passkey, device, invitation or the name of an identity provider.
+	// The sign-in method: password, passkey, device, invitation or the name of an identity provider.
 	Provider string `json:"provider"`
 	Source   string `json:"source"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
-	// Accurate to 15 minutes. An RFC 3339 time.
+	// The time of last use, accurate to 15 minutes. An RFC 3339 time.
 	LastSeenAt string `json:"last_seen_at"`
 	// An RFC 3339 time.
 	ExpiresAt string `json:"expires_at"`
-	// The request was made with this session.
+	// Whether this is the session of the current request.
 	Current bool `json:"current"`
-	// Id of the passkey that was shown for it.
+	// The ID of the passkey that authenticated the session.
 	Passkey string `json:"passkey,omitempty"`
 }
 
@@ -1691,10 +1698,10 @@ type WhoAmIResponse struct {
 	TenantID string   `json:"tenant_id"`
 	Session  Session  `json:"session"`
 	Actions  []string `json:"actions"`
-	// What the session lacks before it may do what the user's roles allow. Sign in with the passkey that the user has,
-	// or add one. Absent is nothing. One of: show, add.
+	// The passkey step that the session must complete before the user's roles take effect: signing in with an existing
+	// passkey, or registering one. Absent if no step is required. One of: show, add.
 	PasskeyNeeded string `json:"passkey_needed,omitempty"`
-	// Where passkeys work. Absent is nowhere.
+	// The address at which passkeys work. Absent if passkeys are unavailable.
 	PasskeyAddress string `json:"passkey_address,omitempty"`
 }
 
@@ -1751,13 +1758,13 @@ type Provider struct {
 // ProvidersResponse is the response of GET /api/v1/auth/providers.
 type ProvidersResponse struct {
 	Providers []Provider `json:"providers"`
-	// Where passkeys work. Absent is nowhere.
+	// The address at which passkeys work. Absent if passkeys are unavailable.
 	PasskeyAddress string `json:"passkey_address,omitempty"`
 }
 
 // DeviceRequest is the request body of POST /api/v1/auth/device.
 type DeviceRequest struct {
-	// The name that the client gives itself.
+	// The client's self-reported name.
 	Client string `json:"client,omitempty"`
 }
 
@@ -1766,9 +1773,9 @@ type DeviceResponse struct {
 	DeviceCode      string `json:"device_code"`
 	UserCode        string `json:"user_code"`
 	VerificationURI string `json:"verification_uri"`
-	// In seconds.
+	// The lifetime of the codes in seconds.
 	ExpiresIn int `json:"expires_in"`
-	// Seconds between two polls.
+	// The polling interval in seconds.
 	Interval int `json:"interval"`
 }
 
@@ -1799,18 +1806,18 @@ type Device struct {
 
 // Derived is used in ContextDetail.Derived.
 //
-// What follows from layers, and why.
+// The requirements derived from a data classification, with their rationale.
 type Derived struct {
-	// Of the cipher's key.
+	// The minimum size of the cipher key in bits.
 	MinimumSecurityBits int    `json:"minimum_security_bits"`
 	QuantumResistant    bool   `json:"quantum_resistant"`
 	RotationDays        uint32 `json:"rotation_days"`
 	Algorithm           string `json:"algorithm"`
 	// One of: full, detailed, standard, minimal.
 	AuditLevel string `json:"audit_level"`
-	// Whether processors that have it are preferred.
+	// Whether hardware acceleration is preferred.
 	HardwareAcceleration bool `json:"hardware_acceleration"`
-	// Algorithms for the key objects of the context.
+	// The algorithms for the context's named keys.
 	Suite     DerivedSuite  `json:"suite"`
 	Rationale []string      `json:"rationale"`
 	Detail    DerivedDetail `json:"detail"`
@@ -1818,7 +1825,7 @@ type Derived struct {
 
 // DerivedSuite is used in Derived.Suite.
 //
-// Algorithms for the key objects of the context.
+// The algorithms for the context's named keys.
 type DerivedSuite struct {
 	Signing string `json:"signing"`
 	Hash    string `json:"hash"`
@@ -1835,7 +1842,7 @@ type DerivedDetail struct {
 
 // DerivedFactor is used in DerivedDetail.Factors.
 //
-// One input of the layers and its consequence.
+// One classification input and its effect.
 type DerivedFactor struct {
 	Field       string `json:"field,omitempty"`
 	Input       string `json:"input"`
@@ -1853,17 +1860,17 @@ type DerivedAlternative struct {
 // ContextDetail is the response of GET /api/v1/contexts/{context}, and is used by other operations.
 type ContextDetail struct {
 	Context
-	// What the layers resolve to.
+	// The requirements derived from the layers.
 	Derived *Derived `json:"derived,omitempty"`
-	// Newest first.
+	// The versions, newest first.
 	Versions []ContextVersion `json:"versions"`
-	// How many applications may use the context. Applications are not told.
+	// The number of applications with a grant for the context. Not returned to applications.
 	Grants *int `json:"grants,omitzero"`
 }
 
 // ContextVersion is used in ContextDetail.Versions.
 type ContextVersion struct {
-	// The id of a key version.
+	// The key version ID.
 	KeyID     string `json:"key_id"`
 	Version   uint32 `json:"version"`
 	State     string `json:"state"`
@@ -1876,28 +1883,28 @@ type ContextVersion struct {
 //
 // An omitted algorithm or format stays unchanged; every other omitted member is cleared.
 type ChangeContextRequest struct {
-	// Of the context that the change is based on. Another one is a conflict.
+	// The context revision that the change is based on. A mismatch returns a conflict.
 	Revision    uint32 `json:"revision"`
 	Description string `json:"description,omitempty"`
-	// If absent it stays.
+	// If omitted, the algorithm is unchanged.
 	Algorithm string `json:"algorithm,omitempty"`
-	// If absent or 0 it stays. One of: 0, 3, 4.
+	// If 0 or omitted, the format is unchanged. One of: 0, 3, 4.
 	Format          int              `json:"format,omitzero"`
 	AlgorithmPolicy *AlgorithmPolicy `json:"algorithm_policy,omitempty"`
 	Layers          *Layers          `json:"layers,omitempty"`
-	// The context rotates by itself when its key is so many days old. 0 means never; if absent as the layers ask, else
-	// never.
+	// The key age in days at which the context rotates automatically. 0 means never. The default is derived from the
+	// layers, or never if there are none.
 	RotationDays *int `json:"rotation_days,omitzero"`
-	// The context rotates by itself when its key has protected about so many messages. 0 means never.
+	// The approximate number of encrypted messages after which the context rotates automatically. 0 means never.
 	RotateAfter uint32 `json:"rotate_after,omitzero"`
-	// Developers may grant the context to applications of their own.
+	// Whether developers may grant the context to their own applications.
 	SelfService bool `json:"self_service,omitzero"`
-	// How a node makes sure, before it answers a use of the context, that no right was taken away elsewhere: by its
-	// lease, which costs nothing and needs a clock that runs evenly, or, when strict, by asking the cluster's log each
-	// time, which costs a round through a majority of the nodes and trusts no clock. If absent, lease. One of: lease,
-	// strict.
+	// How a node checks for revocations before it serves the context. The default, lease, adds no latency but relies on
+	// a steady clock rate. With strict, every request makes a round trip to a quorum and no clock is trusted. One of:
+	// lease, strict.
 	Consistency string `json:"consistency,omitzero"`
-	// How long applications may seal and open messages with a message key by themselves. 0 gives them none.
+	// How long, in seconds, applications may use a message key for client-side encryption and decryption. 0 disables
+	// message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
 }
 
@@ -1908,7 +1915,8 @@ type ExplainRequest struct {
 
 // ExplainResponse is the response of POST /api/v1/context-explanations.
 type ExplainResponse struct {
-	// What a context gets on this node. Its FIPS mode may choose another than the layers.
+	// The algorithm that a context would get on this node. The FIPS mode may override the choice derived from the
+	// layers.
 	Algorithm string  `json:"algorithm"`
 	Derived   Derived `json:"derived"`
 }
@@ -1916,15 +1924,16 @@ type ExplainResponse struct {
 // PolicySpec is the request body of PUT /api/v1/policies/{policy}.
 type PolicySpec struct {
 	Description string `json:"description,omitempty"`
-	// CEL. True lets an operation pass.
+	// A CEL expression that must evaluate to true to allow the operation.
 	Expression string `json:"expression"`
-	// One line that callers read when the policy is not met.
+	// A one-line message returned to callers who violate the policy.
 	Message string `json:"message,omitempty"`
-	// What becomes of an operation that does not meet it. One of: none, warn, enforce.
+	// How to handle an operation that violates the policy. One of: none, warn, enforce.
 	Enforcement string `json:"enforcement"`
-	// If absent or empty all.
+	// The contexts that the policy applies to. If empty or omitted, it applies to all.
 	Contexts []string `json:"contexts,omitempty"`
-	// Such as crypto.encrypt, or protect or process for all of that class. If absent or empty all.
+	// The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If empty
+	// or omitted, it applies to all.
 	Operations []string `json:"operations,omitempty"`
 	// The default is true.
 	Enabled *bool `json:"enabled,omitzero"`
@@ -1940,23 +1949,24 @@ type CreatePolicyRequest struct {
 type Policy struct {
 	Name        string `json:"name"`
 	Description string `json:"description"`
-	// CEL. True lets an operation pass.
+	// A CEL expression that must evaluate to true to allow the operation.
 	Expression string `json:"expression"`
-	// One line that callers read when the policy is not met.
+	// A one-line message returned to callers who violate the policy.
 	Message string `json:"message"`
-	// What becomes of an operation that does not meet it. One of: none, warn, enforce.
+	// How to handle an operation that violates the policy. One of: none, warn, enforce.
 	Enforcement string `json:"enforcement"`
-	// If absent or empty all.
+	// The contexts that the policy applies to. If empty or omitted, it applies to all.
 	Contexts []string `json:"contexts"`
-	// Such as crypto.encrypt, or protect or process for all of that class. If absent or empty all.
+	// The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If empty
+	// or omitted, it applies to all.
 	Operations []string `json:"operations"`
 	// The default is true.
 	Enabled bool `json:"enabled"`
-	// Absent from the default policies. An RFC 3339 time.
+	// The creation time. Absent for policy templates. An RFC 3339 time.
 	CreatedAt string `json:"created_at,omitempty"`
 	// An RFC 3339 time.
 	UpdatedAt string `json:"updated_at,omitempty"`
-	// About the change that was just made.
+	// Warnings about the change just made.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -1968,35 +1978,35 @@ type PoliciesResponse struct {
 
 // PolicyReplayRequest is the request body of POST /api/v1/policies/replay.
 type PolicyReplayRequest struct {
-	// That of the saved policy whose place it would take.
+	// The name of the saved policy that the draft would replace.
 	Name string `json:"name,omitempty"`
-	// A rule in CEL.
+	// The draft's CEL expression.
 	Expression string `json:"expression"`
-	// Those that it is for; all when it is absent.
+	// The contexts that the draft applies to. The default is all contexts.
 	Contexts []string `json:"contexts,omitempty"`
-	// Those that it is for; all when it is absent.
+	// The contexts that the draft applies to. The default is all contexts.
 	Operations []string `json:"operations,omitempty"`
-	// The calls from this time on,. An RFC 3339 time.
+	// The start of the time range, inclusive. An RFC 3339 time.
 	From string `json:"from"`
-	// and before this one. An RFC 3339 time.
+	// The end of the time range, exclusive. An RFC 3339 time.
 	To string `json:"to,omitempty"`
-	// The next of the answer before.
+	// Pagination cursor, from next in the previous response.
 	After string `json:"after,omitempty"`
 }
 
 // PolicyReplayResponse is the response of POST /api/v1/policies/replay.
 type PolicyReplayResponse struct {
-	// Calls that the policy is about and that could be judged.
+	// The number of requests in the policy's scope that were evaluated.
 	Judged int `json:"judged"`
-	// Those of them that do not meet it; what occurs most comes first.
+	// The evaluated requests that violate the policy, most frequent first.
 	Unmet []UnmetCalls `json:"unmet"`
-	// Further ones that saved policies refuse by now, whatever this one says.
+	// The number of additional requests that saved policies now deny, regardless of the draft.
 	RefusedAlready int `json:"refused_already"`
-	// Calls that the policy is about and that cannot be judged.
+	// The number of requests in the policy's scope that could not be evaluated.
 	Unjudged int `json:"unjudged"`
-	// What the policy reads of these calls and nothing has any more. A call can lack several.
+	// The unavailable inputs that prevented evaluation. A request can lack more than one.
 	Lacking []MissingInput `json:"lacking"`
-	// Back to this time all calls were looked at; absent when there are no older ones. An RFC 3339 time.
+	// The earliest time that the replay covered completely. Absent if there are no older requests. An RFC 3339 time.
 	SearchedTo string `json:"searched_to,omitempty"`
 	// Nodes whose logs were not read.
 	Missing []AuditMissing `json:"missing"`
@@ -2005,10 +2015,10 @@ type PolicyReplayResponse struct {
 
 // UnmetCalls is used in PolicyReplayResponse.Unmet.
 //
-// A group of calls that succeeded and do not meet the policy.
+// A group of successful requests that violate the policy.
 type UnmetCalls struct {
 	Subject string `json:"subject"`
-	// What the application is called now; absent when it is gone.
+	// The application's current name. Absent if the application was deleted.
 	Name    string `json:"name,omitempty"`
 	Action  string `json:"action"`
 	Context string `json:"context"`
@@ -2017,7 +2027,7 @@ type UnmetCalls struct {
 	First string `json:"first"`
 	// An RFC 3339 time.
 	Last string `json:"last"`
-	// Why the rule has no answer, which counts as not met.
+	// The evaluation error, which counts as a violation.
 	Error string `json:"error,omitempty"`
 }
 
@@ -2025,7 +2035,7 @@ type UnmetCalls struct {
 //
 // An input that the policy reads and that is no longer available.
 type MissingInput struct {
-	// Such as data.size.
+	// The input name, such as data.size.
 	Input string `json:"input"`
 	Calls int    `json:"calls"`
 }
@@ -2033,13 +2043,13 @@ type MissingInput struct {
 // PolicyTestRequest is the request body of POST /api/v1/policies/test.
 type PolicyTestRequest struct {
 	Context string `json:"context"`
-	// Such as crypto.encrypt.
+	// The operation name, such as crypto.encrypt.
 	Operation string `json:"operation"`
-	// Its id. Without it grants do not count.
+	// The application ID. If omitted, grants are not checked.
 	Application string `json:"application,omitempty"`
-	// Instead of the context's own. Needed for operations with key objects.
+	// Overrides the context's algorithm. Required for named key operations.
 	Algorithm string `json:"algorithm,omitempty"`
-	// A rule to try that is not saved. It counts as enforced.
+	// An unsaved CEL expression to test. It is treated as enforced.
 	Expression string `json:"expression,omitempty"`
 	Bytes      int    `json:"bytes,omitzero"`
 }
@@ -2047,7 +2057,7 @@ type PolicyTestRequest struct {
 // PolicyTestResponse is the response of POST /api/v1/policies/test.
 type PolicyTestResponse struct {
 	Allowed bool `json:"allowed"`
-	// What refuses the operation before any policy is asked.
+	// Why the operation is denied before any policy is evaluated.
 	Reason    string           `json:"reason,omitempty"`
 	Decisions []PolicyDecision `json:"decisions"`
 	Algorithm string           `json:"algorithm"`
@@ -2060,23 +2070,23 @@ type PolicyDecision struct {
 	// One of: none, warn, enforce.
 	Enforcement string `json:"enforcement"`
 	Met         bool   `json:"met"`
-	// Why the rule has no answer.
+	// The evaluation error, which counts as a violation.
 	Error string `json:"error,omitempty"`
-	// What the caller would read.
+	// The message that the caller would receive.
 	Message string `json:"message,omitempty"`
 }
 
 // Version is the response of GET /api/v1/key-versions/{version}, and is used by other operations.
 type Version struct {
-	// The id of a key version.
+	// The key version ID.
 	KeyID   string `json:"key_id"`
 	Version uint32 `json:"version"`
 	Context string `json:"context"`
-	// Absent for a version of a context's own key.
+	// The named key. Absent for a version of the context's own key.
 	Key string `json:"key,omitempty"`
 	// One of: pre-activation, active, suspended, deactivated, compromised, destroyed.
 	State string `json:"state"`
-	// Its context or key protects with it.
+	// Whether this is the current version of its context or named key.
 	Active    bool   `json:"active"`
 	Algorithm string `json:"algorithm"`
 	Imported  bool   `json:"imported"`
@@ -2084,20 +2094,20 @@ type Version struct {
 	CreatedAt string `json:"created_at"`
 	// An RFC 3339 time.
 	DeactivatedAt string `json:"deactivated_at,omitempty"`
-	// When it will be destroyed; until then it is not used. An RFC 3339 time.
+	// The scheduled destruction time. The version cannot be used in the meantime. An RFC 3339 time.
 	DestroyAt string `json:"destroy_at,omitempty"`
 	// An RFC 3339 time.
 	DestroyedAt string `json:"destroyed_at,omitempty"`
-	// Of its state.
+	// The reason for the current state.
 	Reason string `json:"reason,omitempty"`
-	// Operations on all nodes; all counts and times of use lag behind.
+	// The number of protect operations across all nodes. All usage counts and times are reported with a delay.
 	Protected uint64 `json:"protected"`
 	Processed uint64 `json:"processed"`
 	// An RFC 3339 time.
 	LastProtectedAt string `json:"last_protected_at,omitempty"`
 	// An RFC 3339 time.
 	LastProcessedAt string `json:"last_processed_at,omitempty"`
-	// Whether nobody can make the key again once it is destroyed, not even with the master key.
+	// Whether destruction makes the key unrecoverable, even with the master key.
 	Shreddable bool `json:"shreddable"`
 }
 
@@ -2128,7 +2138,7 @@ type CompromiseRequest struct {
 // DestroyRequest is the request body of POST /api/v1/key-versions/{version}/destroy.
 type DestroyRequest struct {
 	Reason string `json:"reason"`
-	// Replaces the waiting period of the tenant's settings, down to that of the node's configuration.
+	// Overrides the tenant's waiting period, down to the minimum in the node's configuration.
 	WaitDays *int `json:"wait_days,omitempty"`
 }
 
@@ -2137,26 +2147,26 @@ type DestroyRequest struct {
 //
 // Disables the versions with lower numbers; 0 disables none.
 type MinimumVersion struct {
-	// 0 closes none.
+	// The minimum version number. 0 allows all versions.
 	Version uint32 `json:"version"`
 }
 
 // KeyRotation is the request body of PUT /api/v1/keys/{key}/rotation and the response of PUT
 // /api/v1/keys/{key}/rotation.
 type KeyRotation struct {
-	// 0 is never.
+	// The key age in days that triggers rotation. 0 means never.
 	Days int `json:"days"`
 }
 
 // Approval is the response of GET /api/v1/approvals/{approval}, and is used by other operations.
 //
-// An act that waits for others to agree, or waited.
+// A pending or completed approval request.
 type Approval struct {
 	ID string `json:"id"`
 	// One of: key.destroy, tenant.delete, settings.change.
 	Act      string `json:"act"`
 	Resource string `json:"resource"`
-	// What it would do.
+	// A description of the requested operation.
 	Details []string `json:"details"`
 	// One of: pending, executed, rejected, cancelled, failed, expired.
 	State     string             `json:"state"`
@@ -2188,39 +2198,39 @@ type Cluster struct {
 	ID string `json:"id"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
-	// The newest that may be written.
+	// The finalized cluster protocol version.
 	CommandVersion uint32 `json:"command_version"`
 	// Key check value of the master key.
 	MasterKCV string `json:"master_kcv"`
-	// SHA-256, in hexadecimal digits.
+	// A SHA-256 digest in hexadecimal.
 	CAFingerprint string `json:"ca_fingerprint"`
-	// The id of the node that answers.
+	// The ID of the responding node.
 	Node string `json:"node"`
-	// The id of the node that leads; absent while there is none.
+	// The leader's node ID. Absent if there is no leader.
 	Leader string `json:"leader,omitempty"`
 	Voters int    `json:"voters"`
-	// Voters that answer and can agree.
+	// The number of healthy voters.
 	Healthy int `json:"healthy"`
-	// How many must agree.
+	// The quorum size.
 	Majority int `json:"majority"`
-	// How many more nodes can fail; negative while no majority is healthy.
+	// The number of additional node failures that the cluster can tolerate. Negative after quorum loss.
 	CanFail int `json:"can_fail"`
-	// The same in words, and what to do.
+	// A description of the failure tolerance, with the next step.
 	FaultTolerance string `json:"fault_tolerance"`
-	// What is left of an upgrade, and what to do; absent when the newest version of commands is finalised.
+	// The remaining upgrade steps. Absent once the newest cluster protocol version is finalized.
 	Upgrade string `json:"upgrade,omitempty"`
-	// What waits for a person while nothing is wrong with the nodes.
+	// Items that require operator action but do not affect node health.
 	Notices []Reason `json:"notices,omitempty"`
-	// How the scheduled backups are, and what to do.
+	// The status of scheduled backups, with the next step.
 	Backups string `json:"backups,omitempty"`
-	// Whose tokens open the backups, and what to do.
+	// Which HSMs can decrypt the backups, with the next step.
 	Tokens string `json:"tokens,omitempty"`
-	// The certificate of the cluster CA, PEM, which programs trust.
+	// The PEM certificate of the cluster CA, for clients to trust.
 	CACertificate string          `json:"ca_certificate,omitempty"`
 	Members       []ClusterMember `json:"members"`
-	// Those that the nodes show and trust, as far as they answer.
+	// The certificates that reachable nodes present and trust.
 	Certificates []NodeCertificate `json:"certificates,omitempty"`
-	// What the nodes that answer did with data in each minute of the last hour, the oldest first.
+	// Per-minute data operations on reachable nodes over the last hour, oldest first.
 	Activity []Minute `json:"activity,omitempty"`
 }
 
@@ -2230,71 +2240,71 @@ type ClusterMember struct {
 	Name string `json:"name"`
 	// One of: active, removed.
 	Status string `json:"status"`
-	// Of its cluster port.
+	// The address of the node's cluster port.
 	Address string `json:"address"`
-	// Of its API.
+	// The address of the node's API.
 	API string `json:"api,omitempty"`
-	// SHA-256, in hexadecimal digits.
+	// A SHA-256 digest in hexadecimal.
 	KeyFingerprint string `json:"key_fingerprint"`
 	// An RFC 3339 time.
 	JoinedAt string `json:"joined_at"`
 	// An RFC 3339 time.
 	RemovedAt string `json:"removed_at,omitempty"`
-	// The newest that its program knows.
+	// The newest cluster protocol version that the node supports.
 	CommandVersion uint32 `json:"command_version"`
 	Program        string `json:"program,omitempty"`
-	// The version on its machine, which runs after a restart; absent while it is not known.
+	// The version installed on the host, which runs after a restart. Absent if unknown.
 	Installed string `json:"installed,omitempty"`
-	// Absent for a removed node.
+	// The current status. Absent for a removed node.
 	Now *MemberState `json:"now,omitempty"`
-	// What a removed node can do with what it has, and what to do about it.
+	// The residual risk from the secrets that a removed node still holds, with the next step.
 	StillKnows string `json:"still_knows,omitempty"`
-	// Absent if the node is unreachable.
+	// The HSM status. Absent if the node is unreachable.
 	Token *MemberToken `json:"token,omitempty"`
 }
 
 // MemberState is used in ClusterMember.Now.
 //
-// How a node is now, as the node that answers sees it. A removed node has none.
+// A node's current status, as seen by the responding node. Absent for a removed node.
 type MemberState struct {
 	Reachable bool `json:"reachable"`
 	Healthy   bool `json:"healthy"`
-	// Why it is not.
+	// Why the node is unreachable or unhealthy.
 	Reason string `json:"reason,omitempty"`
 	Leader bool   `json:"leader"`
-	// One without a vote is catching up.
+	// Whether the node is a voter. A non-voter is still catching up.
 	Voter bool `json:"voter"`
-	// The index of the last entry in the node's state.
+	// The index of the last applied Raft log entry.
 	Applied uint64 `json:"applied"`
-	// The index of the last entry in the node's log.
+	// The index of the last entry in the node's Raft log.
 	LastIndex uint64 `json:"last_index"`
 	Term      uint64 `json:"term"`
-	// How long it may still serve from its state; -1 is without end, for a cluster of one.
+	// The time left on the node's read lease in milliseconds, or -1 (unlimited) in a single-node cluster.
 	LeaseMS int64 `json:"lease_ms"`
-	// Of its clock.
+	// The node's clock skew in milliseconds.
 	SkewMS int64 `json:"skew_ms"`
-	// Its slowest recent write to the log.
+	// The duration of the node's slowest recent Raft log write in microseconds.
 	LogWriteUS int64 `json:"log_write_us"`
 }
 
 // MemberToken is used in ClusterMember.Token.
 //
-// How the PKCS#11 token of a node is. It is absent when the node does not answer.
+// The status of a node's HSM. Absent if the node is unreachable.
 type MemberToken struct {
-	// Of its module.
+	// The profile of the PKCS#11 module.
 	Profile string `json:"profile"`
-	// No key object can be in one that is derive-only. One of: full, derive-only.
+	// The kinds of keys that the HSM supports. A derive-only HSM cannot hold named keys. One of: full, derive-only.
 	Keys    string `json:"keys"`
 	Answers bool   `json:"answers"`
-	// Sessions that work now.
+	// The number of PKCS#11 sessions in use.
 	Busy int `json:"busy"`
-	// Sessions that there are.
+	// The total number of PKCS#11 sessions.
 	Sessions int `json:"sessions"`
-	// What half of its calls in the last hour stayed below; 0 without one.
+	// The median HSM call latency over the last hour in microseconds, or 0 if there were no calls.
 	MedianUS int64 `json:"median_us"`
-	// What 99 of 100 stayed below.
+	// The p99 HSM call latency in microseconds.
 	WithinUS int64 `json:"within_us"`
-	// Algorithms whose keys it cannot keep.
+	// The algorithms for which the HSM cannot hold keys.
 	Lacks []string `json:"lacks"`
 }
 
@@ -2302,10 +2312,10 @@ type MemberToken struct {
 //
 // The validity period of a certificate.
 type NodeCertificate struct {
-	// Its id.
+	// The application ID.
 	Node string `json:"node"`
-	// cluster-ca, former-cluster-ca, api-ca (once it has taken the place of the cluster CA for clients), cluster (its
-	// port) or api.
+	// The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients),
+	// cluster (the cluster port) or api.
 	Use string `json:"use"`
 	// An RFC 3339 time.
 	NotBefore string `json:"not_before"`
@@ -2319,26 +2329,26 @@ type NodeCertificate struct {
 type Minute struct {
 	// An RFC 3339 time.
 	At string `json:"at"`
-	// Calls.
+	// The number of requests served.
 	Answered uint64 `json:"answered"`
-	// Calls.
+	// The number of requests served.
 	Refused uint64 `json:"refused"`
-	// How long 99 of 100 answers took at most; 0 when there were none.
+	// The p99 request latency in microseconds, or 0 if there were no requests.
 	WithinUS int64 `json:"within_us"`
-	// The same for calls of the token.
+	// The p99 HSM call latency in microseconds, or 0 if there were no calls.
 	TokenWithinUS int64 `json:"token_within_us"`
 }
 
 // Backups is the response of GET /api/v1/backups.
 type Backups struct {
 	Targets []BackupTarget `json:"targets"`
-	// Newest first.
+	// The versions, newest first.
 	Backups []Backup `json:"backups"`
-	// Oldest first.
+	// Recent backup runs, oldest first.
 	Runs []BackupRun `json:"runs"`
 	// Absent if no backups are scheduled.
 	Schedule *BackupSchedule `json:"schedule,omitempty"`
-	// What is wrong with the scheduled backups, and what to do; absent is nothing.
+	// The problem with scheduled backups, if any, and how to fix it.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -2346,27 +2356,27 @@ type Backups struct {
 type BackupTarget struct {
 	Name  string `json:"name"`
 	Place string `json:"place"`
-	// Why it cannot be looked at.
+	// Why the target cannot be read.
 	Problem string `json:"problem,omitempty"`
 }
 
 // Backup is used in Backups.Backups.
 //
-// One backup in a target. Without a problem its manifest was proved under the key of this cluster.
+// A backup in a target. Unless problem is set, its manifest was verified with this cluster's key.
 type Backup struct {
 	ID     string `json:"id"`
 	Target string `json:"target"`
-	// Whose directory has it; absent when a target of the node that answers does.
+	// The node whose directory holds the backup. Absent if it is in one of the responding node's targets.
 	Node  string `json:"node,omitempty"`
 	Bytes int64  `json:"bytes"`
 	// An RFC 3339 time.
 	StoredAt string          `json:"stored_at"`
 	Manifest *BackupManifest `json:"manifest,omitempty"`
-	// Why it cannot be restored here.
+	// Why the backup cannot be restored on this cluster.
 	Problem string `json:"problem,omitempty"`
 	// An RFC 3339 time.
 	RehearsedAt string `json:"rehearsed_at,omitempty"`
-	// Why the newest rehearsal failed.
+	// Why the latest rehearsal failed.
 	RehearsalFailed string `json:"rehearsal_failed,omitempty"`
 }
 
@@ -2379,7 +2389,7 @@ type BackupManifest struct {
 	Index     uint64 `json:"index"`
 	Term      uint64 `json:"term"`
 	Records   uint64 `json:"records"`
-	// SHA-256, in hexadecimal digits.
+	// A SHA-256 digest in hexadecimal.
 	StateDigest    string `json:"state_digest"`
 	MasterKCV      string `json:"master_kcv"`
 	ProgramVersion string `json:"program_version"`
@@ -2402,47 +2412,47 @@ type BackupRun struct {
 	Bytes     int64  `json:"bytes"`
 	Index     uint64 `json:"index"`
 	Scheduled bool   `json:"scheduled"`
-	// Why it failed.
+	// Why the run failed.
 	Reason string `json:"reason,omitempty"`
-	// For who made the backup, such as that no copy of a token is known that opens it.
+	// A warning, for example that no known HSM copy can decrypt the backup.
 	Warning string `json:"warning,omitempty"`
 }
 
 // BackupSchedule is the response of GET /api/v1/backup-schedule, and is used by other operations.
 type BackupSchedule struct {
-	// 0 is never.
+	// The key age in days that triggers rotation. 0 means never.
 	EveryMinutes uint32 `json:"every_minutes"`
 	Target       string `json:"target"`
-	// How many of the newest.
+	// The number of most recent backups to retain.
 	Keep   uint32 `json:"keep"`
 	Days   uint32 `json:"days"`
 	Weeks  uint32 `json:"weeks"`
 	Months uint32 `json:"months"`
-	// How often the newest is rehearsed; 0 is never.
+	// The interval between rehearsals of the latest backup. 0 disables rehearsals.
 	RehearseMinutes uint32 `json:"rehearse_minutes"`
-	// The one that was seen; 0 before there is a schedule.
+	// The revision that a change is based on, or 0 if no schedule has been set.
 	Revision uint32 `json:"revision"`
 }
 
 // CreateBackupRequest is the request body of POST /api/v1/backups.
 type CreateBackupRequest struct {
-	// Absent is the only one, or that of the schedule.
+	// The backup target. The default is the only configured target, or the schedule's target.
 	Target string `json:"target,omitempty"`
 }
 
 // RehearseBackupRequest is the request body of POST /api/v1/backups/{backup}/rehearse.
 type RehearseBackupRequest struct {
-	// Absent looks in all.
+	// The backup target. By default, all targets are searched.
 	Target string `json:"target,omitempty"`
 }
 
 // RestoreBackupRequest is the request body of POST /api/v1/backups/{backup}/restore.
 type RestoreBackupRequest struct {
-	// Absent looks in all.
+	// The backup target. By default, all targets are searched.
 	Target string `json:"target,omitempty"`
-	// Restores although the present state is newer, or the backup was restored before.
+	// Restores even if the current state is newer or the backup has been restored before.
 	Force bool `json:"force,omitempty"`
-	// Says that the backup is of another cluster that is gone.
+	// Confirms that the backup comes from another cluster that no longer exists.
 	NewCluster bool   `json:"new_cluster,omitempty"`
 	Reason     string `json:"reason"`
 }
@@ -2455,23 +2465,23 @@ type BackupReport struct {
 	Records       uint64         `json:"records"`
 	Tables        []BackupTable  `json:"tables"`
 	ProblemsFound int            `json:"problems_found"`
-	// The first 100.
+	// The first 100 problems found.
 	Problems []string `json:"problems"`
 	TookMS   int64    `json:"took_ms"`
-	// The backup that was made of the state that was there.
+	// The backup of the previous state, taken before the restore.
 	Before string `json:"before,omitempty"`
-	// How many records of that state were changed or dropped.
+	// The number of records in the previous state that were changed or deleted.
 	Replaced int `json:"replaced"`
-	// The safeguards and keys of the present state that a restore keeps, because the backup is laxer or lacks them. The
-	// first hundred.
+	// The first 100 current safeguards and keys that a restore preserves because the backup lacks them or is less
+	// strict.
 	Kept []string `json:"kept,omitempty"`
-	// How many there are.
+	// The total number of preserved safeguards and keys.
 	KeptFound int `json:"kept_found,omitempty"`
-	// The records of the present state that a restore changes or drops. The first hundred.
+	// The first 100 current records that a restore changes or deletes.
 	Changed []string `json:"changed,omitempty"`
-	// How many there are.
+	// The total number of preserved safeguards and keys.
 	ChangedFound int `json:"changed_found,omitempty"`
-	// Whose tokens open the backup, as far as a rehearsal knows, and what to do.
+	// Which HSMs can decrypt the backup, as far as a rehearsal can determine, with the next step.
 	Tokens string `json:"tokens,omitempty"`
 }
 
@@ -2485,7 +2495,7 @@ type BackupTable struct {
 
 // SealRequest is the request body of POST /api/v1/cluster/seal.
 type SealRequest struct {
-	// The id of a node; absent is the one that answers.
+	// The node ID. The default is the responding node.
 	Node string `json:"node,omitempty"`
 	All  bool   `json:"all,omitempty"`
 }
@@ -2500,7 +2510,7 @@ type SealedNode struct {
 	ID     string `json:"id"`
 	Name   string `json:"name"`
 	Sealed bool   `json:"sealed"`
-	// Why it is not sealed.
+	// Why the node was not sealed.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -2520,34 +2530,33 @@ type StoppedNode struct {
 
 // UpgradeNodeRequest is the request body of POST /api/v1/cluster/upgrade.
 type UpgradeNodeRequest struct {
-	// The id of a node; absent is the one that answers.
+	// The node ID. The default is the responding node.
 	Node string `json:"node,omitempty"`
-	// Restart even if nothing can be changed, or nobody is served, meanwhile.
+	// Restarts even if that interrupts writes or all service.
 	Interrupt bool `json:"interrupt,omitempty"`
 }
 
 // UpgradedNode is the response of POST /api/v1/cluster/upgrade.
 //
-// A node that restarts, with the version that it runs and the one that it will run. If they are equal it does not
-// restart.
+// The running and installed versions of a node. The node restarts unless they are equal.
 type UpgradedNode struct {
 	ID string `json:"id"`
-	// The version of the program that it ran.
+	// The version before the restart.
 	From string `json:"from"`
-	// The version that it goes on with.
+	// The version after the restart.
 	To string `json:"to"`
 }
 
 // InviteMemberRequest is the request body of POST /api/v1/cluster/invitations.
 type InviteMemberRequest struct {
-	// 1 to 1440; absent or 0 is 60.
+	// The invitation lifetime in minutes, from 1 to 1440. If 0 or omitted, 60 is used.
 	ExpiresMinutes int `json:"expires_minutes,omitempty"`
 }
 
 // InvitedMember is the response of POST /api/v1/cluster/invitations.
 type InvitedMember struct {
 	JoinInvitation
-	// For the new node: cryptoserved join --config FILE CODE.
+	// The join code. On the new node, run cryptoserved join --config FILE CODE.
 	Code string `json:"code"`
 }
 
@@ -2575,9 +2584,9 @@ type Join struct {
 	ID string `json:"id"`
 	// One of: waiting, approved, denied, done.
 	State string `json:"state"`
-	// The node shows the same.
+	// The fingerprint to compare with the one that the joining node displays.
 	Fingerprint string `json:"fingerprint"`
-	// The id that it will have.
+	// The ID that the node will have as a member.
 	Node    string `json:"node"`
 	Name    string `json:"name"`
 	Address string `json:"address"`
@@ -2611,20 +2620,21 @@ type ApproveJoinRequest struct {
 
 // RemoveMemberRequest is the request body of DELETE /api/v1/cluster/members/{member}.
 type RemoveMemberRequest struct {
-	// Even if the rest cannot write then.
+	// Removes the node even if the remaining nodes would lose quorum.
 	Force  bool   `json:"force,omitempty"`
 	Reason string `json:"reason,omitempty"`
 }
 
 // TransferRequest is the request body of POST /api/v1/cluster/transfer.
 type TransferRequest struct {
-	// The id of the node that is to lead; absent is any that is up to date.
+	// The ID of the new leader. The default is any up-to-date node.
 	To string `json:"to,omitempty"`
 }
 
 // ClusterDigest is the response of GET /api/v1/cluster/digest.
 type ClusterDigest struct {
-	// Unknown when not all nodes told theirs at one index. Different must never be. One of: equal, different, unknown.
+	// Whether the digests match. It is unknown unless all nodes reported a digest at the same index. The value
+	// different indicates divergence and should never occur. One of: equal, different, unknown.
 	Agreement string       `json:"agreement"`
 	Nodes     []NodeDigest `json:"nodes"`
 }
@@ -2635,9 +2645,9 @@ type ClusterDigest struct {
 type NodeDigest struct {
 	ID      string `json:"id"`
 	Applied uint64 `json:"applied"`
-	// SHA-256, in hexadecimal digits.
+	// A SHA-256 digest in hexadecimal.
 	Digest string `json:"digest,omitempty"`
-	// Why it is not known.
+	// Why the digest is unavailable.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -2653,23 +2663,23 @@ type FinaliseResponse struct {
 
 // RotateCARequest is the request body of POST /api/v1/cluster/ca.
 type RotateCARequest struct {
-	// Has the nodes use the CA that was made.
+	// Switches the nodes to the previously created CA.
 	Use bool `json:"use,omitempty"`
 }
 
 // RotateCAResponse is the response of POST /api/v1/cluster/ca.
 type RotateCAResponse struct {
-	// The certificates that programs must trust, PEM.
+	// The PEM CA certificates that clients must trust.
 	CACertificate string `json:"ca_certificate"`
 	NextStep      string `json:"next_step"`
 }
 
 // RotateMasterKeyRequest is the request body of POST /api/v1/cluster/master-keys.
 type RotateMasterKeyRequest struct {
-	// Gives every context and named key a new version once the master key is active, or those of the tenant.
+	// Rotates every context and named key once the master key is active. If tenant is set, only that tenant's keys are
+	// rotated.
 	RotateKeys bool `json:"rotate_keys,omitempty"`
-	// The name or id of a tenant: the master key is its own, and no other tenant's keys are made under it. Without it
-	// the master key is the cluster's.
+	// The name or ID of a tenant that gets a dedicated master key. If omitted, the cluster's master key is rotated.
 	Tenant string `json:"tenant,omitempty"`
 	// The number of the new generation. Keys with that number that carry no cluster ID are adopted. The default is the
 	// next free number.
@@ -2678,7 +2688,7 @@ type RotateMasterKeyRequest struct {
 
 // RetireMasterKeyRequest is the request body of DELETE /api/v1/cluster/master-keys/{generation}.
 type RetireMasterKeyRequest struct {
-	// Deletes it although there are backups that need it, or may.
+	// Deletes the master key even if backups require it or might require it.
 	LoseBackups bool `json:"lose_backups,omitempty"`
 	// Confirms the deletion of a master key that another cluster created, or may have.
 	DeleteInherited bool `json:"delete_inherited,omitempty"`
@@ -2688,11 +2698,11 @@ type RetireMasterKeyRequest struct {
 
 // MasterKeys is the response of GET /api/v1/cluster/master-keys, and is used by other operations.
 type MasterKeys struct {
-	// The generation under which new keys are made, but for tenants with a master key of their own.
+	// The generation used for new keys, except in tenants with a dedicated master key.
 	Active uint32 `json:"active"`
-	// Oldest first.
+	// Recent backup runs, oldest first.
 	Generations []MasterKey `json:"generations"`
-	// What waits for a person, or for which node.
+	// The required operator action, or the node that the rotation is waiting for.
 	NextStep string `json:"next_step,omitempty"`
 }
 
@@ -2701,28 +2711,29 @@ type MasterKeys struct {
 // One generation of the master key and the wrapping keys.
 type MasterKey struct {
 	Generation uint32 `json:"generation"`
-	// The check value of the master key. It is absent until the key is made.
+	// The key check value of the master key. Absent until the key is generated.
 	KCV string `json:"kcv,omitempty"`
-	// The name of the tenant whose own it is. It is absent for the cluster's, and when the tenant was deleted.
+	// The name of the tenant that the key is dedicated to. Absent for a cluster master key or a deleted tenant.
 	Tenant string `json:"tenant,omitempty"`
-	// The id of that tenant.
+	// The ID of the tenant that the key is dedicated to.
 	TenantID string `json:"tenant_id,omitempty"`
-	// Whether new keys are made under it, of the cluster or of the tenant.
+	// Whether new keys in the cluster or tenant are created under this generation.
 	Protects bool `json:"protects,omitempty"`
 	// An RFC 3339 time.
 	BeganAt string `json:"began_at"`
 	// An RFC 3339 time.
 	ActiveAt string `json:"active_at,omitempty"`
-	// Since when the nodes delete it from their tokens. It is absent while it is kept. An RFC 3339 time.
+	// When the generation was retired and nodes began deleting it from their HSMs. Absent if it is not retired. An RFC
+	// 3339 time.
 	RetiredAt string `json:"retired_at,omitempty"`
 	// Whether it was retired without being deleted. retired_at without active_at is a canceled rotation.
 	Abandoned bool `json:"abandoned,omitempty"`
-	// How many key versions need it.
+	// The number of key versions that depend on this generation.
 	KeyVersions int `json:"key_versions"`
-	// What needs it, counted by kind, key versions among that. It is absent when nothing does.
+	// The dependent records, including key versions, counted by kind. Absent if there are none.
 	NeededBy []MasterKeyNeed `json:"needed_by,omitempty"`
 	Nodes    []MasterKeyNode `json:"nodes"`
-	// Nodes that were removed from the cluster and whose tokens may still have it.
+	// Removed nodes whose HSMs may still hold this generation.
 	Removed []string `json:"removed,omitempty"`
 }
 
@@ -2730,14 +2741,14 @@ type MasterKey struct {
 //
 // The number of records of one kind that need a master key.
 type MasterKeyNeed struct {
-	// What kind of record it is. One of: data-key, token-key, sealed-key, import, ca-key, node-ca-key, refresh-token,
-	// log, disk.
+	// The kind of record. One of: data-key, token-key, sealed-key, import, ca-key, node-ca-key, refresh-token, log,
+	// disk.
 	What string `json:"what"`
-	// The state of key versions. It is absent for anything else. One of: pre-activation, active, suspended,
-	// deactivated, compromised.
+	// The key version state. Absent for other kinds of record. One of: pre-activation, active, suspended, deactivated,
+	// compromised.
 	State string `json:"state,omitempty"`
 	Count int    `json:"count"`
-	// What has to happen until these records do not need the master key any more.
+	// What must happen before these records stop depending on the master key.
 	Ends string `json:"ends"`
 }
 
@@ -2748,23 +2759,23 @@ type MasterKeyNode struct {
 	ID    string `json:"id"`
 	Name  string `json:"name"`
 	Holds bool   `json:"holds"`
-	// Why the keys do not come on.
+	// Why the node has not received the keys.
 	Trouble string `json:"trouble,omitempty"`
 }
 
 // Settings is the response of GET /api/v1/settings and the response of PUT /api/v1/settings.
 type Settings struct {
-	// Per network address.
+	// The rate limit per client address.
 	AddressRate Rate `json:"address_rate"`
-	// Per application and user.
+	// The rate limit per application or user.
 	SubjectRate Rate `json:"subject_rate"`
 	ContextRate Rate `json:"context_rate"`
 	// Limits what each application decrypts in each context; absent means no limit.
 	DecryptBudget *Budget        `json:"decrypt_budget,omitempty"`
 	Approvals     []ApprovalRule `json:"approvals"`
-	// 0 means 7.
+	// The waiting period before a key version is destroyed, in days. 0 means 7.
 	DestroyWaitDays int `json:"destroy_wait_days"`
-	// Roles whose people need a passkey. In a change, absent leaves them as they are.
+	// The roles that require a passkey. If omitted from an update, the list is unchanged.
 	PasskeyRoles []string `json:"passkey_roles,omitzero"`
 	// The revision that a change is based on.
 	Revision uint32 `json:"revision"`
@@ -2780,7 +2791,7 @@ type Rate struct {
 
 // Budget is used in Settings.DecryptBudget.
 //
-// Records and bytes of plaintext in any window of so many seconds. 0 is no bound.
+// A limit on the records and plaintext bytes decrypted in a sliding window. 0 means no limit.
 type Budget struct {
 	Records uint32 `json:"records,omitempty"`
 	Bytes   uint32 `json:"bytes,omitempty"`
@@ -2791,7 +2802,7 @@ type Budget struct {
 //
 // The number of approvals that an operation requires.
 type ApprovalRule struct {
-	// key.destroy, tenant.delete or settings.change.
+	// The operation: key.destroy, tenant.delete or settings.change.
 	Act       string `json:"act"`
 	Approvers int    `json:"approvers"`
 }
@@ -2820,13 +2831,12 @@ type DecisionRequest struct {
 // The answers to 'cryptoserve init', in the form of first-run.yaml.
 type FirstRun struct {
 	Version int `json:"version"`
-	// Settings of the node, with the names that they have in its configuration file. What that file says need not be
-	// here.
+	// Node settings, named as in the configuration file. Settings already in that file can be omitted.
 	Config map[string]any `json:"config,omitempty"`
-	// The first people who manage the appliance. With one alone nobody can approve.
+	// The initial owners of the appliance. Approvals require at least two.
 	Owners []string `json:"owners"`
-	// "3 of 5", or other numbers, for shares that the first run makes; the text of a ceremony.pem, whose shares
-	// custodians hold; or "none, I accept the loss".
+	// The custodian scheme: a threshold such as "3 of 5" to generate shares during setup, the contents of a
+	// ceremony.pem whose shares the custodians already hold, or "none, I accept the loss".
 	Custodians string `json:"custodians"`
 }
 
@@ -2836,13 +2846,13 @@ type FirstRun struct {
 type SetupPlace struct {
 	Host    string `json:"host"`
 	DataDir string `json:"data_dir"`
-	// Settings that the configuration file of the node has, such as hsm.module.
+	// The settings present in the node's configuration file, such as hsm.module.
 	Said []string `json:"said"`
 }
 
 // FirstRunCheck is the response of POST /api/v1/setup/check.
 type FirstRunCheck struct {
-	// What a person should know about their answers.
+	// Notes about the setup answers.
 	Notes []AnswerNote `json:"notes"`
 }
 
@@ -2864,11 +2874,11 @@ type FirstRunRecord struct {
 	Cluster string `json:"cluster"`
 	// An RFC 3339 time.
 	MadeAt string `json:"made_at"`
-	// Where programs reach the node.
+	// The address at which clients reach the node.
 	Server string `json:"server"`
-	// The certificate that programs trust, PEM.
+	// The PEM CA certificate for clients to trust.
 	CA string `json:"ca"`
-	// The check value of the master key, hexadecimal.
+	// The key check value of the master key in hexadecimal.
 	MasterKCV string `json:"master_kcv"`
 	// One of: disabled, preferred, enabled.
 	FIPS string `json:"fips"`
@@ -2877,14 +2887,14 @@ type FirstRunRecord struct {
 	Custodians string   `json:"custodians"`
 	// The retention and waiting periods of the node, one setting per entry.
 	Retention []string `json:"retention,omitempty"`
-	// The papers of the custodians, one for each, if the first run made them.
+	// One printable share per custodian, if shares were generated during setup.
 	Shares []string     `json:"shares,omitempty"`
 	Owners []FirstOwner `json:"owners"`
-	// Lets the next node join. Absent without a cluster port.
+	// An invitation for the next node to join. Absent if there is no cluster port.
 	Invitation string `json:"invitation,omitempty"`
 	// An RFC 3339 time.
 	InvitationEnds string `json:"invitation_ends,omitempty"`
-	// What a person should know about their answers.
+	// Notes about the setup answers.
 	Notes []AnswerNote `json:"notes"`
 }
 
@@ -2893,26 +2903,27 @@ type FirstRunRecord struct {
 // An initial owner, with a password to change at the first sign-in.
 type FirstOwner struct {
 	Name string `json:"name"`
-	// To be changed at the first sign-in.
+	// The initial password, to be changed at the first sign-in.
 	Password string `json:"password"`
 }
 
 // ConfirmFirstRun is the request body of POST /api/v1/setup/confirm.
 type ConfirmFirstRun struct {
-	// As the record names it.
+	// The node ID from the setup record.
 	Node string `json:"node"`
-	// As the record names it. With it a record is refused after which the node was made anew.
+	// The cluster ID from the setup record. If set, confirmation fails when the setup has been restarted since that
+	// record was issued.
 	Cluster string `json:"cluster,omitempty"`
 }
 
 // JoinCluster is the request body of POST /api/v1/setup/join.
 type JoinCluster struct {
 	Version int `json:"version"`
-	// As in FirstRun.
+	// Node settings, as in FirstRun.
 	Config map[string]any `json:"config,omitempty"`
-	// What 'cryptoserve cluster invite' prints.
+	// The join code printed by 'cryptoserve cluster invite'.
 	Code string `json:"code"`
-	// How the keys come into the token; absent is wrap. One of: wrap, shared, preloaded.
+	// How the node's HSM obtains the cluster keys. The default is wrap. One of: wrap, shared, preloaded.
 	Method string `json:"method,omitempty"`
 }
 
@@ -2920,13 +2931,13 @@ type JoinCluster struct {
 type JoinProgress struct {
 	// One of: asking, waiting, joined.
 	State string `json:"state"`
-	// The join that an operator approves, together with the fingerprint.
+	// The ID of the join request, which an operator approves together with the fingerprint.
 	Join        string `json:"join,omitempty"`
 	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
 // UnsealRequest is the request body of POST /api/v1/unseal.
 type UnsealRequest struct {
-	// The PIN of the token. Absent is the one that the node has in a file or a credential.
+	// The HSM PIN. If omitted, the node uses its configured PIN file or credential.
 	PIN string `json:"pin,omitempty"`
 }
