@@ -1,3 +1,3 @@
-// Package browsertest goes through the console with a real browser, on three real nodes: `make e2e`. It leaves a picture of every page, for
-// people to look at.
+// Package browsertest drives the console in Chromium against a three-node cluster. Run it with `make e2e`, which also
+// saves screenshots of every page for review.
 package browsertest
