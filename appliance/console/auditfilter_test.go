@@ -1,0 +1,95 @@
+package console
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"cryptoserve/api/wire"
+)
+
+// TestAuditPagingWithHiddenReads pages through a log and expects every visible record exactly once, even across a run of
+// routine reads that is longer than one scan.
+func TestAuditPagingWithHiddenReads(t *testing.T) {
+	var log []wire.AuditRecord
+	var want, got []uint64
+	for i := range uint64(2000) {
+		r := wire.AuditRecord{Sequence: i, Subject: "user_1", Action: "context.list", Result: "success"}
+		if i%3 == 0 && (i < 400 || i > 1700) {
+			r.Action, want = "context.rotate", append(want, i)
+		}
+		log = append(log, r)
+	}
+	search := func(q wire.AuditQuery) (found wire.AuditResponse, _ error) {
+		from, err := strconv.Atoi(cmp.Or(q.After, "0"))
+		to := min(from+q.Limit, len(log))
+		found.Records = slices.Clone(log[from:to])
+		if to < len(log) {
+			found.Next = strconv.Itoa(to)
+		}
+		return found, err
+	}
+	totalHidden := 0
+	for q := (wire.AuditQuery{}); ; {
+		found, hidden, err := searchAuditPage(search, q, true)
+		if err != nil || len(found.Records) > pageSize {
+			t.Fatalf("%d records, error %v", len(found.Records), err)
+		}
+		totalHidden += hidden
+		for i := range found.Records {
+			got = append(got, found.Records[i].Sequence)
+		}
+		if q.After = found.Next; q.After == "" {
+			break
+		}
+	}
+	if !slices.Equal(got, want) || totalHidden != len(log)-len(want) {
+		t.Errorf("got %v and %d hidden, want %v", got, totalHidden, want)
+	}
+}
+
+func TestIsRoutineRead(t *testing.T) {
+	for _, tt := range []struct {
+		subject, action, resource, result string
+		want                              bool
+	}{
+		{"user_1", "user.list", "", "success", true},
+		{"user_1", "audit.search", "", "success", true},
+		{"user_1", "user.list", "", "denied", false},
+		{"app_1", "key.list", "", "success", false},
+		{"user_1", "audit.search", "subject=user_2", "success", false},
+		{"user_1", "backup.read", "", "success", false},
+	} {
+		if got := isRoutineRead(&wire.AuditRecord{Subject: tt.subject, Action: tt.action, Resource: tt.resource, Result: tt.result}); got != tt.want {
+			t.Errorf("%+v: got %t", tt, got)
+		}
+	}
+}
+
+func TestAuditFilter(t *testing.T) {
+	f := parseAuditFilter(url.Values{"range": {"1h"}, "subject": {"user_deleted"}, "result": {"denied"}, "code": {" "}, "after": {"old"}})
+	if got, want := f.query(testNow), (wire.AuditQuery{From: stamp(-time.Hour), Subject: "user_deleted", Result: "denied"}); got != want {
+		t.Errorf("query: got %+v, want %+v", got, want)
+	}
+	if got, want := f.url("after", "new"), "/console/audit?after=new&range=1h&result=denied&subject=user_deleted"; got != want {
+		t.Errorf("next page: got %s, want %s", got, want)
+	}
+	form := f.form(map[string]string{"user_1": "ann"}, nil)
+	var selected []string
+	for _, picker := range form.Fields {
+		for _, c := range picker.Choices {
+			if c.Selected {
+				selected = append(selected, picker.Name+"="+c.Value)
+			}
+		}
+	}
+	if want := []string{"range=1h", "subject=user_deleted", "result=denied"}; !slices.Equal(selected, want) || form.AdvancedOpen {
+		t.Errorf("selected %v, want %v; advanced filters expanded: %t", selected, want, form.AdvancedOpen)
+	}
+	if f.Set("key_id", "key_1"); !f.form(nil, nil).AdvancedOpen {
+		t.Error("an active advanced filter is collapsed")
+	}
+}
