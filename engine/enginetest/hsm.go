@@ -32,6 +32,22 @@ type softHSM struct {
 	mu           sync.Mutex
 	public, blob []byte
 	hash         algs.Name
+
+	work chan func() // see ExpandWith
+}
+
+// ExpandWith calls the HSM from a goroutine that is outside any synctest bubble. The HSM client pools its timers and
+// channels, and using one from a bubble elsewhere is a fatal error.
+func (h *softHSM) ExpandWith(_ context.Context, generation uint32, info []byte, n int) (key secret.Bytes, err error) {
+	var done sync.Mutex // unlike a channel or a WaitGroup, a mutex does not belong to a bubble
+	done.Lock()
+	h.work <- func() {
+		defer done.Unlock()
+		key, err = h.Token.ExpandWith(context.Background(), generation, info, n)
+	}
+	done.Lock()
+	defer done.Unlock()
+	return key, err
 }
 
 func (h *softHSM) ImportPair(ctx context.Context, _ string) (public, blob []byte, hash algs.Name, err error) {
@@ -80,5 +96,11 @@ var sharedHSM = sync.OnceValues(func() (*softHSM, error) {
 		return nil, err
 	}
 	closeHSM = func() error { return errors.Join(token.Close(ctx), os.RemoveAll(dir)) }
-	return &softHSM{Token: token}, token.Provision(ctx)
+	h := &softHSM{Token: token, work: make(chan func())}
+	go func() {
+		for call := range h.work {
+			go call()
+		}
+	}()
+	return h, token.Provision(ctx)
 })
