@@ -16,7 +16,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// PlanAct says what an act of package impact would do to its target, and does nothing. Only who may do the act is told.
+// PlanAct returns the effects that an operation of package impact would have on its target, without performing it. The
+// caller must be authorized for the operation itself.
 func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
 	r := c.Begin(rbac.PlanAction)
 	r.Resource = target
@@ -36,8 +37,8 @@ func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target stri
 	return p, nil
 }
 
-// CheckPlan refuses an act with impact.Changed when its plan is not the one that the caller has seen, by its digest. The use case decides
-// about everything else.
+// CheckPlan returns an *impact.PlanChangedError if the digest of the operation's current plan differs from seen, the
+// digest that the caller confirmed. All other checks are left to the use case.
 func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Action, seen string) error {
 	act, target, err := impact.ParseDigest(seen)
 	if err != nil {
@@ -53,8 +54,8 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Act
 	return err
 }
 
-// authorizePlan returns the user if they may do an action and an act to its target. Developers may do some acts to
-// their own applications alone.
+// authorizePlan returns the calling user if they may perform both action and the planned operation on target.
+// Developers may perform some operations only on their own applications.
 func (e *Engine) authorizePlan(
 	c *usecase.Call, action rbac.Action, act *impact.Operation, target string,
 ) (*directory.User, error) {
@@ -66,7 +67,7 @@ func (e *Engine) authorizePlan(
 		return nil, usecase.ErrForbidden
 	}
 	if rbac.OnlyOwnApplications(user.Roles, act.Action) {
-		id, _, _ := strings.Cut(target, "/") // a context of the application may follow
+		id, _, _ := strings.Cut(target, "/") // the target may be APPLICATION/CONTEXT
 		if app := e.store.View().Tenant(user.Tenant).Application(id); app != nil && app.CreatedBy != user.ID {
 			return nil, iam.ErrNotCreator
 		}
@@ -74,8 +75,8 @@ func (e *Engine) authorizePlan(
 	return user, nil
 }
 
-// computePlan counts what an act does, for who may do it. Callers are looked for only where people read about them: it
-// takes a search.
+// computePlan authorizes the caller and computes the plan of an operation. Listing recent callers requires an audit
+// search, so callers is set only if the plan will be displayed.
 func (e *Engine) computePlan(
 	ctx context.Context, c *usecase.Call, action rbac.Action, act *impact.Operation, target string, callers bool,
 ) (*impact.Plan, error) {
@@ -100,7 +101,7 @@ func (e *Engine) computePlan(
 		f.Callers = func(keyID string) []impact.Caller { return e.recentCallers(ctx, user, tenant, keyID) }
 	}
 	p, err := act.Plan(f, target)
-	if err == nil { // other nodes and the logs may have taken longer than a lease
+	if err == nil { // querying peers and audit logs may have outlasted the lease
 		_, err = e.authorizePlan(c, action, act, target)
 	}
 	if err != nil {
@@ -110,15 +111,15 @@ func (e *Engine) computePlan(
 }
 
 const (
-	// callerSearchTimeout bounds the search for who used a key: people wait for the page.
+	// callerSearchTimeout bounds the audit search for a key's callers, because a user is waiting for the plan.
 	callerSearchTimeout = time.Second
-	// callerSearchLimit is how many calls are looked at, the newest first.
+	// callerSearchLimit is the maximum number of audit records examined, newest first.
 	callerSearchLimit  = auditquery.MaxLimit
 	callerSearchWindow = 30 * 24 * time.Hour
 )
 
-// recentCallers returns the applications whose calls with a key version the audit logs have, the newest first. What a
-// busy or long log does not tell in time is left out.
+// recentCallers returns the applications that recently used a key version according to the audit logs, newest first.
+// The result is incomplete if the search times out.
 func (e *Engine) recentCallers(
 	ctx context.Context, user *directory.User, tenant usecase.TenantView, keyID string,
 ) []impact.Caller {
@@ -137,7 +138,7 @@ func (e *Engine) recentCallers(
 		}
 		at := slices.IndexFunc(list, func(c impact.Caller) bool { return c.Name == app.Name })
 		if at < 0 {
-			last, _ := time.Parse(time.RFC3339Nano, r.Time) // the log wrote it
+			last, _ := time.Parse(time.RFC3339Nano, r.Time) // the audit log writes valid timestamps
 			at, list = len(list), append(list,
 				impact.Caller{Name: app.Name, Last: last, More: len(records) == callerSearchLimit})
 		}

@@ -15,36 +15,36 @@ import (
 // maxPlans bounds the cache of compiled plans.
 const maxPlans = 10_000
 
-// plan is a cached decision that allows one subject one action in one context. It is valid while the ledger's epoch stays the
-// same.
+// plan is a cached authorization decision that allows one subject one action in one context. It is valid until the
+// store's epoch changes.
 type plan struct {
 	key     planKey
 	epoch   uint64
 	tenant  usecase.TenantView
 	context *directory.Context
-	active  *keys.Version // of the key object, or of the context's own key
-	counter *usageCounter // of active
-	// defaultSuite is the context's own algorithm as the FIPS mode lets it protect; defaultSuiteErr says why it does
-	// not.
+	active  *keys.Version // of the named key, or of the context key
+	counter *usageCounter // counts uses of active
+	// defaultSuite is the context's default algorithm. defaultSuiteErr is set if the FIPS mode does not allow
+	// encrypting with it.
 	defaultSuite    suite
 	defaultSuiteErr error
-	namedKey        *keys.Object // nil when the action works with the context's own key
-	// minVersion closes the versions with lower numbers; allowCompromised lets the subject process with compromised
-	// ones.
+	namedKey        *keys.Object // nil if the action uses the context key
+	// minVersion blocks versions with lower numbers. allowCompromised lets the subject use compromised versions to
+	// process existing data.
 	minVersion       uint32
 	allowCompromised bool
-	budget           limit.Allowance // of what the subject decrypts
-	// protectPolicies and processPolicies are the policies that the action must meet; nil when there are none.
+	budget           limit.Allowance // the subject's decryption budget
+	// protectPolicies and processPolicies are the policies that apply to the action, or nil if there are none.
 	protectPolicies, processPolicies *policySet
-	// dek is the data key of active that the last call used, without a reference: it cannot be acquired once it was dropped. Nil means to
-	// search the cache.
+	// dek is the active version's data key as of the last call. It holds no reference, so acquiring it fails after
+	// eviction. If it is nil, the key is looked up in the cache.
 	dek atomic.Pointer[cachedKey[secret.Bytes]]
 }
 
 // strict reports whether the context requires a log barrier for each use instead of a lease.
 func (p *plan) strict() bool { return p != nil && p.context.Consistency == directory.Strict }
 
-// planKey identifies a plan. For the context's own key, object is empty; for a key object, context is.
+// planKey identifies a plan. Exactly one of context and keyName is set.
 type planKey struct {
 	subject *rbac.Subject
 	action  rbac.Action
@@ -62,7 +62,7 @@ func (e *Engine) authorize(c *usecase.Call, action rbac.Action, context string) 
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
-	lease := e.store.Lease() // before the records
+	lease := e.store.Lease() // must be read before the records
 	p, err := e.planFor(c, action, context)
 	return p, e.base.CheckLease(c, lease, p.strict(), err)
 }
@@ -82,7 +82,7 @@ func (e *Engine) planFor(c *usecase.Call, action rbac.Action, context string) (*
 	return p, nil
 }
 
-// cachedPlan returns the plan for a key if there is one of this epoch, or nil.
+// cachedPlan returns the cached plan for k at this epoch, or nil.
 func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 	if p := e.hotPlans.get(k, epoch); p != nil {
 		return p
@@ -97,7 +97,7 @@ func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 	return nil
 }
 
-// compilePlan makes a plan from the records. They are read after the epoch, so they are at least as new.
+// compilePlan builds a plan from the replicated state. The state is read after the epoch, so it is at least as recent.
 func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, epoch uint64) (*plan, error) {
 	if !directory.ValidContextName(name) {
 		return nil, errContextName
@@ -135,13 +135,13 @@ var errKeyName = &fault.Error{
 	Fields: []fault.Field{{Name: "key", Detail: "a lower-case letter, then letters, digits and hyphens, 64 at most"}},
 }
 
-// authorizeKey checks that an application may use a key object for an action, and requires a lease. The grants of the key's
-// context decide.
+// authorizeKey checks that an application may use a named key for an action, and requires a lease. The application
+// needs a grant for the key's context.
 func (e *Engine) authorizeKey(c *usecase.Call, action rbac.Action, name string) (*plan, error) {
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
-	lease := e.store.Lease() // before the records
+	lease := e.store.Lease() // must be read before the records
 	p, err := e.keyPlanFor(c, action, name)
 	return p, e.base.CheckLease(c, lease, p.strict(), err)
 }

@@ -13,42 +13,42 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// MaxBatch is the most items of one batch.
+// MaxBatch is the maximum number of items in a batch.
 const MaxBatch = audit.MaxItems
 
-// BatchItem is one message or frame of a batch.
+// BatchItem is one plaintext or ciphertext frame in a batch.
 type BatchItem struct {
 	Data           []byte
 	AssociatedData []byte
 }
 
-// BatchRequest asks for one operation on each item, all in one context.
+// BatchRequest applies one operation to several items in the same context.
 type BatchRequest struct {
 	Context   string
-	Algorithm string // for encrypting: as in EncryptRequest
+	Algorithm string // encryption only; see EncryptRequest
 	Usage     string
 	Items     []BatchItem
 	Dst       []byte // the results are appended to Dst[:0]; may be nil
 }
 
-// BatchItemResult is what became of one item. Err is nil or a fault as the single operation gives it.
+// BatchItemResult is the result for one item. Err is the error that the equivalent single operation would return.
 type BatchItemResult struct {
-	Data      []byte // frame or plaintext; a part of BatchResult.Dst
+	Data      []byte // frame or plaintext; aliases BatchResult.Dst
 	Algorithm string
 	KeyID     string
 	Format    int
-	Rewrap    bool // for decrypting
+	Rewrap    bool // decryption only
 	Err       error
 }
 
-// BatchResult holds a result for each item, in their order.
+// BatchResult holds one result per item, in request order.
 type BatchResult struct {
 	Items    []BatchItemResult
 	Warnings []string
 	Dst      []byte
 }
 
-// Failed counts the items that failed.
+// Failed returns the number of failed items.
 func (b *BatchResult) Failed() int {
 	n := 0
 	for i := range b.Items {
@@ -59,7 +59,8 @@ func (b *BatchResult) Failed() int {
 	return n
 }
 
-// algorithm returns that of the items that succeeded, empty when they differ; ok is false when none did.
+// algorithm returns the algorithm of the successful items, or "" if they used different ones. ok is false if no item
+// succeeded.
 func (b *BatchResult) algorithm() (name string, ok bool) {
 	for i := range b.Items {
 		switch o := &b.Items[i]; {
@@ -73,7 +74,7 @@ func (b *BatchResult) algorithm() (name string, ok bool) {
 	return name, ok
 }
 
-// policyDenial returns the policy refusal if policies refuse every item: the batch is then refused as a whole.
+// policyDenial returns the first item's error if policies denied every item, in which case the whole batch is denied.
 func (b *BatchResult) policyDenial() error {
 	if slices.ContainsFunc(b.Items, func(o BatchItemResult) bool { return !isPolicyDenial(o.Err) }) {
 		return nil
@@ -81,7 +82,6 @@ func (b *BatchResult) policyDenial() error {
 	return b.Items[0].Err
 }
 
-// zeroize overwrites the results.
 func (b *BatchResult) zeroize() {
 	clear(b.Dst)
 	for i := range b.Items {
@@ -89,14 +89,14 @@ func (b *BatchResult) zeroize() {
 	}
 }
 
-// EncryptBatch encrypts each item with the same key version. One audit record has an entry for each item. An item that cannot
-// be encrypted does not fail the others.
+// EncryptBatch encrypts all items with the same key version and writes one audit record with an entry per item. A
+// failed item does not fail the others.
 func (e *Engine) EncryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest) (BatchResult, error) {
 	return e.batch(ctx, c, rbac.EncryptBatch, in, e.encryptBatch)
 }
 
-// DecryptBatch decrypts each item. One audit record has an entry for each item. An item that cannot be decrypted does not fail
-// the others.
+// DecryptBatch decrypts all items and writes one audit record with an entry per item. A failed item does not fail the
+// others.
 func (e *Engine) DecryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest) (BatchResult, error) {
 	return e.batch(ctx, c, rbac.DecryptBatch, in, e.decryptBatch)
 }
@@ -141,8 +141,8 @@ func (e *Engine) batch(
 	return out, nil
 }
 
-// retryItems runs a batch again if items were refused and records have changed since. The whole batch runs, because the other
-// items were decided by the old records too.
+// retryItems reruns a batch if items were rejected and the replicated state has since changed. It reruns every item,
+// because the successful ones were also evaluated against the old state.
 func (e *Engine) retryItems(
 	ctx context.Context, c *usecase.Call, in *BatchRequest, out *BatchResult, r *audit.Record, operate batchFunc,
 ) error {
@@ -150,7 +150,7 @@ func (e *Engine) retryItems(
 	if refused < 0 {
 		return nil
 	}
-	if err := e.base.ConfirmLease(c); err != nil { // the barrier replaces the lease that covers the other items
+	if err := e.base.ConfirmLease(c); err != nil { // the barrier will replace the lease covering the other items
 		return err
 	}
 	denial := out.Items[refused].Err
@@ -197,20 +197,20 @@ func recordItems(r *audit.Record, in *BatchRequest, out *BatchResult) {
 	if algorithm, ok := out.algorithm(); ok {
 		r.Algorithm = algorithm
 	}
-	// In the log an item without a key id inherits the record's, so the record has one only if every item has.
+	// In the audit log, an item without a key ID inherits the record's, so set the record's only if every item has one.
 	if r.KeyID = out.Items[0].KeyID; slices.ContainsFunc(out.Items, func(o BatchItemResult) bool { return o.KeyID == "" }) {
 		r.KeyID = ""
 	}
 }
 
-// isItemError reports whether an error concerns one item only. Any other error ends the batch.
+// isItemError reports whether an error affects only one item. Any other error aborts the batch.
 func isItemError(err error) bool {
 	switch fault.Of(err) {
 	case fault.Malformed, fault.DecryptFailed, fault.ContextMismatch, fault.TooLarge, fault.AlgorithmDisallowed, fault.AlgorithmNotApproved,
 		fault.KeyState:
 		return true
 	default:
-		return isPolicyDenial(err) // which may depend on the item's size or algorithm
+		return isPolicyDenial(err) // policies may depend on the item's size or algorithm
 	}
 }
 
@@ -256,7 +256,7 @@ func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 	return BatchResult{}, errKeyChanging
 }
 
-// recheckItems is recheckProtect for each item of a batch. An item that a new policy refuses fails alone.
+// recheckItems runs recheckProtect for each item of a batch. If a new policy denies an item, only that item fails.
 func (e *Engine) recheckItems(
 	c *usecase.Call, p *plan, row algs.Row, in *BatchRequest, out *BatchResult, r *audit.Record,
 ) (again bool, err error) {
@@ -316,7 +316,7 @@ func (e *Engine) encryptItems(
 	return out, nil
 }
 
-// split sets each item's data to its part of dst, which may have moved while it grew.
+// split points each item's Data at its part of dst. It runs last because dst may be reallocated while it grows.
 func (b *BatchResult) split(dst []byte, ends []int) {
 	b.Dst = dst
 	start := 0
@@ -342,7 +342,7 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 		return BatchResult{}, err
 	}
 	out := BatchResult{Items: make([]BatchItemResult, len(in.Items)), Dst: in.Dst[:0]}
-	var opened []decryptedFrame // of the items without an error, in their order
+	var opened []decryptedFrame // the successful items, in order
 	ends := make([]int, len(in.Items))
 	for i := range in.Items {
 		item := &in.Items[i]

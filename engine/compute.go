@@ -14,16 +14,17 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// These operations use no key of the appliance, only the data in the request.
+// The operations in this file use only the data in the request, and no stored key.
 
-// ComputeResult is a value that was computed.
+// ComputeResult is the result of Hash or DeriveKey.
 type ComputeResult struct {
 	Value     []byte
 	Algorithm string
 	Warnings  []string
 }
 
-// Hash returns the digest of data. The algorithm may be empty for SHA-256, the output 0 for the usual length.
+// Hash returns the digest of data. An empty algorithm selects SHA-256, and zero outputBytes selects the algorithm's
+// default length.
 func (e *Engine) Hash(ctx context.Context, c *usecase.Call, algorithm string, data []byte, outputBytes int) (ComputeResult, error) {
 	r := c.Begin(rbac.Hash)
 	r.In = len(data)
@@ -35,7 +36,7 @@ func (e *Engine) Hash(ctx context.Context, c *usecase.Call, algorithm string, da
 	}, algs.ClassHash)
 }
 
-// DeriveKey derives a key from a secret or a password of the request.
+// DeriveKey derives a key from a secret or password supplied by the caller.
 func (e *Engine) DeriveKey(ctx context.Context, c *usecase.Call, algorithm string, params *kdf.Params) (ComputeResult, error) {
 	r := c.Begin(rbac.DeriveKey)
 	r.In = len(params.Secret)
@@ -78,15 +79,15 @@ func (e *Engine) compute(
 	return out, nil
 }
 
-// PasswordResult holds the string to store.
+// PasswordResult holds an encoded password hash.
 type PasswordResult struct {
 	Hash      string
 	Algorithm string
 	Warnings  []string
 }
 
-// HashPassword returns the string to store for a password. The algorithm may be empty: Argon2id, or PBKDF2 where only
-// approved algorithms are wanted.
+// HashPassword returns an encoded password hash. An empty algorithm selects Argon2id, or PBKDF2 if the FIPS mode calls
+// for an approved algorithm.
 func (e *Engine) HashPassword(ctx context.Context, c *usecase.Call, algorithm string, pass []byte) (PasswordResult, error) {
 	r := c.Begin(rbac.HashPassword)
 	if algorithm == "" {
@@ -103,15 +104,15 @@ func (e *Engine) HashPassword(ctx context.Context, c *usecase.Call, algorithm st
 	return PasswordResult{Hash: encoded, Algorithm: out.Algorithm, Warnings: out.Warnings}, nil
 }
 
-// PasswordCheck is the result of checking a password against a stored string.
+// PasswordCheck is the result of VerifyPassword.
 type PasswordCheck struct {
 	Valid       bool
-	NeedsRehash bool // the string should be replaced: its algorithm or cost is outdated
+	NeedsRehash bool // the hash uses an outdated algorithm or cost
 	Algorithm   string
 	Warnings    []string
 }
 
-// VerifyPassword checks a password against a stored string. A wrong password is a result, not an error.
+// VerifyPassword checks a password against an encoded hash. A wrong password is reported in the result, not as an error.
 func (e *Engine) VerifyPassword(ctx context.Context, c *usecase.Call, encoded string, pass []byte) (PasswordCheck, error) {
 	r := c.Begin(rbac.VerifyPassword)
 	out, err := func() (PasswordCheck, error) {

@@ -13,21 +13,22 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContextDetail is all of a context: what follows from its layers, the versions of its key, newest first, and how many
-// applications may use it.
+// ContextDetail describes a context with the requirements derived from its classification layers, its key versions
+// (newest first) and its number of grants.
 type ContextDetail struct {
 	ContextInfo
 
-	Derived  *classify.Derived // nil without layers
+	Derived  *classify.Derived // nil if the context has no layers
 	Versions []*keys.Version
-	// Grants is the number of applications with a grant; -1 for callers that are applications.
+	// Grants is the number of applications with a grant, or -1 if the caller is an application.
 	Grants   int
 	Warnings []string
 }
 
 var errNoContext = fault.New(fault.NotFound, "engine.context", "there is no such context")
 
-// Context returns one context that the subject may use. All others are not found.
+// Context returns a context. It returns fault.NotFound both if the context does not exist and if the subject may not
+// use it.
 func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (ContextDetail, error) {
 	r := c.Begin(rbac.ListContexts)
 	r.Context = name
@@ -39,7 +40,7 @@ func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (Conte
 		err = errContextName
 	default:
 		err = errNoContext
-		for at, info := range list { // its own name is the first that begins so
+		for at, info := range list { // an exact match sorts first among names with this prefix
 			if at == name {
 				out, err = e.contextDetail(c.Subject, info), nil
 			}
@@ -78,7 +79,8 @@ func resolveLayers(c *directory.Context) *classify.Derived {
 	return &d
 }
 
-// ContextAdvice says where a context's algorithm is weaker than its layers require.
+// ContextAdvice returns a warning for each requirement of a context's classification layers that its algorithm does not
+// meet.
 func ContextAdvice(c *directory.Context) []string {
 	d := resolveLayers(c)
 	row, ok := algs.Lookup(c.Algorithm)
@@ -97,15 +99,15 @@ func ContextAdvice(c *directory.Context) []string {
 
 // ContextChange holds the new values of a context.
 type ContextChange struct {
-	// ContextSpec holds what replaces the present values. The name and the derivation stay; so do algorithm and format when
-	// they are empty, whatever the layers resolve to.
+	// ContextSpec replaces the current values, except for the name and derivation. An empty algorithm or format keeps
+	// the current value, regardless of the layers.
 	ContextSpec
 
-	Revision uint32 // of the record that the change is based on
+	Revision uint32 // the revision that the update is based on
 }
 
-// ChangeContext changes a context. A new algorithm or format creates a new key version in the same change; older versions can
-// still decrypt.
+// ChangeContext updates a context. Changing the algorithm or format atomically creates a new key version; older
+// versions can still decrypt.
 func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string, in ContextChange) (ContextDetail, error) {
 	r := c.Begin(rbac.ChangeContext)
 	r.Context = name
@@ -148,7 +150,6 @@ func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string
 	return out, err
 }
 
-// contextRecord returns the record of a context of a tenant.
 func (e *Engine) contextRecord(tenant, name string) (*directory.Context, error) {
 	if !directory.ValidContextName(name) {
 		return nil, errContextName
@@ -160,17 +161,17 @@ func (e *Engine) contextRecord(tenant, name string) (*directory.Context, error) 
 	return record, nil
 }
 
-// reloadContext returns a context after a change of it.
+// reloadContext returns the details of a context after an update.
 func (e *Engine) reloadContext(c *usecase.Call, name string) (ContextDetail, error) {
 	record, err := e.contextRecord(c.Subject.Tenant, name)
-	if err != nil { // deleted in between
+	if err != nil { // deleted concurrently
 		return ContextDetail{}, err
 	}
 	version := e.store.View().Tenant(record.Tenant).Version(record.ActiveKey)
 	return e.contextDetail(c.Subject, ContextInfo{Record: record, Version: version}), nil
 }
 
-// SetContextDisabled disables a context, so that nothing can be encrypted or decrypted in it, or enables it.
+// SetContextDisabled disables or enables a context. A disabled context allows neither encryption nor decryption.
 func (e *Engine) SetContextDisabled(ctx context.Context, c *usecase.Call, name string, disabled bool) (ContextDetail, error) {
 	action, status := rbac.EnableContext, directory.Enabled
 	if disabled {
@@ -190,8 +191,7 @@ func (e *Engine) SetContextDisabled(ctx context.Context, c *usecase.Call, name s
 	return e.reloadContext(c, name)
 }
 
-// DeleteContext deletes a context if every version of its key is destroyed, it has no key objects and no application has a
-// grant for it.
+// DeleteContext deletes a context. All its key versions must be destroyed, and it must have no named keys or grants.
 func (e *Engine) DeleteContext(ctx context.Context, c *usecase.Call, name string) error {
 	r := c.Begin(rbac.DeleteContext)
 	r.Context = name
@@ -203,13 +203,13 @@ func (e *Engine) DeleteContext(ctx context.Context, c *usecase.Call, name string
 	})
 }
 
-// Explanation is what layers resolve to on this node.
+// Explanation is the result of resolving classification layers on this node.
 type Explanation struct {
 	Derived   classify.Derived
-	Algorithm algs.Name // as the FIPS mode has it
+	Algorithm algs.Name // adjusted for the FIPS mode
 }
 
-// ExplainContext resolves layers without making a context.
+// ExplainContext resolves classification layers without creating a context.
 func (e *Engine) ExplainContext(_ context.Context, c *usecase.Call, layers *classify.Layers) (Explanation, error) {
 	r := c.Begin(rbac.ExplainContext)
 	var out Explanation

@@ -22,7 +22,7 @@ type ContextInfo struct {
 	Version *keys.Version
 }
 
-// Contexts lists the contexts that the subject may use, in order of name.
+// Contexts lists the contexts that the subject may use, sorted by name.
 func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ContextInfo], error) {
 	r := c.Begin(rbac.ListContexts)
 	list, err := e.contexts(c, part)
@@ -109,7 +109,7 @@ func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from 
 	return out, nil
 }
 
-// newVersion creates the record of a key version and tests its key, so that no unusable version becomes active.
+// newVersion builds a key version and tests its key, so that an unusable version never becomes active.
 func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number uint32) (*keys.Version, error) {
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
@@ -126,7 +126,7 @@ func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number ui
 		return v, e.generateKeyPair(ctx, v, kem.Generate)
 	}
 	if c.Format == 3 {
-		v.Bits = row.KeyBits // format 3 encrypts with the derived key itself
+		v.Bits = row.KeyBits // format 3 uses the derived key directly
 	}
 	if c.Derivation == directory.Salted {
 		salt, err := e.hsm.Random(ctx, keys.SaltBytes)
@@ -135,7 +135,7 @@ func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number ui
 		}
 		v.Salt = salt
 	}
-	if generation := e.hsm.Generation(c.Tenant); generation > 1 { // the first is not named, as in older records
+	if generation := e.hsm.Generation(c.Tenant); generation > 1 { // generation 1 is omitted, as in older records
 		v.Generation = generation
 	}
 	key, err := derive.DEK(ctx, e.hsm, v)
@@ -152,7 +152,7 @@ func newKeyID(context string) string {
 	return keys.NewID(context, id)
 }
 
-// generateKeyPair gives a version a new key pair with a sealed private half, and tests that it can be unsealed.
+// generateKeyPair generates a key pair for v, seals the private key and verifies that it can be unsealed.
 func (e *Engine) generateKeyPair(
 	ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error),
 ) error {

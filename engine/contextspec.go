@@ -13,35 +13,38 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContextSpec describes a context. Empty fields follow from the layers, if there are any.
+// ContextSpec describes a context. Empty fields take their defaults from the classification layers, if any.
 type ContextSpec struct {
 	Name        string
 	Description string
-	// Algorithm may be empty: what the layers resolve to, else AES-256-GCM, or a true hybrid where quantum safety is asked for.
+	// Algorithm defaults to the algorithm that the layers resolve to. Without layers it defaults to AES-256-GCM, or to
+	// a hybrid algorithm if QuantumSafe is set.
 	Algorithm  algs.Name
 	Format     uint8                // 0 means 4
-	Derivation directory.Derivation // unknown means salted
-	// The algorithm policy. Without bits and quantum safety in it, they are those of the layers that the own algorithm has.
+	Derivation directory.Derivation // defaults to salted
+	// The algorithm policy. If MinimumBits or QuantumSafe is unset, the layers' requirement applies, provided that the
+	// context's algorithm meets it.
 	Enforcement    directory.Enforcement
 	Allowed        []algs.Name
-	Ciphers, Modes []string // in any case
+	Ciphers, Modes []string // case-insensitive
 	MinimumBits    uint16
 	QuantumSafe    bool
-	// RotationDays may be nil: as the layers ask, else never. 0 means never.
+	// RotationDays is the rotation interval; 0 disables age-based rotation. If nil, it is taken from the layers, or is
+	// 0 without layers.
 	RotationDays *uint16
 	RotateAfter  uint64
 	SelfService  bool
 	Layers       *classify.Layers
 	Consistency  directory.Consistency
-	// ClientKeySeconds is how long applications may use a message key by themselves; 0 gives them none.
+	// ClientKeySeconds is how long applications may use a message key locally; 0 disables message keys.
 	ClientKeySeconds uint16
 }
 
-// MaxRotationDays is the longest time between rotations of a context or a key object.
+// MaxRotationDays is the maximum rotation interval of a context or named key.
 const MaxRotationDays = 3650
 
-// DefaultContexts are the suggested contexts for a new tenant, from package classify. Developers can grant themselves those
-// without sensitive data.
+// DefaultContexts returns the suggested contexts for a new tenant. Those not meant for sensitive data are self-service:
+// developers can grant their own applications access.
 func DefaultContexts() []ContextSpec {
 	var list []ContextSpec
 	for _, d := range classify.Defaults() {
@@ -54,7 +57,7 @@ func DefaultContexts() []ContextSpec {
 	return list
 }
 
-// CreateContext makes a context of the caller's tenant, with an active first key version.
+// CreateContext creates a context and its first key version in the caller's tenant.
 func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec ContextSpec) (*directory.Context, error) {
 	record := &directory.Context{
 		Tenant: c.Tenant(), Name: spec.Name, Derivation: spec.Derivation, Status: directory.Enabled, Versions: 1,
@@ -84,8 +87,8 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 	})
 }
 
-// applyContextSpec gives a record what a spec says, and what follows from its layers. Algorithm and format that the
-// record has stay when the spec has none.
+// applyContextSpec copies spec into record and fills in defaults from the layers. The record keeps its algorithm and
+// format if spec omits them.
 func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) error {
 	if err := e.base.CheckDescription("description", spec.Description, record.Description, directory.ContextDescriptionMax); err != nil {
 		return err
@@ -140,9 +143,9 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 	return nil
 }
 
-// applyLayerMinimums makes the strength that the layers ask for part of the algorithm policy, where that says nothing
-// and the context's own algorithm has it: the bits of layers are those of the cipher, and a hybrid has fewer in its
-// encapsulation.
+// applyLayerMinimums adds the strength that the layers require to the algorithm policy, unless spec sets its own
+// minimum or the context's algorithm would violate it. That can happen because the layers specify cipher strength, and
+// a hybrid algorithm's KEM is weaker than its cipher.
 func applyLayerMinimums(record *directory.Context, spec *ContextSpec, resolved *classify.Derived) {
 	own, _ := algs.Lookup(record.Algorithm)
 	if spec.MinimumBits == 0 && own.SecurityBits >= resolved.MinimumSecurityBits {
@@ -153,7 +156,7 @@ func applyLayerMinimums(record *directory.Context, spec *ContextSpec, resolved *
 	}
 }
 
-// canonicalNames returns names as the table of algorithms writes them, each once.
+// canonicalNames returns names in their canonical spelling, without duplicates.
 func canonicalNames(field string, names []string, parse func(string) (string, bool)) ([]string, error) {
 	var list []string
 	for _, name := range names {
@@ -166,7 +169,7 @@ func canonicalNames(field string, names []string, parse func(string) (string, bo
 	return list, nil
 }
 
-// checkLayers refuses layers that are not valid, and names the field by its place in the request.
+// checkLayers validates classification layers and prefixes the names of invalid fields with "layers.".
 func checkLayers(l *classify.Layers) error {
 	if l == nil {
 		return nil
@@ -184,8 +187,8 @@ func checkLayers(l *classify.Layers) error {
 	return err
 }
 
-// checkContext refuses a context that cannot be, whose own algorithm its policy or the FIPS mode refuses, or that lists one
-// that the FIPS mode refuses.
+// checkContext rejects a context that is invalid, whose default algorithm violates its own policy, or whose default or
+// allowed algorithms are not permitted in the FIPS mode.
 func (e *Engine) checkContext(record *directory.Context) error {
 	if err := record.Validate(); err != nil {
 		return fault.New(fault.Malformed, "engine.context", err.Error())

@@ -10,7 +10,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// DataKeyRequest asks for a new random key, encrypted in a context, for envelope encryption by the caller.
+// DataKeyRequest describes a random data key to generate and encrypt in a context, for envelope encryption by the
+// caller.
 type DataKeyRequest struct {
 	Context        string
 	AssociatedData []byte
@@ -25,7 +26,8 @@ type DataKeyResult struct {
 
 const defaultDataKeyBytes = 32
 
-// DataKey creates a data key. Without the plaintext, the key is for another application that may decrypt.
+// DataKey generates a data key. If plaintext is false it returns only the wrapped key, for later use by an application
+// that may decrypt.
 func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyRequest, plaintext bool) (DataKeyResult, error) {
 	action := rbac.DataKeyWrapped
 	if plaintext {
@@ -43,7 +45,7 @@ func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyReques
 		default:
 			return fault.BadField("bytes", "is none of 16, 24, 32, 64")
 		}
-		// Authorize before using the token's random generator.
+		// Authorize before using the HSM's random number generator.
 		if _, err := e.authorize(c, action, in.Context); err != nil {
 			return err
 		}
@@ -68,10 +70,10 @@ func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyReques
 	return out, nil
 }
 
-// MaxRandomBytes is the most random bytes of one call.
+// MaxRandomBytes is the maximum number of bytes that Random returns.
 const MaxRandomBytes = 64 << 10
 
-// Random returns n bytes of the token's random generator.
+// Random returns n bytes from the HSM's random number generator.
 func (e *Engine) Random(ctx context.Context, c *usecase.Call, n int) ([]byte, error) {
 	r := c.Begin(rbac.Random)
 	var out []byte

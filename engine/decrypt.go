@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// DecryptRequest asks to decrypt a ciphertext frame in a context of the subject's tenant.
+// DecryptRequest describes a ciphertext frame to decrypt in a context of the subject's tenant.
 type DecryptRequest struct {
 	Context        string
 	Ciphertext     []byte
@@ -47,11 +47,12 @@ func decryptFailed(cause fault.Cause) error {
 	return fault.Wrap(fault.DecryptFailed, "engine.decrypt", "decryption failed", cause)
 }
 
-// errInvalidFrame is made once, since each item of a batch can be one.
+// errInvalidFrame is preallocated because every item of a batch may fail with it.
 var errInvalidFrame = decryptFailed(causeFrame)
 
-// Decrypt opens a frame. Every failure that depends on the ciphertext or its key is fault.DecryptFailed, with two exceptions:
-// fault.ContextMismatch for a frame of another context in which the subject may decrypt, and fault.AlgorithmNotApproved.
+// Decrypt decrypts a frame. Every failure that depends on the ciphertext or its key is fault.DecryptFailed, with two
+// exceptions: fault.ContextMismatch if the frame belongs to another context in which the subject may decrypt, and
+// fault.AlgorithmNotApproved.
 func (e *Engine) Decrypt(ctx context.Context, c *usecase.Call, in *DecryptRequest) (DecryptResult, error) {
 	r := c.Begin(rbac.Decrypt)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
@@ -109,13 +110,13 @@ func (e *Engine) decryptFrame(
 	return p, o, err
 }
 
-// decryptedFrame is a decrypted frame, or what is known of a frame that could not be decrypted.
+// decryptedFrame holds a frame and its plaintext. It is partially filled in if decryption fails.
 type decryptedFrame struct {
 	frame     envelope.Frame
-	keyID     string // empty until the record of the key was found to fit
+	keyID     string // empty until a usable key is found
 	row       algs.Row
-	version   *keys.Version // nil with a key of an imported deployment, and when the record of none was found to fit
-	legacy    bool          // the key belongs to an imported deployment: imported
+	version   *keys.Version // nil for legacy keys and until a usable key is found
+	legacy    bool          // the key is a legacy key, held in imported
 	imported  *keys.LegacyKey
 	plaintext []byte
 }
@@ -125,7 +126,7 @@ func (o *decryptedFrame) needsRewrap(p *plan) bool {
 	return o.legacy || o.keyID != p.active.ID || o.frame.Format != int(p.context.Format)
 }
 
-// openFrame decrypts a frame in the context of a plan, and records the policies that it does not meet.
+// openFrame decrypts a frame in the plan's context and adds policy violations to the audit record.
 func (e *Engine) openFrame(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, in *DecryptRequest, r *audit.Record,
 ) (o decryptedFrame, err error) {
@@ -162,12 +163,12 @@ func (e *Engine) openFrame(
 	return o, nil
 }
 
-// checkDecryptPolicies checks a frame against the policies of a plan. It uses the algorithm in the header and runs before any
-// key is looked up, so a refusal reveals nothing about keys.
+// checkDecryptPolicies evaluates the plan's policies for a frame. It uses the algorithm in the header and runs before
+// any key lookup, so a denial reveals nothing about keys.
 func (e *Engine) checkDecryptPolicies(p *plan, f *envelope.Frame, size int, r *audit.Record) error {
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
-		return nil // nothing opens it
+		return nil // decryption will fail anyway
 	}
 	_, err := e.checkPolicies(p, keys.Process, row, size, r)
 	return err
@@ -178,10 +179,10 @@ func contextMismatch(got, want string) error {
 		"context mismatch: the ciphertext belongs to "+got+", not to "+want, causeContext)
 }
 
-// frameKey is the key that opens one frame.
+// frameKey is the key that decrypts one frame. Exactly one field is set.
 type frameKey struct {
-	cached *cachedKey[secret.Bytes] // a data key, or
-	shared []byte                   // the secret that was encapsulated for this message
+	cached *cachedKey[secret.Bytes] // a cached data key
+	shared []byte                   // the KEM shared secret of this message
 }
 
 func (k *frameKey) bytes() []byte {
@@ -198,11 +199,11 @@ func (k *frameKey) release() {
 	clear(k.shared)
 }
 
-// keyForFrame returns the key for a frame, which the caller must release, or the cause why there is none. The frame
-// must then be handled like one with a wrong key.
+// keyForFrame returns the key for a frame, which the caller must release. If there is no usable key, it returns the
+// cause, and the caller must treat the frame as if the key were wrong.
 func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (frameKey, fault.Cause, error) {
 	f := &o.frame
-	if f.OriginalHybrid { // only an import has keys for these. Their header names no context, so a caller may ask about keys of others.
+	if f.OriginalHybrid { // always a legacy key; the header has no context, so lookup timing must not reveal other keys
 		return e.legacyKey(ctx, p, p.tenant.LegacyKeyUniformTime(f.KeyID), o)
 	}
 	v := p.version(f.KeyID)
@@ -238,7 +239,7 @@ func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (f
 	return frameKey{shared: shared}, "", nil
 }
 
-// recheckDecrypt authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first.
+// recheckDecrypt authorizes again if the epoch has changed since the plan was compiled. Call RenewLease first.
 func (e *Engine) recheckDecrypt(
 	c *usecase.Call, action rbac.Action, p *plan, o *decryptedFrame, size int, r *audit.Record,
 ) error {
@@ -265,7 +266,7 @@ func (e *Engine) recheckDecrypt(
 	return nil
 }
 
-// mayProcess reports whether the plan's subject may process with a version.
+// mayProcess reports whether the plan's subject may use v to process existing data, for example to decrypt or verify.
 func (p *plan) mayProcess(v *keys.Version) bool {
 	return v.Allows(keys.Process, p.allowCompromised) && v.Number >= p.minVersion
 }
@@ -278,8 +279,8 @@ func (p *plan) version(id string) *keys.Version {
 	return p.tenant.Version(id)
 }
 
-// unusableCause returns why a version may not open a frame in the plan's context, or an empty cause if it may. The header's
-// claims are compared with the version's record and never trusted.
+// unusableCause returns the reason why v cannot decrypt a frame in the plan's context, or "" if it can. The header is
+// untrusted and is checked against the stored version.
 func unusableCause(v *keys.Version, p *plan, f *envelope.Frame) fault.Cause {
 	switch {
 	case v == nil || v.Context != p.context.Name || v.Object != "":
@@ -293,7 +294,7 @@ func unusableCause(v *keys.Version, p *plan, f *envelope.Frame) fault.Cause {
 	}
 }
 
-// canDecrypt reports whether a version could have made a frame of this format and algorithm.
+// canDecrypt reports whether v could have produced a frame with this format and algorithm.
 func canDecrypt(v *keys.Version, f *envelope.Frame) bool {
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	switch {
@@ -302,12 +303,13 @@ func canDecrypt(v *keys.Version, f *envelope.Frame) bool {
 	case f.Algorithm == v.Algorithm:
 		return f.Format == 4 || v.Bits == row.KeyBits
 	default:
-		// Format 4 binds each message's key to its algorithm, so one data key serves all of them.
+		// Format 4 binds each message key to its algorithm, so one data key serves all AEAD algorithms.
 		return f.Format == 4 && row.Class == algs.ClassAEAD && v.Derived() && v.Bits == keys.DEKBits
 	}
 }
 
-// decoyDecrypt does the work of a decryption with a wrong key, so that both take the same time, and returns its error.
+// decoyDecrypt simulates a decryption with a wrong key and returns its error, so that timing does not reveal whether a
+// key exists.
 func (e *Engine) decoyDecrypt(f *envelope.Frame, in *DecryptRequest, cause fault.Cause) error {
 	if key := e.decoys[f.Algorithm]; key != nil && len(f.Encapsulated) > 0 {
 		if shared, err := key.Decapsulate(f.Encapsulated); err == nil {
@@ -323,7 +325,7 @@ type decapsulator interface {
 	Decapsulate(ciphertext []byte) ([]byte, error)
 }
 
-// newDecoys returns a private key for each KEM algorithm, for frames that name no usable key.
+// newDecoys generates a private key for each KEM algorithm, for use by decoyDecrypt.
 func newDecoys() (map[algs.Name]decapsulator, error) {
 	decoys := map[algs.Name]decapsulator{}
 	for _, row := range algs.Rows() {
@@ -339,7 +341,7 @@ func newDecoys() (map[algs.Name]decapsulator, error) {
 		}
 		clear(private)
 	}
-	decoys[algs.ChaCha20Poly1305MLKEM768] = decoys[algs.AES256GCMMLKEM768] // the same encapsulation
+	decoys[algs.ChaCha20Poly1305MLKEM768] = decoys[algs.AES256GCMMLKEM768] // both use the same KEM
 	return decoys, nil
 }
 

@@ -1,9 +1,10 @@
-// Package engine is the cryptographic service, independent of transport and device. It decides what a subject may do, which
-// key an operation uses and what leaves the node.
+// Package engine implements the cryptographic service, independently of transport and HSM. It authorizes subjects,
+// selects keys and decides which results may leave the node.
 //
-// Every use case takes a Call (subject, source address, request id) and has the same steps: authorize, work, recheck the rights,
-// write one audit record, answer. If the record cannot be written, the result is discarded.
+// Every use case takes a Call (subject, source address, request ID) and follows the same steps: authorize, perform the
+// operation, recheck permissions, write one audit record and return. If the audit record cannot be written, the result
+// is discarded.
 //
-// The engine reaches the token through Vault, replicated state through Ledger and the audit log through AuditLog; package
-// appliance connects them. DESIGN.md describes the steps of an operation.
+// The engine accesses the HSM through Vault, the replicated state through usecase.Store and the audit log through
+// usecase.AuditLog. Package appliance wires them together. See DESIGN.md for the steps of an operation.
 package engine

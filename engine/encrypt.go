@@ -15,17 +15,17 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// EncryptRequest asks to encrypt Plaintext in a context of the subject's tenant.
+// EncryptRequest describes a plaintext to encrypt in a context of the subject's tenant.
 type EncryptRequest struct {
 	Context        string
 	Plaintext      []byte
 	AssociatedData []byte
-	Algorithm      string // empty for the context's own algorithm
+	Algorithm      string // empty for the context's default algorithm
 	Usage          string // empty, or one of Usages
 	Dst            []byte // the frame is appended to Dst[:0]; may be nil
 }
 
-// EncryptResult holds the whole ciphertext frame (package envelope).
+// EncryptResult holds a complete ciphertext frame, as defined by package envelope.
 type EncryptResult struct {
 	Ciphertext []byte
 	Algorithm  string
@@ -34,10 +34,10 @@ type EncryptResult struct {
 	Warnings   []string
 }
 
-// maxRestarts bounds how often an operation starts over because the active key version changed.
+// maxRestarts bounds the number of attempts when the active key version changes during an operation.
 const maxRestarts = 3
 
-// Encrypt protects a plaintext with the active key version of a context.
+// Encrypt encrypts a plaintext with the active key version of a context.
 func (e *Engine) Encrypt(ctx context.Context, c *usecase.Call, in *EncryptRequest) (EncryptResult, error) {
 	r := c.Begin(rbac.Encrypt)
 	r.Context, r.In = in.Context, len(in.Plaintext)
@@ -90,8 +90,9 @@ type encryptedMessage struct {
 	warnings []string
 }
 
-// encryptMessage authorizes, checks limits and policies, and encrypts. It returns errSuperseded if the key version is no longer
-// active. spend charges the message to the context's limit; only the first attempt does.
+// encryptMessage authorizes, checks limits and policies, and encrypts. It returns errSuperseded if the key version is
+// no longer active. If spend is set, as it is on the first attempt only, the message counts against the context's rate
+// limit.
 func (e *Engine) encryptMessage(
 	ctx context.Context, c *usecase.Call, action rbac.Action, in *EncryptRequest, spend bool, r *audit.Record,
 ) (w encryptedMessage, err error) {
@@ -134,7 +135,7 @@ func (e *Engine) encryptResult(w *encryptedMessage, r *audit.Record) EncryptResu
 	}
 }
 
-// requireProtect fails with fault.KeyState unless the version's state allows protection.
+// requireProtect returns fault.KeyState unless the version's state allows it to protect new data.
 func requireProtect(v *keys.Version) error {
 	if v.Allows(keys.Protect, false) {
 		return nil
@@ -142,8 +143,8 @@ func requireProtect(v *keys.Version) error {
 	return fault.New(fault.KeyState, "engine.encrypt", "the key version may not protect: it is "+v.State.String())
 }
 
-// recheckProtect authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first. It reports
-// whether the operation must start over because another key version is active.
+// recheckProtect authorizes again if the epoch has changed since the plan was compiled. It reports whether the
+// operation must restart because another key version is active. Call RenewLease first.
 func (e *Engine) recheckProtect(
 	c *usecase.Call, action rbac.Action, p *plan, row algs.Row, size int, r *audit.Record,
 ) (bool, error) {
@@ -173,7 +174,7 @@ type encrypter struct {
 	params envelope.Params
 	row    algs.Row
 	dek    *cachedKey[secret.Bytes] // nil for a key pair
-	shared *envelope.Messages       // what shareMessageKey made
+	shared *envelope.Messages       // set by shareMessageKey
 }
 
 func (e *Engine) newEncrypter(ctx context.Context, p *plan, row algs.Row) (encrypter, error) {
@@ -189,8 +190,8 @@ func (e *Engine) newEncrypter(ctx context.Context, p *plan, row algs.Row) (encry
 	return m, err
 }
 
-// shareMessageKey has the messages that follow sealed under one message key, where the algorithm has such. They must be of one request: whoever
-// sees them can tell that they were made together.
+// shareMessageKey makes subsequent messages share one message key, if the algorithm uses message keys. The messages
+// must belong to one request, because an observer can link their ciphertexts.
 func (m *encrypter) shareMessageKey() (err error) {
 	if m.dek != nil && m.params.Format == 4 && envelope.HasMessageKeys(m.row.Name) {
 		m.shared, err = envelope.NewMessages(m.params, m.dek.key.Reveal())
@@ -230,7 +231,7 @@ func (m *encrypter) encrypt(ctx context.Context, dst, plaintext, associated []by
 	return wrapEncryptError(envelope.Seal(dst, params, shared, plaintext, associated))
 }
 
-// wrapEncryptError passes on errors about the caller's input and wraps all others as fault.Internal.
+// wrapEncryptError returns input errors unchanged and wraps all others as fault.Internal.
 func wrapEncryptError(frame []byte, err error) ([]byte, error) {
 	if err != nil && fault.Of(err) == fault.Internal {
 		return nil, fault.Wrap(fault.Internal, "engine.encrypt", "", err)

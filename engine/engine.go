@@ -25,107 +25,111 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Vault is the token. Its errors have the kind fault.HSMUnavailable while the token cannot be used.
+// Vault is the engine's interface to the HSM. Its methods return fault.HSMUnavailable while the HSM is unavailable.
 type Vault interface {
-	// ExpandWith returns n bytes of HKDF-Expand-SHA256 (RFC 5869 section 2.3) with the master key of a generation as PRK, computed in
-	// the token. n is 1 to 8160. Generation is that under which new keys of a tenant are made, or of the cluster for an empty one; the calls
-	// with a tenant wrap what they return under it.
+	// ExpandWith returns n bytes (1 to 8160) of HKDF-Expand-SHA256 (RFC 5869 section 2.3), computed in the HSM with the
+	// given master key generation as the PRK.
+	//
+	// Generation returns the master key generation that protects a tenant's new keys, or the cluster's if tenant is
+	// empty. Methods that take a tenant wrap their results under that generation.
 	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
 	Generation(tenant string) uint32
-	Held() []uint32 // the generations that the token has, the newest first
-	// Random returns n bytes of the token's random generator.
+	Held() []uint32 // generations in the HSM, newest first
+	// Random returns n bytes from the HSM's random number generator.
 	Random(ctx context.Context, n int) ([]byte, error)
-	// Supports reports whether keys of an algorithm can be made and used in the token; the error says why not.
+	// Supports returns an error if the HSM cannot generate and use keys for an algorithm.
 	Supports(name algs.Name) error
-	// GenerateKey makes a key in the token and returns its public half (SubjectPublicKeyInfo in DER, nil for a secret key)
-	// and the key as a blob that only tokens of this cluster open. The following calls use such blobs.
+	// GenerateKey generates a key in the HSM. It returns the public key (DER SubjectPublicKeyInfo, nil for a secret
+	// key) and a wrapped key blob that only this cluster's HSMs can unwrap. The methods below take such blobs.
 	GenerateKey(ctx context.Context, tenant string, name algs.Name) (public, blob []byte, err error)
-	// SignDigest signs a digest: r || s for ECDSA, the block for RSA.
+	// SignDigest signs a digest. It returns r || s for ECDSA and the raw signature for RSA.
 	SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, digest []byte) ([]byte, error)
-	// Agree returns the raw shared secret with a peer's public key, an uncompressed point.
+	// Agree returns the raw shared secret for a peer's public key, given as an uncompressed point.
 	Agree(ctx context.Context, name algs.Name, blob, peer []byte) (secret.Bytes, error)
 	DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertext, label []byte) ([]byte, error)
 	// EncryptGCM returns nonce (12) || ciphertext || tag (16).
 	EncryptGCM(ctx context.Context, blob, plaintext, associated []byte) ([]byte, error)
 	DecryptGCM(ctx context.Context, blob, sealed, associated []byte) ([]byte, error)
 	MAC(ctx context.Context, name algs.Name, blob, message []byte) ([]byte, error)
-	// ImportPair makes an RSA pair that receives wrapped keys (PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP), and returns its OAEP hash.
-	// ImportWrapped turns a wrapped key into a blob.
+	// ImportPair generates an RSA key pair for importing wrapped keys (PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP) and returns
+	// the OAEP hash to use with it. ImportWrapped converts a key wrapped for that pair into a blob.
 	ImportPair(ctx context.Context, tenant string) (public, blob []byte, hash algs.Name, err error)
 	ImportWrapped(ctx context.Context, tenant string, pair []byte, name algs.Name, wrapped, public []byte) (spki, blob []byte, err error)
-	// UnwrapLegacy turns a wrapped secret into a blob and leaves nothing behind; KeepLegacy makes it the token object
-	// cs-legacy-<number>; LegacyExpand expands it, by the object or the blob, as Expand does the master key.
+	// UnwrapLegacy converts a wrapped legacy master secret into a blob without leaving an object in the HSM. KeepLegacy
+	// stores it as the token object cs-legacy-<number>. LegacyExpand is like ExpandWith, but uses that object or the
+	// blob.
 	UnwrapLegacy(ctx context.Context, tenant string, pair, wrapped []byte) (blob, kcv []byte, err error)
 	KeepLegacy(ctx context.Context, number uint32, kcv, pair, wrapped []byte) error
 	LegacyExpand(ctx context.Context, number uint32, blob, kcv, info []byte, n int) (secret.Bytes, error)
-	// DropLegacy removes that object. It is no error when there is none.
+	// DropLegacy deletes the object that KeepLegacy created. A missing object is not an error.
 	DropLegacy(ctx context.Context, number uint32, kcv []byte) error
-	// DownSince returns the time since when the token has not answered; down is false while it answers. It makes no call to the
-	// token.
+	// DownSince reports whether the HSM is unresponsive, and since when. It does not call the HSM.
 	DownSince() (since time.Time, down bool)
 }
 
-// Config holds what an Engine works with. Vault, Ledger and Audit are required.
+// Config configures an Engine. Vault, Ledger and Audit are required.
 type Config struct {
 	Vault  Vault
 	Ledger usecase.Store
 	Audit  usecase.AuditLog
-	Log    *slog.Logger // nil discards
-	// NodeID is this node's id; Nodes and Keys are needed for a cluster that others can join.
+	Log    *slog.Logger // nil disables logging
+	// NodeID is this node's ID. Nodes and Keys are required for other nodes to join the cluster.
 	NodeID string
 	Nodes  fleet.Nodes
 	Keys   fleet.KeyExporter
 	// Standalone returns the member record of a node without a cluster port. It is nil on any other node.
 	Standalone func() directory.Member
-	// Masters is needed to replace the master key.
+	// Masters is required for master key rotation.
 	Masters fleet.MasterKeyStore
-	// Archive and Targets are needed for backups; the names of targets are different. Program is the version of the program.
+	// Archive and Targets are required for backups; target names must be unique. Program is the software version.
 	Archive fleet.Archive
 	Targets []fleet.BackupTarget
 	Program string
-	// Seal, Shutdown, Upgrade, Facts, Elsewhere and Authority are those of fleet.Config.
+	// Seal, Shutdown, Upgrade and Authority are passed to fleet.Config. Facts and Elsewhere become its NodeInfo and
+	// RemoteTargets.
 	Seal      func(ctx context.Context, ids []string, by string) []error
 	Shutdown  func(ctx context.Context, ids []string, by string) []error
 	Upgrade   func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
 	Facts     func(ctx context.Context) []fleet.NodeInfo
 	Elsewhere func(ctx context.Context) []fleet.BackupTarget
 	Authority func() []byte
-	// Trails, Work, Extents and Lines are Search, Usage, Extents and Lines of auditquery.Config.
+	// Trails, Work, Extents and Lines are passed to auditquery.Config as Search, Usage, Extents and Lines.
 	Trails  func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult
 	Work    func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage
 	Extents func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent
 	Lines   func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
-	// Signed and Witnesses are those of auditquery.Config.
+	// Signed and Witnesses are passed to auditquery.Config.
 	Signed    auditquery.SignedLogs
 	Witnesses []string
-	// NewAuthority is that of fleet.Config.
+	// NewAuthority is passed to fleet.Config.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
-	// FIPS is how algorithms that are not approved are treated; the zero Mode restricts nothing.
+	// FIPS controls the use of non-approved algorithms. The zero value allows all of them.
 	FIPS algs.Mode
-	// Grace is how long cached keys serve after the token stopped answering; 0 refuses at once.
+	// Grace is how long cached keys remain usable after the HSM stops responding. If it is 0, requests fail immediately.
 	Grace time.Duration
-	// CachedKeys bounds the data keys held in memory (0 means 10,000); CacheIdle is how long an unused one stays (0 means
-	// 15 minutes).
+	// CachedKeys is the maximum number of cached data keys (default 10,000). CacheIdle is how long an unused key stays
+	// cached (default 15 minutes).
 	CachedKeys int
 	CacheIdle  time.Duration
-	// DestroyMinimum is the least waiting period of the destruction of a key version: 0 means seven days, and a negative one
-	// that there is none, which is for development.
+	// DestroyMinimum is the minimum waiting period before a key version is destroyed (default seven days). A negative
+	// value removes the minimum, for development.
 	DestroyMinimum time.Duration
-	// TokenCalls is how many calls to the token may run at once for callers; 0 means 6. It is to be less than the token has sessions.
+	// TokenCalls is the maximum number of concurrent HSM calls on behalf of clients (default 6). It should be less than
+	// the number of HSM sessions.
 	TokenCalls int
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
 	// Clock guards Now for irreversible operations and must read the same clock. Nil trusts Now.
 	Clock *clock.Guard
-	// RelyingParty is the DNS name that passkeys are made for; empty means that there are none.
+	// RelyingParty is the WebAuthn relying party ID, a DNS name. If it is empty, passkeys are disabled.
 	RelyingParty string
-	// VerifyPassword compares the passwords of people; nil means password.Verify.
+	// VerifyPassword verifies user passwords; nil means password.Verify.
 	VerifyPassword iam.VerifyPassword
 }
 
 const defaultHSMCalls = 6
 
-// Engine carries out the use cases. All methods may be called by many goroutines at once.
+// Engine implements the use cases. It is safe for concurrent use.
 type Engine struct {
 	*usecase.Admission
 	*iam.Manager
@@ -142,26 +146,25 @@ type Engine struct {
 	hotPlans hotPlanCache
 	budgets  messageBudgets
 	counters usageCounters
-	// coarseNow is the time that uses are stamped with, in Unix milliseconds: updateCoarseNow sets it every second or
-	// so.
+	// coarseNow is the timestamp recorded for key usage, in Unix milliseconds. updateCoarseNow sets it about once per
+	// second.
 	coarseNow   atomic.Int64
 	tasks       taskState
 	sweepWindow sweepWindow
 	// minDestroyWait is Config.DestroyMinimum in milliseconds.
 	minDestroyWait int64
-	// policyCache holds the policies of tenants, compiled.
+	// policyCache holds each tenant's compiled policies.
 	policyCache *policyCache
-	// Keys in memory by the id of their version: secret keys, and private keys that sign and that open.
+	// Key caches, indexed by key version ID.
 	deks           *keyCache[secret.Bytes]
 	signingKeys    *keyCache[*signature.PrivateKey]
 	decryptionKeys *keyCache[*kem.PrivateKey]
 	decoys         map[algs.Name]decapsulator
-	// slowQueue gives turns at computations that take a processor for long: fewer than there are processors, so that
-	// everything else goes on.
+	// slowQueue limits concurrent CPU-intensive operations to half the CPUs, so that they do not starve other requests.
 	slowQueue *quota.Queue
 }
 
-// New returns an Engine.
+// New validates c, applies its defaults and returns an Engine.
 func New(c Config) (*Engine, error) {
 	if c.Vault == nil || c.Ledger == nil || c.Audit == nil {
 		return nil, errors.New("engine: vault, ledger and audit log are required")
@@ -180,7 +183,7 @@ func New(c Config) (*Engine, error) {
 	}
 	plans, err := otter.New(&otter.Options[planKey, *plan]{
 		MaximumSize: maxPlans,
-		// A plan keeps the state it was compiled from alive.
+		// Expire idle plans, because each one keeps a snapshot of the state in memory.
 		ExpiryCalculator: otter.ExpiryAccessing[planKey, *plan](defaultCacheIdle),
 	})
 	if err != nil {
@@ -221,8 +224,8 @@ func New(c Config) (*Engine, error) {
 	return e, errors.Join(errs[:]...)
 }
 
-// Close drops every cached key and overwrites it. Operations that run meanwhile finish with the keys they hold. What FlushUsage
-// was not called for is forgotten.
+// Close evicts and zeroizes all cached keys. In-flight operations finish with the keys they hold. Usage counts not yet
+// written by FlushUsage are lost.
 func (e *Engine) Close() {
 	e.StopBackups()
 	e.base.WaitBackground()

@@ -40,7 +40,7 @@ type Reading struct {
 	Reference time.Time `json:"reference"`
 }
 
-// Exact returns the reading of a clock that is known to be right.
+// Exact returns the reading of a clock that is known to be correct.
 func Exact(now time.Time) Reading { return Reading{Wall: now, Reference: now} }
 
 // Gap returns how far the system clock is ahead of the reference. It is negative if the clock is behind.
@@ -55,7 +55,7 @@ func (r Reading) Earliest() time.Time { return r.Wall.Add(-max(r.Gap(), 0)) }
 // Latest returns the later of the system clock and the reference.
 func (r Reading) Latest() time.Time { return r.Wall.Add(-min(r.Gap(), 0)) }
 
-// Start returns when a waiting period begins. A zero period is due immediately, whatever the clock says.
+// Start returns when a waiting period begins. A zero period is due immediately, regardless of clock errors.
 func (r Reading) Start(wait time.Duration) time.Time {
 	if wait == 0 {
 		return r.Earliest()
@@ -176,9 +176,10 @@ func (g *Guard) Rewind(to time.Time) error {
 	return g.Confirm(Exact(Reading{Wall: g.config.Wall(), Reference: to}.Earliest()))
 }
 
-// Adopt learns from another node. If their system clocks agree, it takes the peer's reference if that is closer: the
-// peer kept counting while this node was down, or had its clock confirmed. If this node is behind the time by which the
-// peer would delete, it moves its reference there, so that no waiting period it starts is already over for the peer.
+// Adopt updates the reference from a peer's reading. If both system clocks agree, it takes the peer's reference if that
+// is closer to them, because the peer kept running while this node was down or had its clock confirmed. If this node is
+// behind the time that the peer uses for deadlines, it advances its reference to that time, so that the peer does not
+// treat a newly started waiting period as expired.
 func (g *Guard) Adopt(peer Reading) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// MaxShares is how many shares there can be.
+	// MaxShares is the maximum number of shares in a ceremony.
 	MaxShares = directory.MaxCustodians
 
 	keyBits         = 4096
@@ -34,7 +34,7 @@ const (
 
 var sharingGroup = group.Ristretto255
 
-// CheckThreshold reports what is wrong with the numbers of a ceremony; nil is nothing.
+// CheckThreshold validates the threshold and share count of a ceremony.
 func CheckThreshold(needed, shares int) error {
 	if needed < 2 || needed > shares || shares > MaxShares {
 		return fmt.Errorf("%d of %d shares: there must be 2 to %d, and at least 2 needed", needed, shares, MaxShares)
@@ -42,7 +42,8 @@ func CheckThreshold(needed, shares int) error {
 	return nil
 }
 
-// New makes a recovery key and shares of it, so many of which open it. The key itself is forgotten.
+// New generates a recovery key and the given number of shares, any needed of which can decrypt it. The plaintext key is
+// not retained.
 func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, error) {
 	if err := CheckThreshold(needed, shares); err != nil {
 		return nil, nil, err
@@ -81,13 +82,13 @@ func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, err
 	return c, list, nil
 }
 
-// ceremonyID names a ceremony by its public key.
+// ceremonyID derives a ceremony's ID from its public key.
 func ceremonyID(public []byte) string {
 	sum := sha256.Sum256(public)
 	return hex.EncodeToString(sum[:ceremonyBytes])
 }
 
-// sealingKey is what the shares give together, as package seal takes it.
+// sealingKey derives the key that encrypts the recovery key from the shared secret.
 func sealingKey(sharedSecret group.Scalar) (*seal.Key, error) {
 	b, err := sharedSecret.MarshalBinary()
 	if err != nil {
@@ -115,7 +116,7 @@ func sealKey(sharedSecret group.Scalar, c *directory.Custodians, key *rsa.Privat
 	return k.Seal(nil, c.PublicKey, private)
 }
 
-// Verify reports what is wrong with a share of a ceremony; nil is nothing. No other share is needed.
+// Verify checks a single share against the ceremony's commitments.
 func Verify(c *directory.Custodians, s *Share) error {
 	if s.Ceremony != c.ID {
 		return fmt.Errorf("share %d is of ceremony %s, not of %s of %s", s.Number, s.Ceremony, c.ID, ceremonyDate(c))
@@ -143,7 +144,7 @@ func (s *Share) part() (p secretsharing.Share, err error) {
 	return p, p.Value.UnmarshalBinary(s.value[:])
 }
 
-// Open returns the recovery key. Each share is verified, and there must be as many different ones as the ceremony asked for.
+// Open verifies the shares and returns the recovery key. It requires at least c.Needed distinct shares.
 func Open(c *directory.Custodians, shares []Share) (*rsa.PrivateKey, error) {
 	var parts []secretsharing.Share
 	var numbers []int
@@ -189,7 +190,7 @@ func Open(c *directory.Custodians, shares []Share) (*rsa.PrivateKey, error) {
 	return key, nil
 }
 
-// Encode returns the description of a ceremony as text, to be carried to a node.
+// Encode returns a ceremony description as PEM, for transfer to a node.
 func Encode(c *directory.Custodians) ([]byte, error) {
 	b, err := command.Marshal(c)
 	if err != nil {
@@ -198,7 +199,7 @@ func Encode(c *directory.Custodians) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: pemBlock, Bytes: b}), nil
 }
 
-// Decode reads what Encode wrote.
+// Decode parses the output of Encode.
 func Decode(text []byte) (*directory.Custodians, error) {
 	block, _ := pem.Decode(text)
 	if block == nil || block.Type != pemBlock {
@@ -207,7 +208,7 @@ func Decode(text []byte) (*directory.Custodians, error) {
 	return Parse(block.Bytes)
 }
 
-// Parse reads the description of a ceremony as a backup has it.
+// Parse parses a ceremony description in the binary form stored in backups.
 func Parse(b []byte) (*directory.Custodians, error) {
 	var c directory.Custodians
 	if err := command.Unmarshal(b, &c); err != nil {

@@ -1,14 +1,16 @@
-// Package custodian splits the key that recovers an appliance among people, and puts it together again.
+// Package custodian splits the appliance's recovery key among custodians and reconstructs it from their shares.
 //
-// The recovery key is an RSA-4096 pair for which a token wraps the keys of the cluster. Its private half is sealed (package seal) under a key
-// derived from a random secret, and that secret is split by Feldman's verifiable secret sharing over ristretto255 (github.com/cloudflare/circl,
-// secretsharing). The sealed private half, the public one and the commitments by which a share can be verified are a directory.Custodians:
-// nothing in it is secret, and it lies in every backup.
+// The recovery key is an RSA-4096 key pair for which the HSM wraps the cluster's keys. The private key is encrypted
+// (package seal) under a key derived from a random secret. That secret is split with Feldman's verifiable secret
+// sharing over ristretto255 (github.com/cloudflare/circl/secretsharing). A directory.Custodians holds the encrypted
+// private key, the public key and the commitments that verify shares. It contains no secrets and is included in every
+// backup.
 //
-// A share on paper has 20 groups of 7 digits, in 5 lines. The first 5 digits of a group are 16 bits of
+// A printed share has 20 groups of 7 digits on 5 lines. The first 5 digits of each group encode 16 bits of
 //
-//	ceremony(4) || number of the share(1) || shares needed(1) || value(32) || check(2)
+//	ceremony(4) || share number(1) || threshold(1) || value(32) || check(2)
 //
-// and the last 2 are those of ISO/IEC 7064 MOD 97-10 over the place of the group (1 to 20) and its 5 digits. So any wrong digit and any two
-// that were swapped, digits or groups, are found and named. Check is the beginning of SHA-256 over what stands before it.
+// where check is a prefix of the SHA-256 hash of the preceding bytes. The last 2 digits are ISO/IEC 7064 MOD 97-10
+// check digits over the group's position (1 to 20) and its 5 digits. They detect and locate any single wrong digit and
+// any swap of two digits or groups.
 package custodian

@@ -27,18 +27,18 @@ const (
 	Lines = groups / lineGroups
 )
 
-// Share is one share of the secret that opens a recovery key.
+// Share is one share of the secret that decrypts a recovery key.
 type Share struct {
 	Ceremony string // directory.Custodians.ID
-	Number   int    // from 1 on
-	Needed   int    // how many different ones there must be
+	Number   int    // starts at 1
+	Needed   int    // the threshold
 	value    [valueBytes]byte
 }
 
-// Digits returns the groups of the share in lines, as they stand on paper. They are secret.
+// Digits returns the share in its printed form. The result is secret.
 func (s *Share) Digits() string {
 	b := make([]byte, 0, shareBytes)
-	ceremony, _ := hex.DecodeString(s.Ceremony)                        // New has made it
+	ceremony, _ := hex.DecodeString(s.Ceremony)                        // New generates valid hex
 	b = append(append(b, ceremony...), byte(s.Number), byte(s.Needed)) // #nosec G115 -- at most MaxShares
 	b = append(b, s.value[:]...)
 	check := sha256.Sum256(b)
@@ -54,13 +54,13 @@ func (s *Share) Digits() string {
 	return text.String()
 }
 
-// digitsOf returns the digits of the group at a place, counted from 1.
+// digitsOf encodes one group with its check digits. position starts at 1.
 func digitsOf(position, value int) string {
 	const modulus = 97
 	return fmt.Sprintf("%05d%02d", value, modulus+1-(position*100_000+value)*100%modulus)
 }
 
-// ShareReader is a share that somebody types, line by line. The zero value is an empty one.
+// ShareReader parses a share that is entered line by line. The zero value is ready to use.
 type ShareReader struct{ values []uint16 }
 
 // AddLine adds a line of groups to the share and reports whether it is complete. Headings are ignored. If a group is
@@ -165,10 +165,10 @@ func countDigits(word string) (n int) {
 	return n
 }
 
-// Started reports whether the share has lines already.
+// Started reports whether any groups have been added.
 func (e *ShareReader) Started() bool { return len(e.values) > 0 }
 
-// Share returns the share once Line has reported that it is whole.
+// Share returns the share after AddLine has reported that it is complete.
 func (e *ShareReader) Share() (*Share, error) {
 	if len(e.values) != groups {
 		return nil, fmt.Errorf("the share ends after %d of %d groups", len(e.values), groups)

@@ -1,5 +1,5 @@
-// Package derive derives keys from the master key, in the token, and seals private keys under them. appliance/docs/security/keys.md lists every
-// derivation.
+// Package derive derives keys from the master key inside the HSM and uses them to encrypt private keys at rest.
+// appliance/docs/security/keys.md lists every derivation.
 package derive
 
 import (
@@ -19,19 +19,19 @@ import (
 // Purposes of derived keys.
 const (
 	purposeDEK        = "dek"
-	purposeKeySeal    = "key-seal"      // seals private keys at rest
+	purposeKeySeal    = "key-seal"      // encrypts private keys at rest
 	RefreshToken      = "refresh-token" // signs refresh tokens, HS256
-	Storage           = "storage"       // seals the Raft log and snapshots; with the cluster's id
-	Session           = "session"       // seals what a browser keeps during a sign-in; with the cluster's id
-	Backup            = "backup"        // seals backups; without an id, so that another cluster with this master key can read them
-	Authority         = "ca-key"        // seals the key of the cluster CA where the token cannot wrap it
-	purposeCustodians = "custodians"    // proves who wrapped later keys for the custodians
+	Storage           = "storage"       // encrypts the Raft log and snapshots; bound to the cluster ID
+	Session           = "session"       // encrypts browser state during login; bound to the cluster ID
+	Backup            = "backup"        // encrypts backups; any cluster with this master key can read them
+	Authority         = "ca-key"        // encrypts the cluster CA key if the HSM cannot wrap it
+	purposeCustodians = "custodians"    // authenticates later generations wrapped for the custodians
 )
 
-// keyBytes is the length of every derived key but a data key.
+// keyBytes is the length of all derived keys except data keys.
 const keyBytes = 32
 
-// Info returns the info of HKDF-Expand for a purpose: lp("cryptoserve/1/" + purpose) lp(part)...
+// Info returns the HKDF-Expand info parameter for a purpose: lp("cryptoserve/1/" + purpose) lp(part)...
 func Info(purpose string, parts ...string) []byte {
 	info := lp.Append(nil, "cryptoserve/1/"+purpose)
 	for _, p := range parts {
@@ -40,21 +40,23 @@ func Info(purpose string, parts ...string) []byte {
 	return info
 }
 
-// HSM computes HKDF-Expand-SHA256 (RFC 5869 section 2.3) with the master key of a generation as PRK; 0 is the first.
+// HSM computes HKDF-Expand-SHA256 (RFC 5869 section 2.3) with a master key generation as the PRK. Generation 0 is an
+// alias for the first.
 type HSM interface {
 	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
-	// Generation is that under which new keys of a tenant are made, or of the cluster for an empty one; Held those that the token has, the
-	// newest first.
+	// Generation returns the generation that protects a tenant's new keys, or the cluster's if tenant is empty. Held
+	// returns the generations in the HSM, newest first.
 	Generation(tenant string) uint32
 	Held() []uint32
 }
 
-// Key returns the key for a purpose, 32 bytes, from the master key of a generation.
+// Key derives the 32-byte key for a purpose from a master key generation.
 func Key(ctx context.Context, t HSM, generation uint32, purpose string, parts ...string) (secret.Bytes, error) {
 	return t.ExpandWith(ctx, generation, Info(purpose, parts...), keyBytes)
 }
 
-// CustodianProof returns what only somebody with the first master key can say about the keys of a generation that are wrapped for custodians.
+// CustodianProof returns a MAC over the keys of a generation as wrapped for the custodians. Computing it requires the
+// first master key.
 func CustodianProof(ctx context.Context, t HSM, generation uint32, wrapped ...[]byte) ([]byte, error) {
 	owner := binary.BigEndian.AppendUint32(nil, generation)
 	for _, w := range wrapped {
@@ -82,7 +84,8 @@ func dekInfo(v *keys.Version) []byte {
 	return lp.Append(info, v.Salt)
 }
 
-// Owner is the record that a sealed key belongs to. A key opens for its own record only.
+// Owner identifies the record that a sealed key belongs to. It is authenticated as associated data, so a key cannot be
+// moved to another record.
 type Owner struct {
 	Tenant, KeyID string
 	Version       uint32
@@ -98,7 +101,7 @@ func (o Owner) associatedData() []byte {
 	return lp.Append(binary.BigEndian.AppendUint32(aad, o.Version), o.Algorithm)
 }
 
-// Seal encrypts a private key at rest under a key of its tenant, from the tenant's active master key.
+// Seal encrypts a private key for storage, using a per-tenant key derived from the tenant's active master key.
 func Seal(ctx context.Context, t HSM, owner Owner, private []byte) ([]byte, error) {
 	generation := t.Generation(owner.Tenant)
 	return underTenantKey(ctx, t, generation, owner, func(k *seal.Key) ([]byte, error) {
@@ -106,7 +109,7 @@ func Seal(ctx context.Context, t HSM, owner Owner, private []byte) ([]byte, erro
 	})
 }
 
-// Unseal returns a private key that Seal encrypted.
+// Unseal decrypts a private key that Seal encrypted.
 func Unseal(ctx context.Context, t HSM, owner Owner, sealed []byte) (secret.Bytes, error) {
 	generation, sealed := keys.SealedUnder(sealed)
 	private, err := underTenantKey(ctx, t, generation, owner,
@@ -117,7 +120,8 @@ func Unseal(ctx context.Context, t HSM, owner Owner, sealed []byte) (secret.Byte
 	return secret.New(private), nil
 }
 
-// Reseal returns a private key that Seal encrypted, sealed under the tenant's active master key, after it has opened there.
+// Reseal re-encrypts a sealed private key under the tenant's active master key and verifies that the result decrypts
+// correctly.
 func Reseal(ctx context.Context, t HSM, owner Owner, sealed []byte) ([]byte, error) {
 	private, err := Unseal(ctx, t, owner, sealed)
 	if err != nil {

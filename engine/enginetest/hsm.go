@@ -15,7 +15,7 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// Main runs the tests of a package that uses enginetest, and then removes the token. Call it from TestMain.
+// Main runs the tests of a package that uses enginetest, and then removes the SoftHSM2 token. Call it from TestMain.
 func Main(m *testing.M) {
 	code := m.Run()
 	if err := closeHSM(); err != nil {
@@ -70,7 +70,7 @@ func (n *Node) GenerateImportKey() {
 
 var closeHSM = func() error { return nil }
 
-// sharedHSM returns the token of this process. All nodes use it, so that they can share snapshots.
+// sharedHSM returns the process-wide SoftHSM2 token. All nodes use it, so that they can share snapshots.
 var sharedHSM = sync.OnceValues(func() (*softHSM, error) {
 	library, err := softhsm.Library()
 	if err != nil {

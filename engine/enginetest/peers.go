@@ -24,8 +24,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Peers responds to what the engine asks of the other nodes and of the appliance around it. Every member is healthy,
-// except node_3, which is unreachable.
+// Peers simulates the other nodes and the surrounding appliance. Every member is healthy, except node_3, which is
+// unreachable.
 type Peers struct {
 	// Outdated makes the nodes report an old protocol version, and Skewed makes the clock of node_2 an hour fast.
 	Outdated, Skewed atomic.Bool

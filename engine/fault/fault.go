@@ -1,8 +1,8 @@
-// Package fault is the one vocabulary of failures: every error that leaves a package of the appliance carries a Kind,
-// and the kind alone decides what a caller may learn.
+// Package fault defines the appliance's error type. Every error that crosses a package boundary has a Kind, which alone
+// determines what the caller may learn.
 //
-// An Error keeps three things apart: the kind (which becomes the problem type of the API and the code of the audit
-// record), a public detail, and the cause, which never leaves the node.
+// An Error has three parts: the kind, which becomes the API problem type and the audit code; a public detail message;
+// and the cause, which never leaves the node.
 package fault
 
 import (
@@ -14,7 +14,7 @@ import (
 // Kind is a class of failure. The zero Kind is Unknown and is treated as Internal everywhere.
 type Kind uint8
 
-// The kinds. Their codes are part of the API: add rows, never change one.
+// Error kinds. Their codes are part of the API: add new ones, but never change existing ones.
 const (
 	Unknown Kind = iota
 	Malformed
@@ -72,7 +72,7 @@ func Kinds() []Kind {
 	return all
 }
 
-// Code returns the stable name of the kind as the API and the audit log write it.
+// Code returns the kind's stable name, as used in the API and the audit log.
 func (k Kind) Code() string {
 	if k >= kindEnd {
 		return codes[Internal]
@@ -83,7 +83,7 @@ func (k Kind) Code() string {
 // Error makes a Kind a target for errors.Is.
 func (k Kind) Error() string { return k.Code() }
 
-// Retryable reports whether the same request may succeed later without being changed.
+// Retryable reports whether the same request may succeed later.
 func (k Kind) Retryable() bool {
 	switch k {
 	case RateLimited, NotLeader, HSMUnavailable, AuditUnavailable, LedgerUnavailable, Unavailable, StaleReplica:
@@ -93,32 +93,32 @@ func (k Kind) Retryable() bool {
 	}
 }
 
-// Cause is a fixed word that tells the auditor, and nobody else, why something was refused: "signature", "tag". It stands at the
-// end of an Error's chain.
+// Cause is a fixed reason code, such as "signature" or "tag", that is written to the audit log but never returned to
+// the caller. It is the last error in a chain.
 type Cause string
 
 func (c Cause) Error() string { return string(c) }
 
-// CauseOf returns the cause in err's chain, empty when there is none.
+// CauseOf returns the Cause in err's chain, or "" if there is none.
 func CauseOf(err error) Cause {
 	c, _ := errors.AsType[Cause](err)
 	return c
 }
 
-// Field names one bad field of a request and what is wrong with it. Neither holds the field's value.
+// Field describes an invalid request field. It never contains the field's value.
 type Field struct {
 	Name   string
 	Detail string
 }
 
-// Error is a failure with its kind, the operation that failed, a detail that the caller may read and the cause, which
-// only the node's own log may show.
+// Error describes a failed operation. Detail and Fields are returned to the caller; Err may appear only in the node's
+// log.
 type Error struct {
 	Kind   Kind
 	Op     string
 	Detail string
 	Fields []Field
-	// RetryAfter is when the same request may succeed; 0 leaves that open. It goes with retryable kinds.
+	// RetryAfter is how long to wait before retrying, or 0 if unknown. It applies only to retryable kinds.
 	RetryAfter time.Duration
 	Err        error
 }
@@ -133,7 +133,7 @@ func Wrap(kind Kind, op, detail string, err error) *Error {
 	return &Error{Kind: kind, Op: op, Detail: detail, Err: err}
 }
 
-// BadField returns the error for one field of a request: what is wrong with it, or what it must be.
+// BadField returns a Malformed error for one request field. detail states the problem or the requirement.
 func BadField(name, detail string) *Error {
 	return &Error{
 		Kind: Malformed, Op: "request", Detail: "a field of the request is not valid", Fields: []Field{{Name: name, Detail: detail}},
@@ -159,7 +159,7 @@ func (e *Error) Is(target error) bool {
 	return ok && k == e.Kind
 }
 
-// RetryAfterOf returns how long the caller should wait, by the first Error in err's chain that says so; 0 when none does.
+// RetryAfterOf returns the first nonzero RetryAfter in err's chain, or 0.
 func RetryAfterOf(err error) time.Duration {
 	for err != nil {
 		e, ok := errors.AsType[*Error](err)
@@ -174,7 +174,8 @@ func RetryAfterOf(err error) time.Duration {
 	return 0
 }
 
-// Of returns the kind of the outermost Error in err's chain, Internal when there is none, Unknown when err is nil.
+// Of returns the kind of the outermost Error in err's chain. It returns Internal if there is none, and Unknown if err
+// is nil.
 func Of(err error) Kind {
 	if err == nil {
 		return Unknown

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// CreateInitialTenant makes a tenant with a new id.
+// CreateInitialTenant creates a tenant without inviting an owner.
 func (p *Manager) CreateInitialTenant(ctx context.Context, c *usecase.Call, name string) (*directory.Tenant, error) {
 	t := &directory.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: directory.Enabled, CreatedAt: p.now().UnixMilli()}
 	return t, p.base.ChangeResource(ctx, c, rbac.CreateTenant, t.ID, func() (command.Command, error) {
@@ -24,7 +24,7 @@ func (p *Manager) CreateInitialTenant(ctx context.Context, c *usecase.Call, name
 
 const day = 24 * time.Hour
 
-// Lifetime of the first owner's invitation, and default and maximum of the waiting period before a tenant is deleted.
+// Lifetime of the first owner's invitation, and the default and maximum waiting periods for tenant deletion.
 const (
 	ownerInvitationLifetime = 7 * day
 	defaultDeletionWait     = 30 * day
@@ -38,7 +38,7 @@ var (
 	errTenantName = fault.BadField("name", "is not a lower-case letter, then letters, digits and hyphens, 64 at most")
 )
 
-// Tenants lists all tenants in order of id. The records contain no data of the tenants.
+// Tenants lists all tenants, sorted by ID. The records contain no tenant data.
 func (p *Manager) Tenants(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Tenant], error) {
 	return usecase.ListRecords(p.base, c, rbac.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.Tenant] {
 		return usecase.ListOf(view.TenantsIn(usecase.Range{After: part.After}),
@@ -52,8 +52,8 @@ type OwnerInvitation struct {
 	Hash  [32]byte
 }
 
-// CreateTenant creates a tenant and invites its first owner. If only the invitation fails, the tenant stays and InviteOwner can
-// invite again.
+// CreateTenant creates a tenant and invites its first owner. If only the invitation fails, the tenant remains and
+// InviteOwner can be used to retry.
 func (p *Manager) CreateTenant(
 	ctx context.Context, c *usecase.Call, name string, invite OwnerInvitation,
 ) (*directory.Tenant, *directory.Invitation, error) {
@@ -78,7 +78,7 @@ func (p *Manager) CreateTenant(
 	return tenant, invitation, nil
 }
 
-// InviteOwner invites the first owner of a tenant again. It refuses a tenant that has an owner.
+// InviteOwner creates a new invitation for a tenant's first owner. It fails if the tenant already has an owner.
 func (p *Manager) InviteOwner(
 	ctx context.Context, c *usecase.Call, ref string, invite OwnerInvitation,
 ) (*directory.Tenant, *directory.Invitation, error) {
@@ -125,12 +125,12 @@ func (p *Manager) ownerInvitation(user *directory.User, tenant string, invite Ow
 	return invitation, nil
 }
 
-// findTenant returns a tenant by id or name, or nil.
 func (p *Manager) findTenant(ref string) *directory.Tenant {
 	return usecase.FindTenant(p.store.View(), ref)
 }
 
-// otherTenant returns a tenant that an operator may disable or delete: not their own, which they could not restore.
+// otherTenant looks up a tenant to disable or delete. It rejects the operator's own tenant, because the operator would
+// be locked out and unable to undo the operation.
 func (p *Manager) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*directory.Tenant, error) {
 	tenant := p.findTenant(ref)
 	if tenant == nil {
@@ -143,7 +143,7 @@ func (p *Manager) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*di
 	return tenant, nil
 }
 
-// SetTenantStatus disables a tenant, so that none of its subjects has any right, or enables it.
+// SetTenantStatus disables or enables a tenant. Users and applications of a disabled tenant lose all access.
 func (p *Manager) SetTenantStatus(ctx context.Context, c *usecase.Call, ref string, status directory.Status) (*directory.Tenant, error) {
 	action := rbac.DisableTenant
 	if status == directory.Enabled {
@@ -167,7 +167,7 @@ func (p *Manager) SetTenantStatus(ctx context.Context, c *usecase.Call, ref stri
 	return &next, nil
 }
 
-// TenantDeletion holds the reason for deleting a tenant and the waiting period in days; nil is 30.
+// TenantDeletion holds the reason for deleting a tenant and the waiting period in days (default 30).
 type TenantDeletion struct {
 	Reason   string
 	WaitDays *uint32
@@ -194,7 +194,7 @@ func (p *Manager) DeleteTenant(
 		if err != nil {
 			return nil, err
 		}
-		if tenant.ID != about.Tenant { // another tenant has the name by now
+		if tenant.ID != about.Tenant { // the name now refers to another tenant
 			return nil, errNoTenant
 		}
 		now := p.base.Clock().Start(wait).UnixMilli()
@@ -211,8 +211,8 @@ func (p *Manager) DeleteTenant(
 	return &next, nil, nil
 }
 
-// deletionWait returns the waiting period before a tenant is deleted. That destroys its keys, so the period is no
-// shorter than the tenant requires for a single key version.
+// deletionWait returns the waiting period before a tenant is deleted. Deletion destroys the tenant's keys, so the
+// period is at least the tenant's waiting period for key destruction.
 func (p *Manager) deletionWait(s *directory.Settings, days *uint32) (time.Duration, error) {
 	minWait := max(0, p.deletionMinimum, time.Duration(s.DestroyWait)*time.Millisecond)
 	wait := max(defaultDeletionWait, minWait)
@@ -226,7 +226,8 @@ func (p *Manager) deletionWait(s *directory.Settings, days *uint32) (time.Durati
 	return wait, nil
 }
 
-// RestoreTenant cancels a deletion that is not due yet. The tenant stays disabled until SetTenantStatus enables it.
+// RestoreTenant cancels a scheduled deletion that is not yet due. The tenant stays disabled until SetTenantStatus
+// enables it.
 func (p *Manager) RestoreTenant(ctx context.Context, c *usecase.Call, ref string) (*directory.Tenant, error) {
 	r := c.Begin(rbac.RestoreTenant)
 	r.Resource = ref

@@ -15,14 +15,14 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TokenLeeway is how far the clock of the node that issued a token may be ahead of this node's.
+// TokenLeeway is the clock skew tolerated between the node that issued a token and this node.
 const TokenLeeway = 5 * time.Second
 
-// maxFamilies bounds the valid families of refresh tokens of one application.
+// maxFamilies is the maximum number of valid refresh token families per application.
 const maxFamilies = 1000
 
-// StartRefresh records a new family of refresh tokens for an application of the caller's tenant: for the appliance, and for a
-// user who may rotate the tokens of the application.
+// StartRefresh stores a new refresh token family for an application in the caller's tenant. The caller must be the
+// appliance or a user who may rotate the application's tokens.
 func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family directory.RefreshFamily) error {
 	r := c.Begin(rbac.IssueToken)
 	r.Resource = family.Application
@@ -45,7 +45,7 @@ func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family dire
 	})
 }
 
-// liveFamilies returns the families of an application that can still be refreshed, the oldest first.
+// liveFamilies returns an application's unexpired, unrevoked refresh token families, oldest first.
 func (p *Manager) liveFamilies(tenant, application string) []*directory.RefreshFamily {
 	now := p.now().UnixMilli()
 	list := slices.DeleteFunc(p.store.View().Tenant(tenant).RefreshFamilies(application),
@@ -58,7 +58,7 @@ func (p *Manager) liveFamilies(tenant, application string) []*directory.RefreshF
 	return list
 }
 
-// RefreshRotation holds a presented refresh token and its successor, both as SHA-256.
+// RefreshRotation holds the SHA-256 hashes of a presented refresh token and its successor.
 type RefreshRotation struct {
 	Family    string
 	Presented [32]byte
@@ -66,8 +66,8 @@ type RefreshRotation struct {
 	ExpiresAt time.Time // of the next token
 }
 
-// RotateRefresh replaces the newest refresh token of a family. A token whose successor was used before revokes
-// the family and is fault.Unauthenticated. The caller has verified the token's signature.
+// RotateRefresh replaces the newest refresh token of a family. Presenting a token whose successor has already been used
+// revokes the family and returns fault.Unauthenticated. The caller must have verified the token's signature.
 func (p *Manager) RotateRefresh(ctx context.Context, c *usecase.Call, rotation RefreshRotation) error {
 	r := c.Begin(rbac.RefreshToken)
 	r.Resource = rotation.Family
@@ -88,8 +88,8 @@ func (p *Manager) RotateRefresh(ctx context.Context, c *usecase.Call, rotation R
 	return err
 }
 
-// checkRefreshable decides whether a family of refresh tokens may go on, and names its application in the record: the
-// token is the credential here, so the caller is not yet a subject.
+// checkRefreshable checks that a refresh token family is still valid. It also sets the application as the subject of
+// the audit record, because a refresh request has no authenticated subject.
 func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	view := p.store.View()
 	family := view.RefreshFamily(familyID)
@@ -108,7 +108,7 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	if app == nil || app.Status != directory.Enabled {
 		return usecase.ErrNotAuthenticated
 	}
-	// If it is the present clock that is wrong, the next token could be expired as soon as the clock is corrected.
+	// If this node's clock is behind, the new token could expire as soon as the clock is corrected.
 	if now := p.base.Clock(); now.Gap() < -clock.MaxGap &&
 		directory.FutureDated(family.ExpiresAt-directory.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
 		return fault.New(fault.Unavailable, "engine.refresh",
@@ -117,23 +117,23 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	return nil
 }
 
-// Revocation is the token to revoke: a family of refresh tokens, an access token, or the session whose token has this SHA-256.
-// An empty one is an unknown token.
+// Revocation identifies what to revoke: a refresh token family, an access token, or a session by its token's SHA-256
+// hash. The zero value represents an unknown token.
 type Revocation struct {
-	Tenant, Family string                  // of a refresh token whose signature was verified
-	Access         *directory.RevokedToken // an access token whose signature was verified
+	Tenant, Family string                  // from a verified refresh token
+	Access         *directory.RevokedToken // a verified access token
 	Session        [32]byte
 }
 
-// RevokeToken revokes a token whose signature the caller has verified. Anybody who has the token may revoke it. An unknown or
-// expired token is not an error (RFC 7009 section 2.2).
+// RevokeToken revokes a token whose signature the caller has verified. Possession of the token is sufficient
+// authorization. An unknown or expired token is not an error (RFC 7009 section 2.2).
 func (p *Manager) RevokeToken(ctx context.Context, c *usecase.Call, what Revocation) error {
 	r := c.Begin(rbac.RevokeToken)
 	if err := p.base.ChargeAnonymous(c); err != nil {
 		return p.base.FinishCoalesced(c, &r, err)
 	}
-	// Through the log, also what is unknown here or has ended: it may have begun on another node just now, and a caller that
-	// repeats itself because its answer did not come is to be sure, too, that it has ended on every node.
+	// Commit the revocation even if the token is unknown here or already revoked. Another node may have just issued it,
+	// and a client that retries after a lost response also needs the guarantee that no node accepts it.
 	alone := p.base.SingleNode()
 	view := p.store.View()
 	if what.Family != "" {
@@ -161,8 +161,8 @@ func (p *Manager) RevokeToken(ctx context.Context, c *usecase.Call, what Revocat
 
 const causeUnknownToken = "unknown-token"
 
-// VerifyToken returns the application of an access token, from the subject that the token proved, or nil. It is nil too if the
-// token gives no right now, or belongs to another tenant than the caller's.
+// VerifyToken returns the application for the subject of a verified access token. It returns nil if verified is nil,
+// the token is no longer valid, or it belongs to a tenant other than the caller's.
 func (p *Manager) VerifyToken(
 	ctx context.Context, c *usecase.Call, verified *rbac.Subject,
 ) (*directory.Application, error) {
@@ -181,7 +181,7 @@ func (p *Manager) VerifyToken(
 	return app, nil
 }
 
-// TokensInfo describes an application's credentials and its valid families of refresh tokens, oldest first.
+// TokensInfo describes an application's credentials and its valid refresh token families, oldest first.
 type TokensInfo struct {
 	Application *directory.Application
 	Families    []*directory.RefreshFamily
@@ -201,8 +201,9 @@ func (p *Manager) ApplicationTokens(_ context.Context, c *usecase.Call, id strin
 	return info, nil
 }
 
-// ApplicationKey is the credential of an application that keeps its own key: an Ed25519 key (32 bytes) that signs its tokens,
-// the SHA-256 of the SubjectPublicKeyInfo of its client certificate, or both. If both are empty, the appliance keeps the key.
+// ApplicationKey holds self-managed credentials: a 32-byte Ed25519 public key that verifies the application's tokens,
+// the SHA-256 hash of its client certificate's SubjectPublicKeyInfo, or both. If both are empty, the appliance manages
+// the key.
 type ApplicationKey struct {
 	PublicKey   []byte
 	Certificate []byte
@@ -221,8 +222,8 @@ func (k ApplicationKey) check() error {
 	return nil
 }
 
-// RotateTokens replaces an application's key, which revokes all its access and refresh tokens. An application that keeps its
-// own key must supply the next one.
+// RotateTokens replaces an application's key, which revokes all its access and refresh tokens. An application with a
+// self-managed key must supply the new one.
 func (p *Manager) RotateTokens(ctx context.Context, c *usecase.Call, id string, key ApplicationKey) (*directory.Application, error) {
 	r := c.Begin(rbac.RotateTokens)
 	r.Resource = id
@@ -262,8 +263,8 @@ func (p *Manager) RotateTokens(ctx context.Context, c *usecase.Call, id string, 
 	return &next, nil
 }
 
-// RevokeTokens revokes all access and refresh tokens of an application. Its key and certificate stay. The token is not needed,
-// so that this works during an outage.
+// RevokeTokens revokes all access and refresh tokens of an application, but keeps its key and certificate. It does not
+// use the HSM, so it works during an HSM outage.
 func (p *Manager) RevokeTokens(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.RevokeTokens)
 	r.Resource = id

@@ -1,4 +1,4 @@
-// Package latency counts how long things took, for metrics. An observation costs two atomic additions.
+// Package latency provides a latency histogram for metrics. An observation costs two atomic additions.
 package latency
 
 import (
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Bounds are the upper bounds of the buckets. What took longer is in one more.
+// Bounds are the upper bounds of the buckets. An overflow bucket counts longer durations.
 var Bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
@@ -15,13 +15,13 @@ var Bounds = [...]time.Duration{
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second,
 }
 
-// Histogram counts durations. Its zero value is empty, and goroutines may share it.
+// Histogram counts durations. The zero value is ready to use, and it is safe for concurrent use.
 type Histogram struct {
 	buckets [len(Bounds) + 1]atomic.Uint64
 	sum     atomic.Int64
 }
 
-// Observe counts a duration.
+// Observe records a duration.
 func (h *Histogram) Observe(d time.Duration) {
 	i := 0
 	for i < len(Bounds) && d > Bounds[i] {
@@ -31,13 +31,13 @@ func (h *Histogram) Observe(d time.Duration) {
 	h.sum.Add(int64(d))
 }
 
-// Counts are what a Histogram held at one moment.
+// Counts is a snapshot of a Histogram.
 type Counts struct {
-	Buckets [len(Bounds) + 1]uint64 // each for itself, not cumulative
+	Buckets [len(Bounds) + 1]uint64 // not cumulative
 	Sum     time.Duration
 }
 
-// Read returns what was counted. What is observed meanwhile may be missing in the sum.
+// Read returns a snapshot. Its Sum may omit concurrent observations.
 func (h *Histogram) Read() (c Counts) {
 	c.Sum = time.Duration(h.sum.Load())
 	for i := range h.buckets {
@@ -46,7 +46,7 @@ func (h *Histogram) Read() (c Counts) {
 	return c
 }
 
-// Total returns how many durations were counted.
+// Total returns the number of observations.
 func (c *Counts) Total() (n uint64) {
 	for _, b := range c.Buckets {
 		n += b
@@ -54,8 +54,8 @@ func (c *Counts) Total() (n uint64) {
 	return n
 }
 
-// Quantile returns the bound that a share of the durations stayed below, such as 0.99 of them; 0 when there are none. Beyond the last bound it is
-// that one.
+// Quantile returns the upper bound of the bucket that contains a quantile such as 0.99, capped at the last bound. It
+// returns 0 if there are no observations.
 func (c *Counts) Quantile(share float64) time.Duration {
 	total, sum := c.Total(), uint64(0)
 	if total == 0 {
@@ -69,7 +69,7 @@ func (c *Counts) Quantile(share float64) time.Duration {
 	return Bounds[len(Bounds)-1]
 }
 
-// Since returns what was counted after an earlier reading.
+// Since returns the difference between c and an earlier snapshot.
 func (c Counts) Since(before *Counts) Counts {
 	for i := range c.Buckets {
 		c.Buckets[i] -= before.Buckets[i]
@@ -78,7 +78,7 @@ func (c Counts) Since(before *Counts) Counts {
 	return c
 }
 
-// Add adds other counts.
+// Add adds other to c.
 func (c *Counts) Add(other *Counts) {
 	for i, b := range other.Buckets {
 		c.Buckets[i] += b

@@ -1,8 +1,9 @@
-// Package redact keeps secrets out of what people read: the audit log, the node's log and problem documents. People and programs
-// type a token into a path, a password into a name; anybody who reads the record would have it.
+// Package redact removes secrets from text bound for the audit log, the node's log and error responses. Users and
+// clients sometimes put a token in a URL path or a password in a name field, which would expose it to anyone who reads
+// the logs.
 //
-// A secret is recognised by its form alone. In its place stands what it was, and for random ones the beginning of their SHA-256,
-// which finds the same secret in another record and, of a session, the session in the list of them:
+// Secrets are recognized by their format and replaced with a marker that names their type. For random secrets, the
+// marker includes a prefix of the SHA-256 hash, which can be matched against other records or the session list:
 //
 //	[session token withheld: 9f86d081]
 //	[password withheld]
@@ -16,17 +17,17 @@ import (
 	"strings"
 )
 
-// minSecretLength is the length of the shortest text that is checked: a shorter secret looks like a word.
+// minSecretLength is the minimum length of text to scan. Shorter secrets are indistinguishable from words.
 const minSecretLength = 8
 
-// secretPattern is a kind of secret. Of several that match at one place the first counts.
+// secretPattern matches one type of secret. If several patterns match, the first one wins.
 type secretPattern struct {
 	name    string
 	pattern *regexp.Regexp
-	// group is the part of the match that is the secret. confirm, if set, decides whether it is one.
+	// group is the submatch that holds the secret. confirm, if set, filters out false positives.
 	group   int
 	confirm func(string) bool
-	// guessable secrets get no hint, which would confirm a guess.
+	// guessable secrets get no fingerprint, because it would let an attacker confirm a guess.
 	guessable bool
 }
 
@@ -35,7 +36,7 @@ var secretPatterns = []secretPattern{
 	{name: "session token", pattern: regexp.MustCompile(`(?i)cs_session_[A-Za-z0-9_-]{6,}`)},
 	{name: "invitation code", pattern: regexp.MustCompile(`(?i)(?:cs_invite_|csj1_)[A-Za-z0-9_-]{6,}`)},
 	{name: "device code", pattern: regexp.MustCompile(`(?i)cs_device_[A-Za-z0-9_-]{6,}`)},
-	// A JWS or JWE: RFC 7515 and 7516. Each begins with the base64 of {"
+	// A JWS or JWE (RFC 7515, RFC 7516) starts with the base64 encoding of {"
 	{name: "token", pattern: regexp.MustCompile(`eyJ[A-Za-z0-9_-]{10,}(?:\.[A-Za-z0-9_-]*)*`)},
 	{name: "password", pattern: regexp.MustCompile(`://[^/\s:@]*:([^/\s@]+)@`), group: 1, guessable: true},
 	{
@@ -46,7 +47,7 @@ var secretPatterns = []secretPattern{
 	{name: "password", pattern: regexp.MustCompile(`[^\s/?"',;:=(){}\[\]]{8,}`), confirm: isPassword, guessable: true},
 }
 
-// Text returns a text without the secrets in it. Names, ids, digests and paths stay as they are.
+// Text returns s with secrets redacted. Names, IDs, digests and paths are preserved.
 func Text(s string) string {
 	if len(s) < minSecretLength || isHarmless(s) {
 		return s
@@ -57,11 +58,11 @@ func Text(s string) string {
 	return s
 }
 
-// ContainsSecret reports whether a text holds a secret.
+// ContainsSecret reports whether Text would redact any part of s.
 func ContainsSecret(s string) bool { return Text(s) != s }
 
-// Name returns a text that was typed where a name or an id belongs, and that is none. What cannot be a name, such as one with blanks, is
-// withheld whole: it may be a passphrase.
+// Name redacts text that was supplied as a name or ID. Text with characters that are invalid in names, such as spaces,
+// is withheld entirely because it may be a passphrase.
 func Name(s string) string {
 	if strings.IndexFunc(s, invalidNameRune) >= 0 {
 		return "[not a name, withheld]"
@@ -69,7 +70,7 @@ func Name(s string) string {
 	return Text(s)
 }
 
-// Path does what Name does with each part of a path, which may stand behind a method.
+// Path applies Name to each segment of a URL path, which may be preceded by an HTTP method.
 func Path(s string) string {
 	method, path, found := strings.Cut(s, " /")
 	if !found {
@@ -90,8 +91,8 @@ func invalidNameRune(r rune) bool {
 	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-_.:@+", r)
 }
 
-// isHarmless is quick for what nearly every text is: names, ids and addresses. Each form has letters of both cases and digits, or
-// something else that is looked for here.
+// isHarmless is the fast path for ordinary names, IDs and addresses. Every secret format contains either mixed-case
+// letters and digits or one of the sequences checked here.
 func isHarmless(s string) bool {
 	var lower, upper, digits bool
 	for i := range len(s) {
@@ -139,8 +140,8 @@ func (f *secretPattern) marker(found string) string {
 	return "[" + f.name + " withheld: " + fingerprint(found) + "]"
 }
 
-// fingerprint is the beginning of the SHA-256 of a random secret. Of our own codes it is that of their bytes, as in the
-// records.
+// fingerprint returns a prefix of the SHA-256 hash of a random secret. The appliance's own tokens are decoded first, so
+// that the result matches their stored hash.
 func fingerprint(found string) string {
 	of := []byte(found)
 	if strings.HasPrefix(found, "cs_") {
@@ -152,8 +153,8 @@ func fingerprint(found string) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// isRandom reports whether a long word is random base64 and no name: it has letters of both cases and digits, which take turns, and
-// hardly a syllable.
+// isRandom reports whether a long word looks like random base64: it switches often between lowercase, uppercase and
+// digits, and has few runs of lowercase letters.
 func isRandom(s string) bool {
 	lower, upper, digits, transitions := characterClasses(s)
 	letters := 0
@@ -165,8 +166,8 @@ func isRandom(s string) bool {
 
 var syllables = regexp.MustCompile(`[a-z]{3,}`)
 
-// isPassword reports whether a word is what rules for passwords want, and no name or address: letters of both cases, digits, and
-// special characters or digits within words.
+// isPassword reports whether a word looks like a password that meets typical complexity rules: mixed-case letters and
+// digits, plus special characters or digits inside words.
 func isPassword(s string) bool {
 	lower, upper, digits, _ := characterClasses(s)
 	return lower && upper && digits && (strings.ContainsAny(s, "!#$%^&*~|<>€£§") || leet.MatchString(s))
@@ -174,7 +175,7 @@ func isPassword(s string) bool {
 
 var leet = regexp.MustCompile(`[A-Za-z][0-9][a-z]+[0-9][a-z]|[A-Za-z](?:[0-9]+[A-Za-z]+){3}`)
 
-// characterClasses says which kinds of characters a word has, and how often one follows another kind.
+// characterClasses returns the character classes in s and the number of transitions between classes.
 func characterClasses(s string) (lower, upper, digits bool, transitions int) {
 	before := 0
 	for i := range len(s) {

@@ -1,7 +1,7 @@
-// Package secret holds key material that must not be printed, encoded or logged by accident.
+// Package secret protects key material from being printed, encoded or logged by accident.
 //
-// Every way Go has of turning a value into text gives the length only, or the address where fmt looks into another type's
-// private field. The bytes come out of Reveal alone, so that a search for it lists each place where a secret is used.
+// Formatting a secret yields only its length, or an address if fmt reaches it through another type's unexported field.
+// Reveal is the only way to get the bytes, so searching for it finds every use of a secret.
 package secret
 
 import (
@@ -12,13 +12,13 @@ import (
 	"strconv"
 )
 
-// Bytes is a secret byte string. The zero value is an empty secret. It may be read by many goroutines, but Destroy must
-// not run beside a reader.
+// Bytes is a secret byte string. The zero value is an empty secret. Concurrent reads are safe, but Destroy must not run
+// concurrently with a read.
 type Bytes struct {
-	p **[]byte // fmt follows one pointer when a verb does not fit, never two
+	p **[]byte // on a bad verb, fmt dereferences one pointer but never two
 }
 
-// New takes ownership of b: the caller keeps no other reference to it.
+// New returns a secret that takes ownership of b. The caller must not retain b.
 func New(b []byte) Bytes {
 	p := &b
 	return Bytes{p: &p}
@@ -27,7 +27,7 @@ func New(b []byte) Bytes {
 // Copy returns a secret with its own copy of b.
 func Copy(b []byte) Bytes { return New(append([]byte(nil), b...)) }
 
-// Reveal returns the bytes themselves, not a copy. They are valid until Destroy.
+// Reveal returns the underlying bytes without copying them. They are valid until Destroy.
 func (s Bytes) Reveal() []byte {
 	if s.p == nil {
 		return nil
@@ -38,7 +38,7 @@ func (s Bytes) Reveal() []byte {
 // Len returns the length in bytes.
 func (s Bytes) Len() int { return len(s.Reveal()) }
 
-// Destroy overwrites the bytes with zeros. Copies that the runtime or a library made are out of its reach.
+// Destroy zeroizes the bytes. It cannot erase copies made by the runtime or by libraries.
 func (s Bytes) Destroy() {
 	b := s.Reveal()
 	clear(b)
@@ -58,11 +58,11 @@ func (s Bytes) LogValue() slog.Value { return slog.StringValue(s.text()) }
 
 var errEncode = errors.New("secret: a secret is not encoded")
 
-// MarshalJSON refuses.
+// MarshalJSON always returns an error.
 func (s Bytes) MarshalJSON() ([]byte, error) { return nil, errEncode }
 
-// MarshalText refuses.
+// MarshalText always returns an error.
 func (s Bytes) MarshalText() ([]byte, error) { return nil, errEncode }
 
-// MarshalBinary refuses.
+// MarshalBinary always returns an error.
 func (s Bytes) MarshalBinary() ([]byte, error) { return nil, errEncode }

@@ -10,14 +10,15 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Admission is what a request passes before its use case: the limits, the wait for new records, and what the API records by itself.
+// Admission implements the steps that the API runs before a use case: rate limiting, waiting for the replicated state
+// to catch up, and auditing requests that never reach a use case.
 type Admission struct{ base *Base }
 
-// NewAdmission returns the Admission of a Base.
+// NewAdmission returns an Admission that shares b's limits and audit log.
 func NewAdmission(b *Base) *Admission { return &Admission{b} }
 
-// Admit charges a call to the limits of its address and subject. Use cases charge the limits of contexts. Errors are
-// fault.RateLimited.
+// Admit charges a call to the rate limits of its address and subject, and returns fault.RateLimited if one is exceeded.
+// Context rate limits are charged by the use cases.
 func (a *Admission) Admit(c *Call, action rbac.Action) error {
 	if slices.Contains(settingsActions, action) && a.base.mayRepairSettings(c) {
 		if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID+" settings", settingsRate, 1, a.base.Now()); !ok {
@@ -38,14 +39,15 @@ func (a *Admission) Admit(c *Call, action rbac.Action) error {
 	return nil
 }
 
-// Preauthorize checks whether a subject may do an action at all, before a large body is read. The use case authorizes again with
-// the content of the body.
+// Preauthorize checks that a subject may perform an action in at least one context, before a large request body is
+// read. The use case authorizes the full request later.
 func (a *Admission) Preauthorize(ctx context.Context, c *Call, action rbac.Action) error {
 	return a.base.RetryIfChanged(ctx, c, nil, func() error { return a.base.authorizeAnyContext(c, action) })
 }
 
-// CatchUp waits until this node has applied everything committed before the call, if the action returns or changes records.
-// Errors are fault.StaleReplica. A node without a lease returns at once, since the use case will refuse.
+// CatchUp waits until this node has applied all writes committed before the call, if the action reads or modifies
+// records. It fails with fault.StaleReplica. Without a lease it returns immediately, because the use case will reject
+// the request.
 func (a *Admission) CatchUp(ctx context.Context, c *Call, action rbac.Action) error {
 	if !readsRecords(action) || !a.HasLease() {
 		return nil
@@ -53,8 +55,9 @@ func (a *Admission) CatchUp(ctx context.Context, c *Call, action rbac.Action) er
 	return a.base.BarrierOnce(ctx, c)
 }
 
-// RetryCredential waits for the log barrier after a credential was not found. It returns nil if the credential should be looked up
-// again, and otherwise the error to answer with. Addresses that ask too often get the refusal at once.
+// RetryCredential waits for a log barrier after a credential lookup failed. It returns nil if the lookup should be
+// repeated, and otherwise the error for the caller. An address that exceeds its barrier rate limit is denied without
+// waiting.
 func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) error {
 	if c.barrierDone || a.base.SingleNode() || !a.HasLease() || !a.base.allowBarrier(c) {
 		return denial
@@ -62,16 +65,18 @@ func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) 
 	return a.base.BarrierOnce(ctx, c)
 }
 
-// Reject writes the audit record of a request that was refused before it reached a use case, for example without a valid token
-// or with an unreadable body, and returns the error to answer with. Refusals of an address without a credential are counted and
-// recorded less often. A node without a lease answers fault.StaleReplica, because the credential may be newer than its records.
+// Reject audits a request that was rejected before reaching a use case, for example because of an invalid token or a
+// malformed body, and returns the error for the caller. Records for unauthenticated callers are rate limited per
+// address. Without a lease, an authentication failure becomes fault.StaleReplica, because the credential may be newer
+// than this node's state.
 func (a *Admission) Reject(_ context.Context, c *Call, action rbac.Action, resource string, denial error) error {
 	if fault.Of(denial) == fault.Unauthenticated && !a.HasLease() {
 		denial = errStale
 	}
 	if c.Subject == nil {
 		if _, ok := a.base.limits.unauthenticated.Allow(quota.NetworkOf(c.Source), denialRate, 1, a.base.Now()); !ok {
-			// The answer stays the same: many callers may share one address, and some only need a new token.
+			// Return the original error, not fault.RateLimited: many clients may share the address, and some only need
+			// to refresh their token.
 			c.AuditCoalesced = true
 			r := c.Begin(action)
 			r.Resource = "address"
@@ -85,7 +90,7 @@ func (a *Admission) Reject(_ context.Context, c *Call, action rbac.Action, resou
 	return a.base.Finish(c, &r, denial)
 }
 
-// AdmitAnonymous authorizes and records a request without a credential that the API handles without a use case of the engine.
+// AdmitAnonymous rate limits an unauthenticated request that the API handles without a use case, and audits a denial.
 func (a *Admission) AdmitAnonymous(_ context.Context, c *Call, action rbac.Action, resource string) error {
 	if err := a.base.ChargeAnonymous(c); err != nil {
 		r := c.Begin(action)
@@ -95,7 +100,7 @@ func (a *Admission) AdmitAnonymous(_ context.Context, c *Call, action rbac.Actio
 	return nil
 }
 
-// RecordOutcome writes the audit record of an action of the API, and returns the error for the caller.
+// RecordOutcome audits an action that the API performed itself, and returns the error for the caller.
 func (a *Admission) RecordOutcome(_ context.Context, c *Call, action rbac.Action, resource string, outcome error) error {
 	r := c.Begin(action)
 	r.Resource = resource
@@ -103,10 +108,10 @@ func (a *Admission) RecordOutcome(_ context.Context, c *Call, action rbac.Action
 	return a.base.Finish(c, &r, outcome)
 }
 
-// HasLease reports whether this node holds a read lease. That is not enough for a strict context.
+// HasLease reports whether this node holds a read lease. Strict contexts require a log barrier instead.
 func (a *Admission) HasLease() bool { return !a.base.leaseExpired(a.base.Store.Lease()) }
 
-// ApplianceCall returns a call of the appliance itself in a tenant, for making a cluster and for its own duties.
+// ApplianceCall returns a call made by the appliance itself in a tenant, for initial setup and internal tasks.
 func (a *Admission) ApplianceCall(requestID, tenant string) *Call {
 	return &Call{
 		Subject:   &rbac.Subject{Kind: rbac.KindAppliance, ID: "appliance", Tenant: tenant},

@@ -11,10 +11,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// approvalLifetime is how long a request for approval waits.
+// approvalLifetime is how long an approval request remains valid.
 const approvalLifetime = 7 * 24 * time.Hour
 
-// Approvable describes an act that may need approval.
+// Approvable describes an operation that may require approval.
 type Approvable struct {
 	Action   directory.ApprovalAction
 	Tenant   string
@@ -22,8 +22,8 @@ type Approvable struct {
 	Reason   string
 }
 
-// ChangeWithApproval is ChangeAs for acts that the tenant's settings may require approval for. If they do, it only creates the
-// request for approval and returns it.
+// ChangeWithApproval is like ChangeAs, but if the tenant's settings require approval for the operation, it creates and
+// returns an approval request instead of performing the operation.
 func (b *Base) ChangeWithApproval(
 	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, about Approvable,
 	build func(*directory.User) (command.Command, error),

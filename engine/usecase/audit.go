@@ -25,10 +25,10 @@ func (b *Base) Finish(c *Call, r *audit.Record, err error) error {
 	return err
 }
 
-// Record writes an audit record and keeps its receipt in the call.
+// Record writes an audit record and stores its receipt in the call.
 func (b *Base) Record(c *Call, r *audit.Record) error {
 	redactRecord(r)
-	if c.UserAgent != "" && b.Since3() { // the program before version 3 does not open a log that has it
+	if c.UserAgent != "" && b.Since3() { // releases before protocol version 3 cannot open a log with this field
 		r.UserAgent = b.userAgents.redact(c.UserAgent)
 	}
 	r.Time = b.Now()
@@ -45,7 +45,8 @@ func (b *Base) Record(c *Call, r *audit.Record) error {
 
 var recordPool = sync.Pool{New: func() any { return new(audit.Record) }}
 
-// appendCopy gives the log a copy from a pool. What is passed to an interface moves to the heap: that would be the record of each use case.
+// appendCopy appends a pooled copy of r. Passing r itself to the interface would make every use case's record escape to
+// the heap.
 func (b *Base) appendCopy(r *audit.Record) (audit.Receipt, error) {
 	copied := recordPool.Get().(*audit.Record)
 	*copied = *r
@@ -55,11 +56,11 @@ func (b *Base) appendCopy(r *audit.Record) (audit.Receipt, error) {
 	return receipt, err
 }
 
-// redactRecord redacts secrets that a caller sent in the wrong field, such as a token as an id or a password as a name.
-// The names in a successful operation exist and stay, except the resource, which is always checked.
+// redactRecord redacts secrets that a caller sent in the wrong field, such as a token as an ID or a password as a name.
+// After a successful operation the names refer to existing objects, so only the resource is scanned.
 func redactRecord(r *audit.Record) {
 	if r.Code == fault.NotFound.Code() || r.Code == fault.Malformed.Code() {
-		r.Resource = redact.Path(r.Resource) // it names nothing that exists
+		r.Resource = redact.Path(r.Resource) // no such resource exists, so redact strictly
 	} else {
 		r.Resource = redact.Text(r.Resource)
 	}
@@ -82,7 +83,7 @@ func auditResult(err error) (audit.Result, string) {
 	}
 }
 
-// RecordStart writes the audit record that precedes a change.
+// RecordStart writes the audit record that precedes a write.
 func (b *Base) RecordStart(c *Call, r *audit.Record) error {
 	r.Result = audit.Started
 	return b.Record(c, r)

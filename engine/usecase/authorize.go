@@ -9,20 +9,20 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// SessionLifetime is how long a session lasts; SessionIdle how long it lasts unused.
+// SessionLifetime is the absolute lifetime of a session, and SessionIdle is its idle timeout.
 const (
 	SessionLifetime = 7 * 24 * time.Hour
 	SessionIdle     = 12 * time.Hour
 )
 
-// Refusals of a subject.
+// Authentication and authorization errors.
 var (
 	ErrNotAuthenticated   = fault.New(fault.Unauthenticated, "engine.authorize", "a valid token is required")
 	ErrForbiddenInContext = fault.New(fault.Forbidden, "engine.authorize", "the subject may not do this in this context")
 	ErrForbidden          = fault.New(fault.Forbidden, "engine.authorize", "the subject may not do this")
 )
 
-// AuthorizeKeyless checks that a subject may do an action that uses no key and no records.
+// AuthorizeKeyless checks that a subject may perform an action that uses no stored key or record.
 func (b *Base) AuthorizeKeyless(ctx context.Context, c *Call, action rbac.Action) error {
 	return b.RetryIfChanged(ctx, c, nil, func() error { return b.authorizeKeylessOnce(c, action) })
 }
@@ -50,7 +50,8 @@ func (b *Base) authorizeKeylessOnce(c *Call, action rbac.Action) error {
 	return nil
 }
 
-// CurrentApplication returns the current record of the subject's application, or refuses.
+// CurrentApplication returns the subject's application. It fails if the subject is not an application, or if its
+// tenant, application or credential is no longer valid.
 func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*directory.Application, error) {
 	if s.Kind != rbac.KindApplication {
 		return nil, ErrForbiddenInContext
@@ -62,14 +63,15 @@ func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*directo
 	if app == nil || app.Tenant != s.Tenant || app.Status != directory.Enabled || app.KeyID != s.Credential {
 		return nil, ErrNotAuthenticated
 	}
-	// Tokens have a resolution of one second, so one issued in the second of the revocation is refused too.
+	// Token timestamps have one-second resolution, so a token issued in the same second as the revocation is also
+	// rejected.
 	if !s.ByCertificate && (app.NotBefore != 0 && s.IssuedAt <= app.NotBefore/1000 || view.AccessRevoked(s.Token, s.Family)) {
 		return nil, ErrNotAuthenticated
 	}
 	return app, nil
 }
 
-// SessionUser returns the current record of the subject's user, or refuses.
+// SessionUser returns the subject's user, or ErrNotAuthenticated if the session, user or tenant is no longer valid.
 func (b *Base) SessionUser(view View, s *rbac.Subject) (*directory.User, error) {
 	session := view.Session(s.Session)
 	now := b.Now().UnixMilli()
@@ -89,21 +91,21 @@ func (b *Base) SessionUser(view View, s *rbac.Subject) (*directory.User, error) 
 	return u, nil
 }
 
-// RecheckKeyless repeats AuthorizeKeyless after the work, which may have taken longer than a lease.
+// RecheckKeyless repeats AuthorizeKeyless after an operation that may have outlasted the lease.
 func (b *Base) RecheckKeyless(ctx context.Context, c *Call, action rbac.Action) error {
 	c.lease = 0
 	return b.AuthorizeKeyless(ctx, c, action)
 }
 
-// AuthorizeUser checks that a subject may list or change records of its tenant. It returns the user, or nil for the appliance.
-// Users need a lease even for a change, because the command is built from records read here. The appliance needs none: its
-// rights cannot be revoked, and its commands name the state they expect.
+// AuthorizeUser checks that a subject may perform a management action in its tenant. It returns the user, or nil if the
+// subject is the appliance. Users need a lease even for writes, because commands are built from local state. The
+// appliance does not: its permissions cannot be revoked, and its commands specify the state they expect.
 func (b *Base) AuthorizeUser(c *Call, action rbac.Action) (*directory.User, error) {
 	s := c.Subject
 	if s == nil {
 		return nil, ErrNotAuthenticated
 	}
-	lease := b.Store.Lease() // before the records
+	lease := b.Store.Lease() // must be read before the records
 	u, err := b.authorizedUser(s, action)
 	return u, b.CheckLease(c, lease, s.Kind == rbac.KindAppliance, err)
 }
@@ -127,13 +129,13 @@ func (b *Base) authorizedUser(s *rbac.Subject, action rbac.Action) (*directory.U
 	return nil, ErrForbidden
 }
 
-// RecheckUser authorizes again after work that may have taken longer than a lease.
+// RecheckUser repeats AuthorizeUser after an operation that may have outlasted the lease.
 func (b *Base) RecheckUser(c *Call, action rbac.Action) error {
 	_, err := b.ReauthorizeUser(c, action)
 	return err
 }
 
-// ReauthorizeUser is RecheckUser for what also depends on the roles of the user, which it returns as they are now.
+// ReauthorizeUser is like RecheckUser, but also returns the user with their current roles.
 func (b *Base) ReauthorizeUser(c *Call, action rbac.Action) (*directory.User, error) {
 	c.lease = 0
 	return b.AuthorizeUser(c, action)

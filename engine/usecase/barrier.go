@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// EpochFor returns the current epoch, which must be read before the records, and keeps the first one in the call.
+// EpochFor returns the current epoch and stores the first one seen in the call. Call it before reading records.
 func (b *Base) EpochFor(c *Call) uint64 {
 	epoch := b.Store.Epoch()
 	if c.epoch == 0 {
@@ -20,26 +20,27 @@ func (b *Base) EpochFor(c *Call) uint64 {
 	return epoch
 }
 
-// No refusal out of old records (DESIGN.md, under that name): a node applies a change shortly after the node that made it has
-// answered. So a node waits for the log barrier before it refuses a request or returns records:
+// A node may apply a write shortly after another node has acknowledged it. To avoid stale denials (see DESIGN.md), a
+// node waits for a log barrier before it rejects a request or returns records:
 //
-//   - Lists and changes wait first: CatchUp.
-//   - Operations with data or keys wait only before a refusal, and run again if records changed: RetryIfChanged. Success costs nothing.
-//   - An unknown credential is looked up again: RetryCredential. Callers without a credential wait in RequireUpToDate.
+//   - Lists and writes wait first (CatchUp).
+//   - Cryptographic operations wait only before a denial, and rerun if the state changed (RetryIfChanged). Successful
+//     operations never wait.
+//   - An unknown credential is looked up again (RetryCredential). Unauthenticated callers wait in RequireUpToDate.
 //
-// Concurrent calls share one barrier, and a single node never waits.
+// Concurrent calls share one barrier, and a standalone node never waits.
 
-// readsRecords reports whether an action returns or changes records. Rewrapping counts: a ciphertext left under an old version
-// would be lost when that version is destroyed.
+// readsRecords reports whether an action returns or modifies records. Rewrapping is included, because a ciphertext left
+// under an old key version would be lost when that version is destroyed.
 func readsRecords(a rbac.Action) bool {
 	return !strings.HasPrefix(string(a), "crypto.") || a == rbac.Rewrap || a == rbac.RewrapBatch
 }
 
-// barrierOnceTimeout bounds the wait for the log. It is longer than a lease: if the log does not answer for so long,
-// the lease has expired and the node would refuse anyway.
+// barrierOnceTimeout bounds the wait for a log barrier. It exceeds the lease duration, so by then the node would reject
+// the request anyway.
 const barrierOnceTimeout = 3 * time.Second
 
-// BarrierOnce waits for the log barrier, at most once in a call.
+// BarrierOnce waits for a log barrier, at most once per call.
 func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
 	if c.barrierDone || b.SingleNode() {
 		return nil
@@ -49,8 +50,8 @@ func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
 	return b.barrier(ctx, c)
 }
 
-// RetryIfChanged runs work, and runs it again if it was refused and records have changed since. Both runs share one audit
-// record and count once for limits. r may be nil.
+// RetryIfChanged runs work, and runs it again if it was rejected and the replicated state has since changed. Both
+// attempts share one audit record and count once against rate limits. r may be nil.
 func (b *Base) RetryIfChanged(ctx context.Context, c *Call, r *audit.Record, work func() error) error {
 	err := work()
 	if err == nil {
@@ -67,8 +68,8 @@ func (b *Base) RetryIfChanged(ctx context.Context, c *Call, r *audit.Record, wor
 	return work()
 }
 
-// RecordsChanged waits for the log barrier after a refusal that depends on records, and reports whether any of them changed.
-// Every such refusal waits, whatever its cause, so that the timing reveals nothing about keys.
+// RecordsChanged waits for a log barrier after a denial that depends on replicated state, and reports whether that
+// state changed. It waits regardless of the denial's cause, so that timing reveals nothing about keys.
 func (b *Base) RecordsChanged(ctx context.Context, c *Call, denial error) (bool, error) {
 	if c.barrierDone || c.lease == 0 || c.lease == unlimitedLease || !DependsOnRecords(denial) {
 		return false, denial
@@ -79,7 +80,7 @@ func (b *Base) RecordsChanged(ctx context.Context, c *Call, denial error) (bool,
 	return c.epoch == 0 || b.Store.Epoch() != c.epoch, denial
 }
 
-// DependsOnRecords reports whether newer records could change a refusal.
+// DependsOnRecords reports whether err could be caused by stale replicated state.
 func DependsOnRecords(err error) bool {
 	switch fault.Of(err) {
 	case fault.Unauthenticated, fault.Forbidden, fault.NotFound, fault.Conflict, fault.KeyState, fault.AlgorithmDisallowed,
@@ -90,8 +91,8 @@ func DependsOnRecords(err error) bool {
 	}
 }
 
-// RequireUpToDate waits for the log barrier and requires a lease, before records are read for a caller without a credential.
-// Callers that are over a limit do not wait.
+// RequireUpToDate waits for a log barrier and requires a lease before records are read for an unauthenticated caller.
+// Rate-limited callers skip the barrier.
 func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) error {
 	if err := b.RequireLease(c); err != nil || limited != nil || c.lease == unlimitedLease || !b.allowBarrier(c) {
 		return err
@@ -103,19 +104,19 @@ func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) erro
 	return b.RequireLease(c)
 }
 
-// allowBarrier limits how often an address without a credential may wait for the log.
+// allowBarrier rate limits log barriers for unauthenticated callers, per address.
 func (b *Base) allowBarrier(c *Call) bool {
 	_, ok := b.throttles.barriers.Allow(quota.NetworkOf(c.Source), denialRate, 1, b.Now())
 	return ok
 }
 
-// charges is what a call has charged to the limits.
+// charges holds the amounts that a call has charged to rate limits and budgets.
 type charges struct{ operations, records, bytes int }
 
-// BeginRetry resets the call for another run of the same work, which is not charged to the limits again.
+// BeginRetry prepares the call for a second attempt, which is not charged again for what the first one paid.
 func (c *Call) BeginRetry() { c.epoch, c.prepaid, c.spent = 0, c.spent, charges{} }
 
-// deductPaid returns how much of n is still to be charged, and takes the rest from paid.
+// deductPaid covers as much of n as possible from *paid and returns the remainder.
 func deductPaid(paid *int, n int) int {
 	covered := min(*paid, n)
 	*paid -= covered

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Spent is what an application has decrypted in a context on one node, for the budgets that other nodes keep.
+// Spent is the amount that an application has decrypted in a context on one node. Nodes exchange it to enforce
+// decryption budgets cluster-wide.
 type Spent struct {
 	Application string        `json:"application"`
 	Context     string        `json:"context"`
@@ -14,11 +15,11 @@ type Spent struct {
 	Bytes       int64         `json:"bytes"`
 }
 
-// unreportedSpending is what the other nodes have not been told yet.
+// unreportedSpending accumulates budget usage that has not been sent to peers.
 type unreportedSpending struct {
 	mu    sync.Mutex
 	list  map[budgetKey]*Spent
-	ready chan struct{} // holds a value while there is something
+	ready chan struct{} // signaled when list is not empty
 }
 
 func newUnreportedSpending() unreportedSpending {
@@ -40,10 +41,10 @@ func (u *unreportedSpending) add(key budgetKey, window time.Duration, records, b
 	}
 }
 
-// SpentReady gets a value when TakeSpent has something to tell.
+// SpentReady returns a channel that is signaled when TakeSpent has usage to report.
 func (a *Admission) SpentReady() <-chan struct{} { return a.base.limits.unreported.ready }
 
-// TakeSpent returns what this node has let pass for budgets since the last call.
+// TakeSpent returns and clears the budget usage on this node since the last call.
 func (a *Admission) TakeSpent() []Spent {
 	u := &a.base.limits.unreported
 	u.mu.Lock()
@@ -56,10 +57,10 @@ func (a *Admission) TakeSpent() []Spent {
 	return list
 }
 
-// BudgetUsed returns how much of its budget for decryption the application has used that is nearest to it; 1 is all.
+// BudgetUsed returns the highest utilization of any decryption budget, where 1 means exhausted.
 func (a *Admission) BudgetUsed() float64 { return a.base.limits.budgets.MaxUtilization(a.base.Now()) }
 
-// AddSpent counts what another node has let pass.
+// AddSpent charges usage reported by a peer to the local budgets.
 func (a *Admission) AddSpent(list []Spent) {
 	now := a.base.Now()
 	for _, s := range list {

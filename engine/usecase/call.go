@@ -8,33 +8,33 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// Call is one request to the engine: the subject, the request id, the source, the program and the start time. The engine stores the receipt
-// of the audit record in it. A Call belongs to one goroutine.
+// Call holds the metadata of one request to the engine, which stores the audit receipt in it. A Call is not safe for
+// concurrent use.
 type Call struct {
 	Subject   *rbac.Subject // nil until authenticated
 	RequestID string
 	Source    string // the caller's network address
-	UserAgent string // what the caller's program calls itself, as it was sent
+	UserAgent string // the User-Agent header, not yet redacted
 	Start     time.Time
 	Receipt   audit.Receipt
-	// AuditCoalesced means that the call was refused by a limit and has no audit record of its own. The next record for the same action
-	// and address gives the number of such calls.
+	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next record for the
+	// same action and address includes the number of such calls.
 	AuditCoalesced bool
-	// FenceWait is how long the revocations of this call waited for the other nodes.
+	// FenceWait is the total time that this call's revocations waited for other nodes.
 	FenceWait time.Duration
-	// lease was read before the records that authorize the call: see fence.go. 0 is none.
+	// lease is the lease read before the records that authorize the call, or 0. See fence.go.
 	lease int64
-	// epoch is that of the oldest records that the call has read for a plan; 0 if it has read none.
+	// epoch is the first epoch that the call read for a plan, or 0.
 	epoch uint64
-	// barrierDone means that the call has waited for the log barrier, so its refusals are final.
+	// barrierDone is set once the call has waited for a log barrier, which makes its denials final.
 	barrierDone bool
-	// spent is what the call has charged to the limits, prepaid what an earlier run of the same work has charged.
+	// spent is the amount charged to limits by the current attempt, and prepaid the amount charged by the previous one.
 	spent, prepaid charges
-	// periodic marks periodic work of the appliance, whose audit records may not use the log's reserve.
+	// periodic marks a periodic task, whose audit records may not use the audit disk reserve.
 	periodic bool
 }
 
-// Tenant returns the subject's tenant, empty when there is no subject.
+// Tenant returns the subject's tenant, or "" if the call is unauthenticated.
 func (c *Call) Tenant() string {
 	if c.Subject == nil {
 		return ""
@@ -51,7 +51,7 @@ func (c *Call) Caller() quota.Caller {
 	return quota.Caller{Subject: s.ID, Creator: s.Creator, Tenant: s.Tenant, Privileged: s.Privileged}
 }
 
-// Begin returns the audit record of a use case, and resets what an earlier use case of the call left in it.
+// Begin resets the call's per-use-case state and returns a new audit record for action.
 func (c *Call) Begin(action rbac.Action) audit.Record {
 	c.lease, c.epoch, c.spent, c.prepaid = 0, 0, charges{}, charges{}
 	r := audit.Record{RequestID: c.RequestID, Source: c.Source, Action: string(action)}
@@ -61,10 +61,10 @@ func (c *Call) Begin(action rbac.Action) audit.Record {
 	return r
 }
 
-// periodicRequestID is the request id in the audit records of the appliance's periodic work.
+// periodicRequestID is the request ID in the audit records of periodic tasks.
 const periodicRequestID = "duty"
 
-// PeriodicCall returns a call for periodic work in a tenant, which may not use the audit log's reserve.
+// PeriodicCall returns a call for a periodic task in a tenant. The call may not use the audit disk reserve.
 func (b *Base) PeriodicCall(tenant string) *Call {
 	return &Call{
 		Subject:   &rbac.Subject{Kind: rbac.KindAppliance, ID: "appliance", Tenant: tenant},

@@ -11,8 +11,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Ways to change replicated state, each with an audit record before and after it: Change and ChangeAs for one command, ChangeAll for
-// several, CommitRecorded for what was authorized before.
+// The functions in this file write to the replicated state, with an audit record before and after the write. Change and
+// ChangeAs commit one command, ChangeAll commits several, and CommitRecorded commits a command that is already
+// authorized.
 
 // Change authorizes an action, builds its command and commits it.
 func (b *Base) Change(
@@ -21,7 +22,7 @@ func (b *Base) Change(
 	return b.ChangeAs(ctx, c, r, action, func(*directory.User) (command.Command, error) { return build() })
 }
 
-// ChangeAs is Change for a command that depends on the user who wants it; nil is the appliance.
+// ChangeAs is like Change, but passes the calling user to build. The user is nil if the caller is the appliance.
 func (b *Base) ChangeAs(
 	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*directory.User) (command.Command, error),
 ) error {
@@ -49,7 +50,8 @@ func (b *Base) ChangeAs(
 	if err != nil {
 		return b.Finish(c, r, err)
 	}
-	// Only authorized users and the appliance may use the audit log's reserve, which lets an administrator repair a full disk.
+	// Only authorized users and the appliance may use the audit disk reserve, which lets an administrator recover from
+	// a full disk.
 	r.Administrative = !c.periodic
 	if err := b.RecordStart(c, r); err != nil {
 		return err
@@ -63,9 +65,9 @@ func (b *Base) ChangeAs(
 	return b.Finish(c, r, err)
 }
 
-// Users' rotations of one context or key are done one after the other on a node. So conflicts come from other nodes only, each of which
-// has one at a time: with five nodes that rotate without a pause, one in a hundred rotations needs more than maxRebuilds. A request may
-// take ten seconds: the wait leaves it time to commit.
+// A node serializes user-initiated rotations of the same context or key, so conflicts come only from other nodes. With
+// five nodes rotating continuously, 1% of rotations need more than maxRebuilds attempts. rotationWait leaves time to
+// commit within the 10-second request timeout.
 const (
 	rotationWait = 4 * time.Second
 	maxRebuilds  = 20
@@ -74,8 +76,8 @@ const (
 var errRotationBusy = fault.New(fault.Unavailable, "engine.rotate",
 	"others are rotating it: try again when they have finished")
 
-// isRotation reports whether a command creates the next key version, whatever its number. After a conflict with another
-// rotation it can be rebuilt safely. Every other conflict is returned to the caller.
+// isRotation reports whether a command just creates the next key version. Such a command can safely be rebuilt after a
+// conflict with another rotation. All other conflicts are returned to the caller.
 func isRotation(cmd command.Command) bool {
 	switch cmd := cmd.(type) {
 	case command.RotateContext:
@@ -87,8 +89,8 @@ func isRotation(cmd command.Command) bool {
 	}
 }
 
-// GuardCommand wraps a command with the user's revision and session, so that it is refused if the user has lost the right by
-// the time it is applied.
+// GuardCommand wraps a command with the user's revision and session, so that it is rejected if the user has lost
+// permission by the time it is applied.
 func (b *Base) GuardCommand(s *rbac.Subject, user *directory.User, cmd command.Command) (command.Command, error) {
 	if user == nil {
 		return cmd, nil
@@ -103,8 +105,8 @@ func (b *Base) GuardCommand(s *rbac.Subject, user *directory.User, cmd command.C
 	}, nil
 }
 
-// CommitRecorded commits the command of a change that is authorized already. An audit record is written before it, so that no change goes unrecorded
-// even if the final record cannot be written.
+// CommitRecorded commits a command that is already authorized. It writes an audit record first, so that the write is
+// audited even if the final record cannot be written.
 func (b *Base) CommitRecorded(ctx context.Context, c *Call, r *audit.Record, cmd command.Command) error {
 	if err := b.RecordStart(c, r); err != nil {
 		return err
@@ -112,7 +114,7 @@ func (b *Base) CommitRecorded(ctx context.Context, c *Call, r *audit.Record, cmd
 	return b.Finish(c, r, b.Commit(ctx, c, cmd))
 }
 
-// ChangeResource is Change with an audit record that names what is changed.
+// ChangeResource is like Change, but creates the audit record for the named resource.
 func (b *Base) ChangeResource(
 	ctx context.Context, c *Call, action rbac.Action, resource string, build func() (command.Command, error),
 ) error {
@@ -121,7 +123,8 @@ func (b *Base) ChangeResource(
 	return b.Change(ctx, c, &r, action, build)
 }
 
-// ChangeAll is ChangeAs for several commands. If one fails, those before it stay applied.
+// ChangeAll is like ChangeAs for several commands. It is not atomic: if one command fails, the earlier ones stay
+// applied.
 func (b *Base) ChangeAll(
 	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*directory.User) ([]command.Command, error),
 ) error {

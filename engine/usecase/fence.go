@@ -9,32 +9,31 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// The fence (DESIGN.md, "The fence"): once a revocation has returned, no node honours the revoked right. Every operation reads the
-// ledger's lease, then the records that authorize it, then checks that the lease has not expired, in that order. A lease says that
-// this node has applied everything that was committed before the lease began. A revocation returns once every node has applied it
-// or its lease has expired.
+// The revocation fence (see DESIGN.md) guarantees that once a revocation returns, no node honors the revoked
+// permission. Every operation reads the lease, then reads the records that authorize it, then checks that the lease has
+// not expired. A lease guarantees that this node has applied everything committed before the lease began. A revocation
+// returns once every node has either applied it or lost its lease.
 //
-// Call.lease is the lease that was read before the records. Finish calls ConfirmLease before any success is returned, so a use
-// case that never read a lease fails.
+// Call.lease holds the lease that was read before the records. Finish calls ConfirmLease before returning success, so a
+// use case that never read a lease fails.
 
-// unlimitedLease never expires. The ledger of a single node returns it, and a call holds it after a log barrier or
-// commit.
+// unlimitedLease never expires. A standalone node always holds it, and a call holds it after a log barrier or commit.
 const unlimitedLease = math.MaxInt64
 
-// errStale means that this node cannot know whether its records are current.
+// errStale means that this node cannot confirm that its state is current.
 var errStale = &fault.Error{
 	Kind: fault.StaleReplica, Op: "engine.fence", RetryAfter: time.Second,
 	Detail: "this node has no contact with a majority of the cluster, so it cannot know whether rights were taken away: " +
 		"try again, or ask another node",
 }
 
-// RequireLease fails with fault.StaleReplica unless this node holds a read lease. Records are read after it.
+// RequireLease fails with fault.StaleReplica unless this node holds a read lease. Call it before reading records.
 func (b *Base) RequireLease(c *Call) error {
 	return b.CheckLease(c, b.Store.Lease(), false, nil)
 }
 
-// RequireReadable fails with fault.StaleReplica when this node could not read a record that lies on its disk. Whoever
-// finds none asks this before saying so.
+// RequireReadable fails with fault.StaleReplica if this node failed to read a record from disk. Call it before
+// reporting that a disk-backed record does not exist.
 func (b *Base) RequireReadable() error {
 	if err := b.Store.View().DiskKeyError(); err != nil {
 		return fault.Wrap(fault.StaleReplica, "engine.fence", "this node cannot read all of its records: ask another node", err)
@@ -54,8 +53,8 @@ func (b *Base) CheckLease(c *Call, lease int64, strict bool, err error) error {
 	return err
 }
 
-// RenewLease replaces the call's lease by the current one before the rights are rechecked. In a strict context it waits for the
-// log barrier instead.
+// RenewLease replaces the call's lease with the current one before permissions are rechecked. In a strict context it
+// waits for a log barrier instead.
 func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	if strict {
 		return b.barrier(ctx, c)
@@ -64,7 +63,7 @@ func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	return nil
 }
 
-// barrierTimeout bounds the wait for the log if the caller's context has no earlier deadline.
+// barrierTimeout bounds the wait for a log barrier.
 const barrierTimeout = 10 * time.Second
 
 // barrier waits until this node has applied everything that was committed before the call. Records read after it need no lease.
@@ -80,15 +79,15 @@ func (b *Base) barrier(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// leaseExpired reads the clock, except for an endless lease.
+// leaseExpired reports whether a lease has expired. It does not read the clock for unlimitedLease.
 func (b *Base) leaseExpired(lease int64) bool {
 	return lease != unlimitedLease && (lease <= 0 || b.Store.Expired(lease))
 }
 
-// SingleNode reports whether this is the only node, whose records are always the newest.
+// SingleNode reports whether this is the only node, in which case its state is always current.
 func (b *Base) SingleNode() bool { return b.Store.Lease() == unlimitedLease }
 
-// ConfirmLease fails with fault.StaleReplica if the call's lease has expired. It comes after the records were read.
+// ConfirmLease fails with fault.StaleReplica if the call's lease has expired. Call it after reading records.
 func (b *Base) ConfirmLease(c *Call) error {
 	if b.leaseExpired(c.lease) {
 		return errStale
@@ -96,9 +95,8 @@ func (b *Base) ConfirmLease(c *Call) error {
 	return nil
 }
 
-// Commit proposes a command. Once it is applied or refused, this node has applied everything before it in the log, so the
-// result needs no lease. Users' commands are wrapped by GuardCommand, which has their rights checked again when the command is
-// applied.
+// Commit proposes a command. Once the command is applied or rejected, this node has applied all earlier log entries, so
+// the result needs no lease. Wrap user commands with GuardCommand, so that permissions are rechecked at apply time.
 func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
 	out, err := b.Store.Propose(ctx, cmd)
 	c.FenceWait += out.Fenced
@@ -108,5 +106,5 @@ func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
 	return err
 }
 
-// SkipLease marks a call that uses no right and returns nothing from the records.
+// SkipLease exempts a call from the lease check. The call must not rely on a permission or return stored records.
 func (c *Call) SkipLease() { c.lease = unlimitedLease }

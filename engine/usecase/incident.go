@@ -10,12 +10,12 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// AnyPlan carries out an act without checking its plan.
+// AnyPlan is accepted in place of a plan digest to skip the plan check.
 const AnyPlan = "any"
 
 // PlanChanged means that the plan has changed since the caller saw it.
 type PlanChanged struct {
-	Plan *incident.Plan // as it is now
+	Plan *incident.Plan // the current plan
 	err  *fault.Error
 }
 
@@ -28,8 +28,9 @@ func planChanged(p *incident.Plan) error {
 		"nothing was done: what the act would end is not what you have seen; look at the new plan")}
 }
 
-// RunIncidentPlan returns the plan for an incident, or carries it out if seen is the plan's digest or AnyPlan. The command ends
-// everything that exists when it is applied, including what was created after the plan.
+// RunIncidentPlan returns the plan for an incident if seen is empty, and executes it if seen is the plan's digest or
+// AnyPlan. The command revokes everything that exists at apply time, including items created after the plan was
+// computed.
 func (b *Base) RunIncidentPlan(
 	ctx context.Context, c *Call, action rbac.Action, id, seen string,
 	build func(*directory.User) (*incident.Plan, command.Command, error),
@@ -38,7 +39,7 @@ func (b *Base) RunIncidentPlan(
 	r.Resource = id
 	var plan *incident.Plan
 	prepared := func(user *directory.User) (cmd command.Command, err error) {
-		// The plan must include what was just created on another node.
+		// The plan must include items that were just created through another node.
 		if err := b.barrier(ctx, c); err != nil {
 			return nil, err
 		}

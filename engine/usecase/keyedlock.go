@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// KeyedLock has work with the same key done one after the other. Goroutines share it.
+// KeyedLock is a set of mutexes indexed by string. It is safe for concurrent use.
 type KeyedLock struct {
 	mu    sync.Mutex
 	locks map[string]*keyLock
@@ -14,14 +14,15 @@ type KeyedLock struct {
 
 // keyLock is the state of one key.
 type keyLock struct {
-	free chan struct{} // holds a token while nobody has the turn
-	refs int           // who has it or waits for it
+	free chan struct{} // holds a value while unlocked
+	refs int           // holder plus waiters
 }
 
-// NewKeyedLock returns a KeyedLock that nobody has taken.
+// NewKeyedLock returns a KeyedLock with all keys unlocked.
 func NewKeyedLock() *KeyedLock { return &KeyedLock{locks: map[string]*keyLock{}} }
 
-// Lock waits for the turn of a key, at most so long and as long as ctx. It ends with a call of done. ok is false if it did not come.
+// Lock acquires the lock for key and returns a function that releases it. ok is false if wait elapses or ctx is
+// canceled first.
 func (t *KeyedLock) Lock(ctx context.Context, key string, wait time.Duration) (done func(), ok bool) {
 	lock := t.ref(key)
 	timer := time.NewTimer(wait)

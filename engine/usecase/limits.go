@@ -12,33 +12,33 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// How many addresses, subjects and contexts the limits remember.
+// Maximum numbers of addresses, subjects and contexts that the rate limiters track.
 const (
 	limitedAddresses = 1 << 16
 	limitedSubjects  = 1 << 16
 	limitedContexts  = 1 << 14
 )
 
-// denialRate bounds the audit records that callers without a credential can cause, so that they cannot fill the disk.
-// Further refusals are counted.
+// denialRate limits the audit records that unauthenticated callers can cause, so that they cannot fill the disk.
+// Further denials are only counted.
 var denialRate = limit.Rate{PerSecond: 10, Burst: 200}
 
-// budgetKey names what one application decrypts in one context.
+// budgetKey identifies an application's decryption budget in a context.
 type budgetKey struct{ application, context string }
 
-// limits bounds what callers may use of this node: appliance/docs/operate/access.md. Nodes count separately, but tell each other what counts for
-// budgets.
+// limits holds this node's rate limiters and decryption budgets; see appliance/docs/operate/access.md. Rate limits are
+// per node, but nodes exchange budget usage.
 type limits struct {
-	addresses       *limit.Buckets[string] // tenant and address
-	subjects        *limit.Buckets[string] // id of an application or user
-	contexts        *limit.Buckets[string] // tenant and context
+	addresses       *limit.Buckets[string] // by tenant and address
+	subjects        *limit.Buckets[string] // by application or user ID
+	contexts        *limit.Buckets[string] // by tenant and context
 	budgets         *limit.Budget[budgetKey]
-	unauthenticated *limit.Buckets[string] // address: refusals without a subject
-	unreported      unreportedSpending     // of budgets
-	settings        sync.Map               // tenant id -> *rates
+	unauthenticated *limit.Buckets[string] // unauthenticated denials, by address
+	unreported      unreportedSpending     // budget usage not yet sent to peers
+	settings        sync.Map               // tenant ID -> *rates
 }
 
-// rates are the limits of a tenant's settings, at an epoch.
+// rates caches a tenant's rate limit settings for one epoch.
 type rates struct {
 	epoch                     uint64
 	address, subject, context limit.Rate
@@ -57,7 +57,7 @@ func newLimits() *limits {
 // compared with them, and scanning this short list is faster than a lookup in the action table.
 var settingsActions = rbac.SettingsActions()
 
-// settingsRate is the limit of each user for these actions.
+// settingsRate is the fixed per-user rate limit for settingsActions.
 var settingsRate = limit.Rate{PerSecond: 10, Burst: 50}
 
 // mayRepairSettings reports whether the subject is a user who may change settings or approve a change.
@@ -66,8 +66,8 @@ func (b *Base) mayRepairSettings(c *Call) bool {
 	return u != nil && (rbac.UserMay(u.Roles, rbac.ChangeSettings) || rbac.UserMay(u.Roles, rbac.DecideApproval))
 }
 
-// authorizeAnyContext refuses a subject that lacks the right for every context: a user without the role, or an
-// application without a grant.
+// authorizeAnyContext denies a subject that cannot perform the action in any context: a user without the required role,
+// or an application without a suitable grant.
 func (b *Base) authorizeAnyContext(c *Call, action rbac.Action) error {
 	s := c.Subject
 	if s.Kind != rbac.KindApplication {
@@ -89,7 +89,7 @@ func (b *Base) authorizeAnyContext(c *Call, action rbac.Action) error {
 	return ErrForbiddenInContext
 }
 
-// ratesOf returns the limits of a tenant's current settings.
+// ratesOf returns a tenant's current rate limits.
 func (b *Base) ratesOf(tenant string) *rates {
 	epoch := b.Store.Epoch()
 	if known, ok := b.limits.settings.Load(tenant); ok {
@@ -111,14 +111,15 @@ func rateOf(r directory.Rate) limit.Rate {
 	return limit.Rate{PerSecond: float64(r.PerSecond), Burst: int(r.Burst)}
 }
 
-// denyRateLimited refuses a call over a limit. One refusal a second is recorded, with the number of the others.
+// denyRateLimited rejects a call that exceeds a rate limit. At most one denial per second is audited, with a count of
+// the others.
 func (b *Base) denyRateLimited(c *Call, action rbac.Action, what string, retry time.Duration) error {
 	r := c.Begin(action)
 	r.Resource = what
 	return b.FinishCoalesced(c, &r, RateLimitError("requests of this "+what, retry))
 }
 
-// RateLimitError is the error for a call over a limit.
+// RateLimitError returns a fault.RateLimited error. what is a plural noun phrase that names the limited operations.
 func RateLimitError(what string, retry time.Duration) error {
 	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+": wait as long as Retry-After says",
 		causeLimited)
@@ -130,7 +131,7 @@ func RateLimitError(what string, retry time.Duration) error {
 	return denial
 }
 
-// ChargeContext charges operations to the limit of a context.
+// ChargeContext charges operations to a context's rate limit.
 func (b *Base) ChargeContext(c *Call, context string, operations int) error {
 	r := b.ratesOf(c.Subject.Tenant)
 	if r.context == (limit.Rate{}) {
@@ -144,8 +145,8 @@ func (b *Base) ChargeContext(c *Call, context string, operations int) error {
 	return nil
 }
 
-// SpendBudget charges decrypted records and bytes to an application's budget in a context. The budget bounds what a stolen
-// token can decrypt.
+// SpendBudget charges decrypted records and bytes to an application's budget in a context. The budget bounds how much a
+// stolen access token can decrypt.
 func (b *Base) SpendBudget(c *Call, context string, budget limit.Allowance, records, bytes int) error {
 	if budget == (limit.Allowance{}) {
 		return nil
@@ -163,7 +164,7 @@ func (b *Base) SpendBudget(c *Call, context string, budget limit.Allowance, reco
 	return nil
 }
 
-// BudgetOf returns the decryption budget of a grant, by default that of the tenant's settings.
+// BudgetOf returns a grant's decryption budget, or the tenant's default budget if the grant has none.
 func BudgetOf(tenant *directory.Tenant, g directory.Grant) limit.Allowance {
 	b := g.Budget
 	if b == nil {

@@ -10,16 +10,15 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// List is what a use case lists, in order, each item with the cursor that continues behind it. The items are read from one state of
-// the records while the caller takes them, so a list needs little memory, however long it is. A cursor names a place in the order
-// and not a record: it stays right when records are added and removed, the one that it came with too.
+// List iterates over items in order, each with the cursor that resumes after it. Items are read lazily from one
+// snapshot of the state, so memory use does not depend on the list's length. A cursor is a position in the sort order,
+// so it stays valid when records are added or removed, including its own.
 type List[T any] = iter.Seq2[string, T]
 
-// Range is the part of a list that a caller wants: what comes behind the item with the cursor After, of names that begin with Prefix.
-// The zero Part is the whole list.
+// Range selects the items after the cursor After whose names start with Prefix. The zero Range selects the whole list.
 type Range = directory.Span
 
-// Read carries out a use case that only reads: find runs once a user is authorized.
+// Read runs a read-only use case: it authorizes the user, calls find and writes the audit record.
 func Read[T any](b *Base, c *Call, action rbac.Action, resource string, find func() (T, error)) (T, error) {
 	r := c.Begin(action)
 	r.Resource = resource
@@ -34,7 +33,7 @@ func Read[T any](b *Base, c *Call, action rbac.Action, resource string, find fun
 	return found, nil
 }
 
-// ListRecords carries out a use case that lists records of the subject's tenant for users.
+// ListRecords runs a use case that lists records of the calling user's tenant.
 func ListRecords[T any](b *Base, c *Call, action rbac.Action, find func(View, TenantView) List[T]) (List[T], error) {
 	return Read(b, c, action, "", func() (List[T], error) {
 		view := b.Store.View()
@@ -42,7 +41,7 @@ func ListRecords[T any](b *Base, c *Call, action rbac.Action, find func(View, Te
 	})
 }
 
-// ListOf makes a list of records. Those without a cursor are left out.
+// ListOf converts records to a List, skipping those whose cursor is empty.
 func ListOf[R any](records iter.Seq[R], cursor func(R) string) List[R] {
 	return func(yield func(string, R) bool) {
 		for r := range records {
@@ -53,7 +52,7 @@ func ListOf[R any](records iter.Seq[R], cursor func(R) string) List[R] {
 	}
 }
 
-// MapList maps the items of a list.
+// MapList applies convert to each item of a list.
 func MapList[R, T any](list List[R], convert func(R) T) List[T] {
 	return func(yield func(string, T) bool) {
 		for at, r := range list {
@@ -64,7 +63,7 @@ func MapList[R, T any](list List[R], convert func(R) T) List[T] {
 	}
 }
 
-// UnexpiredCursor is the cursor of a record that is listed until it expires.
+// UnexpiredCursor returns id as a cursor, or "" to skip an expired record.
 func UnexpiredCursor(id string, expiresAt, now int64) string {
 	if expiresAt <= now {
 		return ""
@@ -72,7 +71,7 @@ func UnexpiredCursor(id string, expiresAt, now int64) string {
 	return id
 }
 
-// IDCursor is the cursor of a record in a list by id, of which only those are wanted whose name begins with a prefix.
+// IDCursor returns id as a cursor, or "" to skip a record whose name does not start with prefix.
 func IDCursor(id, name, prefix string) string {
 	if !strings.HasPrefix(name, prefix) {
 		return ""
@@ -80,7 +79,8 @@ func IDCursor(id, name, prefix string) string {
 	return id
 }
 
-// SortedList makes a list of a few items that no index has in order: that of their cursors.
+// SortedList sorts a small slice by cursor and lists the items after the given cursor. It is for records that have no
+// suitable index.
 func SortedList[T any](items []T, after string, cursor func(T) string) List[T] {
 	slices.SortFunc(items, func(a, b T) int { return strings.Compare(cursor(a), cursor(b)) })
 	return ListOf(slices.Values(items), func(t T) string {
@@ -91,5 +91,5 @@ func SortedList[T any](items []T, after string, cursor func(T) string) List[T] {
 	})
 }
 
-// ErrCursor refuses a cursor that no list has given.
+// ErrCursor is returned for an invalid pagination cursor.
 var ErrCursor = fault.BadField("after", "is not what the list before gave as next")

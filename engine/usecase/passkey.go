@@ -7,20 +7,21 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// A tenant can require a passkey of people with certain roles (docs/internals/adr/0032-passkeys.md). It is a rule about sessions: one that was made
-// without a passkey may do no more than lead to one that was.
+// A tenant can require passkeys for users with certain roles (appliance/docs/internals/adr/0032-passkeys.md). The
+// requirement applies to sessions: a session created without a passkey can only be used to obtain one that has a
+// passkey.
 
-// PasskeyNeed is what a session lacks before its user may act.
+// PasskeyNeed is the passkey step that a user must complete before a session is fully usable.
 type PasskeyNeed string
 
-// What a session can lack.
+// Values of PasskeyNeed.
 const (
 	PasskeyNotNeeded     PasskeyNeed = ""
-	PasskeyPresentNeeded PasskeyNeed = "show" // the user has one
-	PasskeyEnrollNeeded  PasskeyNeed = "add"  // the user has none yet that works here
+	PasskeyPresentNeeded PasskeyNeed = "show" // the user has a passkey
+	PasskeyEnrollNeeded  PasskeyNeed = "add"  // the user has no passkey for this relying party
 )
 
-// NeedsPasskey returns what a session of a user lacks. A node that takes no passkeys requires none.
+// NeedsPasskey returns the passkey step that a session still requires. A node with passkeys disabled requires none.
 func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *directory.Session) PasskeyNeed {
 	switch {
 	case b.RelyingParty == "" || s.Passkey != "" || !tenant.EffectiveSettings().NeedsPasskey(u.Roles):
@@ -32,7 +33,7 @@ func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *dire
 	}
 }
 
-// requirePasskey refuses what a session may not do that lacks a passkey.
+// requirePasskey denies an action if the session lacks a required passkey, unless the action is exempt.
 func (b *Base) requirePasskey(s *rbac.Subject, u *directory.User, action rbac.Action) error {
 	if rbac.AllowedBeforePasskey(action) {
 		return nil
@@ -40,7 +41,7 @@ func (b *Base) requirePasskey(s *rbac.Subject, u *directory.User, action rbac.Ac
 	view := b.Store.View()
 	session := view.Session(s.Session)
 	if session == nil {
-		return ErrNotAuthenticated // ended since
+		return ErrNotAuthenticated // revoked concurrently
 	}
 	return b.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, session).err()
 }
@@ -59,18 +60,18 @@ func (n PasskeyNeed) err() error {
 	}
 }
 
-// ErrPasskeyNotPresented is for a user who has a passkey and signed in without it.
+// ErrPasskeyNotPresented is returned if a user who must use their passkey logged in without it.
 var ErrPasskeyNotPresented = fault.Wrap(fault.Forbidden, "engine.passkey",
 	"your role needs a passkey, and you signed in without yours: sign in with it in "+
 		"a browser. There you can also approve the command line, after 'cryptoserve login' without --user", causePasskey)
 
-// voidIfPasskeyRequired reports whether a command must not be applied once the tenant requires a passkey: its session
-// has shown none.
+// voidIfPasskeyRequired reports whether a command comes from a session without a passkey, and so must be rejected if
+// the tenant requires one at apply time.
 func (b *Base) voidIfPasskeyRequired(session [32]byte, cmd command.Command) bool {
 	switch cmd := cmd.(type) {
 	case command.AddPasskey:
 		if cmd.First {
-			return false // the rule holds already
+			return false // a first passkey may be added without one
 		}
 	case command.EndSession:
 		return false

@@ -11,64 +11,65 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// View is replicated state at one moment. Records are immutable; a missing one is nil.
+// View is a snapshot of the replicated state. Records are immutable, and lookups return nil for missing records.
 type View interface {
-	// Application, RefreshFamily and Session look up what a credential names, before its tenant is known.
+	// Application, RefreshFamily and Session resolve a credential before its tenant is known.
 	Application(id string) *directory.Application
 	RefreshFamily(id string) *directory.RefreshFamily
 	Session(hash [32]byte) *directory.Session
-	// AccessRevoked reports whether an access token was ended, alone or with the family of refresh tokens that it came from.
+	// AccessRevoked reports whether an access token or its refresh token family has been revoked.
 	AccessRevoked(token [32]byte, family string) bool
-	// ApplicationByCertificate, Invitation, Device and DeviceByUserCode likewise; all hashes are SHA-256.
+	// ApplicationByCertificate, Invitation, Device and DeviceByUserCode also search all tenants. All hashes are SHA-256.
 	ApplicationByCertificate(hash [32]byte) *directory.Application
 	Invitation(hash [32]byte) *directory.Invitation
 	Device(hash [32]byte) *directory.Device
 	DeviceByUserCode(code string) *directory.Device
-	User(id string) *directory.User // of any tenant
-	// Tenants returns all tenants in order of id.
+	User(id string) *directory.User // in any tenant
+	// Tenants returns all tenants, sorted by ID.
 	Tenants() []*directory.Tenant
 	TenantsIn(s directory.Span) iter.Seq[*directory.Tenant]
 	TenantNamed(name string) *directory.Tenant
 	// LegacyMasters counts the imported master keys of all tenants; they are numbered from 1.
 	LegacyMasters() int
 	DestroyedLegacyMasters() []*keys.LegacyMaster
-	// Tenant returns the tenant's own view: everything else is reached through it only.
+	// Tenant returns a view restricted to one tenant. It is the only way to reach the tenant's other records.
 	Tenant(id string) TenantView
 
-	// Cluster returns the record about the cluster, Members its nodes, removed ones too, in order of id.
+	// Cluster returns the cluster record. Members returns all nodes, including removed ones, sorted by ID.
 	Cluster() *directory.Cluster
 	Members() []*directory.Member
 	Member(id string) *directory.Member
-	JoinInvitations() []*directory.JoinInvitation // in order of id
+	JoinInvitations() []*directory.JoinInvitation // sorted by ID
 	JoinInvitation(hash [32]byte) *directory.JoinInvitation
 	Join(id string) *directory.Join
-	Joins() []*directory.Join // in order of id
+	Joins() []*directory.Join // sorted by ID
 	JoinInvitationsIn(s directory.Span) iter.Seq[*directory.JoinInvitation]
 	JoinsIn(s directory.Span) iter.Seq[*directory.Join]
-	// AuditLogs returns what is known of the audit logs of all nodes, removed ones too.
+	// AuditLogs returns the audit log metadata of all nodes, including removed ones.
 	AuditLogs() []*directory.AuditLog
-	// BackupRuns are the newest ones, the oldest of them first.
+	// BackupRuns returns the most recent backup runs, oldest first.
 	BackupRuns() []*directory.BackupRun
-	AuditHolds() []*directory.AuditHold // of all tenants, in order of id
-	// Custodians is the recovery key for which the keys of the cluster are wrapped.
+	AuditHolds() []*directory.AuditHold // of all tenants, sorted by ID
+	// Custodians returns the recovery key for which the cluster's keys are wrapped.
 	Custodians() *directory.Custodians
-	// MasterKeys are the generations of the master key from the second on, in order. Generation is the one under which new keys of a tenant
-	// are made; an empty tenant is the cluster. Protects reports whether new keys are made under one, whosever they are.
+	// MasterKeys returns the master key generations after the first, in order. Generation returns the one that protects
+	// a tenant's new keys, or the cluster's if tenant is empty. Protects reports whether m protects new keys of the
+	// cluster or of any tenant.
 	MasterKeys() []*directory.MasterKey
 	Generation(tenant string) uint32
 	Protects(m *directory.MasterKey) bool
-	// MasterNeeds counts what needs each generation at a time, in Unix milliseconds. It reads every key.
+	// MasterNeeds counts the dependents of each generation at a time in Unix milliseconds. It scans every key.
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// KeyInventory lists the key material in use. It reads every key version.
 	KeyInventory() keys.Inventory
-	// DiskKeyError returns why records that lie on the disk could not be read, nil when all could.
+	// DiskKeyError returns the error from reading disk-backed records, if any.
 	DiskKeyError() error
 }
 
-// ErrNoTenant is about a tenant that FindTenant does not find.
+// ErrNoTenant is the error to return if FindTenant finds nothing.
 var ErrNoTenant = fault.New(fault.NotFound, "engine.tenant", "there is no such tenant")
 
-// FindTenant returns a tenant by id or name, which have different forms, or nil.
+// FindTenant returns a tenant by ID or name, or nil. IDs and names have distinct formats.
 func FindTenant(view View, ref string) *directory.Tenant {
 	if t := view.Tenant(ref).Record(); t != nil {
 		return t
@@ -76,22 +77,24 @@ func FindTenant(view View, ref string) *directory.Tenant {
 	return view.TenantNamed(ref)
 }
 
-// TenantView is one tenant's part of a View: it finds nothing that belongs to another.
+// TenantView is a View restricted to one tenant. It never returns another tenant's records.
 type TenantView interface {
 	Record() *directory.Tenant
 	Context(name string) *directory.Context
-	// Contexts returns the tenant's contexts in order of name.
+	// Contexts returns the tenant's contexts, sorted by name.
 	Contexts() []*directory.Context
 	Version(keyID string) *keys.Version
 	Object(name string) *keys.Object
-	// Objects returns the tenant's key objects in order of name, ObjectVersions the versions of one, newest first.
+	// Objects returns the tenant's named keys, sorted by name. ObjectVersions returns a named key's versions, newest
+	// first.
 	Objects() []*keys.Object
 	ObjectVersions(name string) []*keys.Version
 	Import(id string) *keys.Import
-	// LegacyKeyUniformTime is LegacyKey for callers to whom its time must not tell whether there is such a key.
+	// LegacyKeyUniformTime is like LegacyKey, but its timing does not reveal whether the key exists.
 	LegacyKey(keyID string) *keys.LegacyKey
 	LegacyKeyUniformTime(keyID string) *keys.LegacyKey
-	// LegacyKeys iterates over the keys of imported deployments, which can be millions; LegacyCounts tells how many there are of each kind.
+	// LegacyKeys iterates over the keys of imported deployments, of which there can be millions. LegacyCounts returns
+	// their counts by kind.
 	LegacyKeys() iter.Seq[*keys.LegacyKey]
 	LegacyCounts() []*keys.LegacyCount
 	LegacyMaster(number uint32) *keys.LegacyMaster
@@ -99,27 +102,29 @@ type TenantView interface {
 	User(id string) *directory.User
 	UserNamed(name string) *directory.User
 	UserIdentified(issuer, subject string) *directory.User
-	Users() []*directory.User // in order of name
-	// Sessions lists the sessions of a user, RefreshFamilies those of an application; both in no order.
+	Users() []*directory.User // sorted by name
+	// Sessions returns a user's sessions, and RefreshFamilies an application's refresh token families. Both are
+	// unordered.
 	Sessions(user string) []*directory.Session
 	RefreshFamilies(application string) []*directory.RefreshFamily
 	Invitations() []*directory.Invitation
 	Application(id string) *directory.Application
-	// ApplicationOf finds what a user made under a name in an environment.
+	// ApplicationOf returns the application that a user created with the given name and environment.
 	ApplicationOf(user, name, environment string) *directory.Application
-	Applications() []*directory.Application // in order of id
-	// ContextVersions lists the versions of a context's own key, newest first; Versions all of the tenant, in no order.
+	Applications() []*directory.Application // sorted by ID
+	// ContextVersions returns the versions of a context key, newest first. Versions returns all of the tenant's key
+	// versions, unordered.
 	ContextVersions(context string) []*keys.Version
 	Versions() []*keys.Version
 	Usage(keyID string) *keys.Usage
 	Policy(name string) *directory.Policy
-	Policies() []*directory.Policy // in order of name
+	Policies() []*directory.Policy // sorted by name
 	Approval(id string) *directory.Approval
 	TenantLists
 }
 
-// TenantLists iterate over a tenant's records in order of name, or of id where they have no name that is the tenant's. They seek the
-// first record of the span and read no further than the caller does.
+// TenantLists iterates over a tenant's records by name, or by ID if names are not unique in the tenant. Each iterator
+// seeks to the start of the span and reads lazily.
 type TenantLists interface {
 	ContextsIn(s directory.Span) iter.Seq[*directory.Context]
 	ObjectsIn(s directory.Span) iter.Seq[*keys.Object]
@@ -129,37 +134,41 @@ type TenantLists interface {
 	InvitationsIn(s directory.Span) iter.Seq[*directory.Invitation]
 	ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval]
 	ImportsIn(s directory.Span) iter.Seq[*keys.Import]
-	// VersionsBelow are the versions of a key object, or with no object's name of a context's own key, newest first: those with
-	// a lower number, or with 0 all.
+	// VersionsBelow iterates over the versions of a named key, or of the context key if object is empty, newest first.
+	// It yields only versions below number, or all versions if number is 0.
 	VersionsBelow(context, object string, number uint32) iter.Seq[*keys.Version]
 }
 
-// Store is replicated state as the engine needs it.
+// Store is the engine's interface to the replicated state.
 type Store interface {
-	// Propose makes the command part of the log and returns its outcome once this node has applied it. A refused outcome
-	// comes back as an error of that kind. Errors of kind LedgerUnavailable leave it open whether the command was applied.
+	// Propose appends a command to the Raft log and returns its outcome once this node has applied it. A rejected
+	// command also returns an error of the rejection's kind. After fault.LedgerUnavailable, the command may or may not
+	// have been applied.
 	Propose(ctx context.Context, c command.Command) (command.Outcome, error)
-	// View returns the newest applied state.
+	// View returns the latest applied state.
 	View() View
-	// Epoch changes whenever an applied command may have changed a right, a context or a key version's state. It is read
-	// on every operation and costs one atomic load.
+	// Epoch changes whenever an applied command may have changed a permission, a context or a key version's state.
+	// Every operation reads it, at the cost of one atomic load.
 	Epoch() uint64
-	// Leads reports whether this node leads the cluster, as far as it knows: two can think so for a moment.
+	// Leads reports whether this node believes that it is the leader. Two nodes may briefly both return true.
 	Leads() bool
-	// Compact removes what destroyed keys left on this node's disk. It does nothing when no key was destroyed since.
+	// Compact erases the remains of destroyed keys from this node's disk. It does nothing if no key was destroyed since
+	// the last compaction.
 	Compact(ctx context.Context) error
 
-	// Lease returns until when this node may answer from its state, on a clock of its own: math.MaxInt64 for a single node, 0 if it
-	// may not. It is one atomic load. Expired reads that clock. An operation reads the lease, then the records, then calls Expired,
-	// and succeeds only if that is false: DESIGN.md, "The fence".
+	// Lease returns the time, on the store's own clock, until which this node may serve from local state: math.MaxInt64
+	// on a standalone node, or 0 without a lease. It costs one atomic load. Expired compares a lease with that clock.
+	// An operation reads the lease, then the records, and succeeds only if Expired then returns false. See the
+	// revocation fence in DESIGN.md.
 	Lease() int64
 	Expired(lease int64) bool
-	// Barrier returns once this node has applied all that was committed anywhere before the call.
+	// Barrier returns once this node has applied all writes committed before the call.
 	Barrier(ctx context.Context) error
 }
 
-// AuditLog is the tamper-evident record of operations. Append returns when the record is durable (or, with relaxed
-// durability, handed over); its errors carry fault.AuditUnavailable. It must not keep r, which is used again for the next record.
+// AuditLog is the tamper-evident log of operations. Append returns once the record is durable or, with relaxed
+// durability, accepted for writing. Its errors have the kind fault.AuditUnavailable. It must not retain r, which is
+// reused.
 type AuditLog interface {
 	Append(r *audit.Record) (audit.Receipt, error)
 }

@@ -10,9 +10,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// CheckText refuses a text that is to be stored when people could not read it as it is: one with control characters, with marks that
-// turn its direction around, or that lost characters when it was converted. It has at most so many characters, as the contract
-// counts them.
+// CheckText rejects text that would not display faithfully: text with control characters, bidirectional overrides,
+// replacement characters or surrounding spaces. limit is the maximum length in code points, as in the OpenAPI schema.
 func CheckText(field, text string, limit int) error {
 	switch {
 	case utf8.RuneCountInString(text) > limit:
@@ -27,14 +26,13 @@ func CheckText(field, text string, limit int) error {
 	return nil
 }
 
-// isMisleadingRune reports whether a character makes a text look like another one: line and paragraph separators, the
-// marks of Unicode Standard Annex 9 that embed, override and isolate, a byte-order mark, and what stands for a lost
-// character.
+// isMisleadingRune reports whether r can disguise text: line and paragraph separators, the embedding, override and
+// isolate controls of Unicode Standard Annex 9, the byte order mark and the replacement character.
 func isMisleadingRune(r rune) bool {
 	return r >= '\u2028' && r <= '\u202E' || r >= '\u2066' && r <= '\u2069' || r == '\uFEFF' || r == utf8.RuneError
 }
 
-// CheckNewText is CheckText for a text that replaces another one: what was stored once may stay.
+// CheckNewText is like CheckText, but accepts text that is unchanged from the stored value.
 func CheckNewText(field, text, stored string, limit int) error {
 	if text == stored {
 		return nil
@@ -42,7 +40,7 @@ func CheckNewText(field, text, stored string, limit int) error {
 	return CheckText(field, text, limit)
 }
 
-// CheckDescription is CheckNewText for the records whose descriptions a program of version 2 bounds in bytes.
+// CheckDescription is like CheckNewText, but also applies the byte limit of cluster protocol version 2.
 func (b *Base) CheckDescription(field, text, stored string, limit int) error {
 	if err := CheckNewText(field, text, stored, limit); err != nil {
 		return err
@@ -50,7 +48,7 @@ func (b *Base) CheckDescription(field, text, stored string, limit int) error {
 	return b.checkVersion2Length(field, text, directory.TextBytesBefore3)
 }
 
-// CheckReason refuses a reason that cannot be stored.
+// CheckReason validates the reason that a user gives for an operation.
 func (b *Base) CheckReason(reason string) error {
 	if err := CheckText("reason", reason, directory.ReasonMax); err != nil {
 		return err
@@ -58,8 +56,7 @@ func (b *Base) CheckReason(reason string) error {
 	return b.checkVersion2Length("reason", reason, directory.ReasonMax)
 }
 
-// checkVersion2Length refuses a text with more bytes than a program takes that knows commands up to version 2, while
-// the cluster may have such.
+// checkVersion2Length enforces the byte limit of cluster protocol version 2 until version 3 is finalized.
 func (b *Base) checkVersion2Length(field, text string, bytes int) error {
 	if len(text) <= bytes || b.Since3() {
 		return nil
@@ -68,7 +65,7 @@ func (b *Base) checkVersion2Length(field, text string, bytes int) error {
 		"finalise version 3, or shorten it", field, bytes))
 }
 
-// CheckRuleText refuses a rule that reads differently from what it does.
+// CheckRuleText rejects a policy expression with characters that could disguise its meaning.
 func CheckRuleText(text string) error {
 	if strings.ContainsFunc(text, isMisleadingRune) {
 		return fault.BadField("expression", "holds an invisible character that changes how it reads: write it as an escape, such as \\u202e")

@@ -13,16 +13,16 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// How many keys each limit for guests remembers.
+// Maximum number of keys tracked by each limiter for unauthenticated callers.
 const (
 	maxThrottleKeys = 100_000
 	maxDenialKeys   = 1024
 )
 
-// anonymousRate limits costly requests without a credential, for each address.
+// anonymousRate is the per-address limit on expensive unauthenticated requests.
 var anonymousRate = limit.Rate{PerSecond: 1, Burst: 30}
 
-// AttemptKind separates the failed tries of different operations.
+// AttemptKind identifies the operation for which failed attempts are counted.
 type AttemptKind uint8
 
 const (
@@ -33,15 +33,15 @@ const (
 	attemptJoin
 )
 
-// networkFailureRate limits wrong passwords and codes from one address, whatever names they are for. One person who
-// goes on failing has 12 tries an hour, so many must fail before others at the address have to wait.
+// networkFailureRate limits wrong passwords and codes per address, across all user names. A single user who keeps
+// failing gets 12 attempts per hour, so many users must fail before others at the same address are throttled.
 var networkFailureRate = limit.Rate{PerSecond: 1.0 / 30, Burst: 100}
 
-// Attempter identifies whose failed tries are counted together: a name from an address, a user, or an address that asks
-// to join.
+// Attempter identifies a source of failed attempts: a user name at an address, an authenticated user, or an address
+// that requests to join.
 type Attempter struct {
 	key     attemptKey
-	network string // whose failures are counted in all, too; empty is none
+	network string // also charged to networkFailureRate, unless empty
 }
 
 type attemptKey struct {
@@ -49,7 +49,7 @@ type attemptKey struct {
 	id   [32]byte
 }
 
-// networkKey keeps apart what an address fails at.
+// networkKey identifies the failures of one network at one kind of operation.
 type networkKey struct {
 	kind    AttemptKind
 	network string
@@ -57,7 +57,7 @@ type networkKey struct {
 
 func (g Attempter) networkKey() networkKey { return networkKey{g.key.kind, g.network} }
 
-// throttles holds this node's limits for unauthenticated callers, and for guesses by authenticated ones.
+// throttles holds this node's limits on unauthenticated callers and on guessing by authenticated callers.
 type throttles struct {
 	attempts        *limit.Failures[attemptKey]
 	networkFailures *limit.Buckets[networkKey]
@@ -76,8 +76,8 @@ func newThrottles() throttles {
 
 const causeLimited fault.Cause = "limited"
 
-// ReserveAttempt reserves a try for a guest, or refuses. The caller must report how it ended with AttemptFailed,
-// AttemptSucceeded or CancelAttempt.
+// ReserveAttempt reserves an attempt or returns fault.RateLimited. The caller must report the outcome with
+// AttemptFailed, AttemptSucceeded or CancelAttempt.
 func (b *Base) ReserveAttempt(g Attempter) error {
 	now := b.Now()
 	if retry, ok := b.throttles.attempts.Check(g.key, now); !ok {
@@ -92,32 +92,31 @@ func (b *Base) ReserveAttempt(g Attempter) error {
 	return nil
 }
 
-// AttemptFailed counts a failed try.
+// AttemptFailed records a failed attempt.
 func (b *Base) AttemptFailed(g Attempter) { b.throttles.attempts.Failed(g.key, b.Now()) }
 
-// AttemptSucceeded forgets the failed attempts of an Attempter after a successful one. Those of others at the address
-// stay.
+// AttemptSucceeded clears the failed attempts of g. Failures by others at the same address still count.
 func (b *Base) AttemptSucceeded(g Attempter) {
 	b.throttles.attempts.Succeeded(g.key)
 	b.CancelAttempt(g)
 }
 
-// CancelAttempt ends an attempt that was neither right nor wrong.
+// CancelAttempt releases an attempt without counting it as a success or a failure.
 func (b *Base) CancelAttempt(g Attempter) {
 	if g.network != "" {
 		b.throttles.networkFailures.Return(g.networkKey(), 1, b.Now())
 	}
 }
 
-// LoginAttempter returns the Attempter for a login: the name from that address. A name alone does not count, or anybody
-// could lock its owner out.
+// LoginAttempter returns the Attempter for a login. It includes the address, because counting by name alone would let
+// an attacker lock out any user.
 func LoginAttempter(address, tenant, name string) Attempter {
 	network := quota.NetworkOf(address)
 	return Attempter{attemptKey{attemptLogin,
 		sha256.Sum256(lp.Append(lp.Append(lp.Append(nil, network), tenant), name))}, network}
 }
 
-// JoinAttempter returns the guest that a node without a valid invitation counts for.
+// JoinAttempter returns the Attempter for join requests from an address.
 func JoinAttempter(address string) Attempter {
 	return Attempter{key: attemptKey{attemptJoin, sha256.Sum256([]byte(quota.NetworkOf(address)))}}
 }
@@ -127,7 +126,7 @@ func UserAttempter(p AttemptKind, address, user string) Attempter {
 	return Attempter{attemptKey{p, sha256.Sum256([]byte(user))}, quota.NetworkOf(address)}
 }
 
-// ChargeAnonymous charges a request without a credential to its address.
+// ChargeAnonymous charges an unauthenticated request to the rate limit of its address.
 func (b *Base) ChargeAnonymous(c *Call) error {
 	if retry, ok := b.throttles.anonymous.Allow(quota.NetworkOf(c.Source), anonymousRate, 1, b.Now()); !ok {
 		return RateLimitError("tries", retry)
@@ -135,8 +134,8 @@ func (b *Base) ChargeAnonymous(c *Call) error {
 	return nil
 }
 
-// FinishCoalesced is Finish for unauthenticated callers. Of the refusals by a limit it records one a second for each action
-// and address, with the number of the others, so that they cannot fill the disk.
+// FinishCoalesced is like Finish, but records at most one rate limit denial per second for each action and address,
+// with a count of the suppressed ones. This keeps unauthenticated callers from filling the audit disk.
 func (b *Base) FinishCoalesced(c *Call, r *audit.Record, err error) error {
 	if fault.Of(err) != fault.RateLimited {
 		return b.Finish(c, r, err)
@@ -150,7 +149,7 @@ func (b *Base) FinishCoalesced(c *Call, r *audit.Record, err error) error {
 	return b.Finish(c, r, err)
 }
 
-// coalescedCause gives the number of refusals that a record stands for.
+// coalescedCause returns the audit cause for a record that represents n denials.
 func coalescedCause(n int) string {
 	if n == 1 {
 		return string(causeLimited)
@@ -158,24 +157,24 @@ func coalescedCause(n int) string {
 	return fmt.Sprintf("%s, %d times", causeLimited, n)
 }
 
-// denialInterval is how long refusals are only counted after a recorded one.
+// denialInterval is the minimum time between audit records for the same action and address.
 const denialInterval = time.Second
 
-// denialCounter holds the refusals without an audit record of their own. Goroutines may share it.
+// denialCounter counts denials that have no audit record of their own. It is safe for concurrent use.
 type denialCounter struct {
 	mu    sync.Mutex
 	byKey map[string]*denialCount
 }
 
-// denialCount is the number of refusals of one action to one address.
+// denialCount counts the denials for one action and address.
 type denialCount struct {
-	at     time.Time // of the last record
-	n      int       // since then
+	at     time.Time // time of the last audit record
+	n      int       // denials since then
 	record audit.Record
 }
 
-// add counts a refusal. It reports whether to record it, and then the number of unrecorded ones before it. Above the
-// maximum number of keys, the rest share one.
+// add counts a denial and reports whether an audit record is due. If so, n is the number of denials suppressed since
+// the last one. Beyond maxDenialKeys, new keys share one counter.
 func (d *denialCounter) add(r *audit.Record, now time.Time) (n int, due bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -196,7 +195,7 @@ func (d *denialCounter) add(r *audit.Record, now time.Time) (n int, due bool) {
 	return n, true
 }
 
-// due removes and returns the counts that have waited long enough.
+// due removes the counters older than denialInterval and returns those with suppressed denials.
 func (d *denialCounter) due(now time.Time) []denialCount {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -213,8 +212,8 @@ func (d *denialCounter) due(now time.Time) []denialCount {
 	return list
 }
 
-// FlushDenials records the counted refusals that no later refusal has recorded. Write errors lose the counts; the
-// node's log has the error.
+// FlushDenials writes audit records for suppressed denials that no later record has reported. If a write fails, the
+// error is logged and the count is dropped.
 func (b *Base) FlushDenials() {
 	for _, one := range b.throttles.denials.due(b.Now()) {
 		r := one.record

@@ -1,5 +1,6 @@
-// Package usecase is what every use case begins and ends with: it authorizes the subject, charges limits, makes sure that the records
-// are new enough, has changes applied with the right checked again, and writes the audit record before anything is answered.
+// Package usecase implements the steps common to all use cases: authorizing the subject, charging rate limits, ensuring
+// that the replicated state is current, committing writes with a second permission check, and writing the audit record
+// before the response.
 package usecase
 
 import (
@@ -13,26 +14,26 @@ import (
 	"cryptoserve/engine/clock"
 )
 
-// Base carries out these steps. The types with use cases share one, and so may goroutines.
+// Base implements the common steps. All types that implement use cases share one Base. It is safe for concurrent use.
 type Base struct {
 	Store Store
 	Log   *slog.Logger
 	Now   func() time.Time
 	// Guard checks Now for irreversible operations. Nil trusts it.
 	Guard *clock.Guard
-	// RelyingParty is the DNS name that passkeys are made for. Empty means that this node takes none, and requires none.
+	// RelyingParty is the WebAuthn relying party ID. If it is empty, this node neither accepts nor requires passkeys.
 	RelyingParty string
 
 	audit      AuditLog
 	limits     *limits
 	throttles  throttles
-	rotations  *KeyedLock // of users, by context or key
+	rotations  *KeyedLock // serializes user-initiated rotations per context or key
 	background sync.WaitGroup
 	userAgents userAgentCache
 	since3     atomic.Bool // see Since3
 }
 
-// New returns a Base.
+// New returns a Base with empty rate limiters.
 func New(store Store, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
 	return &Base{Store: store, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(),
 		throttles: newThrottles(), rotations: NewKeyedLock()}
@@ -46,21 +47,21 @@ func (b *Base) Clock() clock.Reading {
 	return b.Guard.Read()
 }
 
-// RandomID returns 8 random bytes in hex.
+// RandomID returns 8 random bytes, hex-encoded.
 func RandomID() string {
 	var b [8]byte
 	rand.Read(b[:])
 	return hex.EncodeToString(b[:])
 }
 
-// InBackground runs a write whose result no caller needs.
+// InBackground runs a write asynchronously. Use it only if no caller needs the result.
 func (b *Base) InBackground(write func()) { b.background.Go(write) }
 
-// WaitBackground waits for the writes of InBackground.
+// WaitBackground waits for the writes started by InBackground.
 func (b *Base) WaitBackground() { b.background.Wait() }
 
-// Since3 reports whether rules hold that came with version 3 of the commands. No cluster goes back, so the records are
-// read until they do.
+// Since3 reports whether cluster protocol version 3 or later is finalized. Finalization is irreversible, so a true
+// result is cached.
 func (b *Base) Since3() bool {
 	if !b.since3.Load() && b.Store.View().Cluster().Since3() {
 		b.since3.Store(true)

@@ -9,23 +9,22 @@ import (
 )
 
 const (
-	// maxUserAgentBytes bounds what is read of a User-Agent, in bytes. A record shows half of it at most.
+	// maxUserAgentBytes is the number of User-Agent bytes examined. An audit record holds at most half as many.
 	maxUserAgentBytes = 256
-	// maxCachedUserAgents bounds how many are remembered.
+	// maxCachedUserAgents bounds the size of userAgentCache.
 	maxCachedUserAgents = 256
 )
 
-// userAgentCache remembers how the programs of callers are recorded: to look for secrets in the name of one takes
-// longer than to encrypt, and most calls come from few programs. Goroutines may share it.
+// userAgentCache caches redacted User-Agent strings. Redacting one takes longer than an encryption, and most requests
+// come from a few clients. It is safe for concurrent use.
 type userAgentCache struct {
 	cache atomic.Pointer[map[string]string]
 }
 
-// redact returns a User-Agent (RFC 9110 section 10.1.5) without the secrets in it, and of a long one the words at its
-// beginning.
+// redact removes secrets from a User-Agent (RFC 9110 section 10.1.5) and truncates it if it is too long.
 func (a *userAgentCache) redact(agent string) string {
 	if len(agent) > maxUserAgentBytes {
-		// A secret that is cut is not recognised any more, so no word is.
+		// Truncate at a word boundary, because a partial secret would not be recognized.
 		agent = agent[:strings.LastIndexByte(agent[:maxUserAgentBytes], ' ')+1] + "…"
 	}
 	known := a.cache.Load()
@@ -40,6 +39,6 @@ func (a *userAgentCache) redact(agent string) string {
 	}
 	text := redact.Text(agent)
 	next[strings.Clone(agent)] = text
-	a.cache.Store(&next) // what another goroutine has added meanwhile is found out again
+	a.cache.Store(&next) // a concurrent addition may be lost; it is recomputed later
 	return text
 }
