@@ -28,7 +28,7 @@ func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target stri
 			r.Cause = name
 			p, err = e.computePlan(ctx, c, rbac.PlanAction, act, target, true)
 		} else {
-			err = fault.BadField("act", "is not one of the acts that have a plan")
+			err = fault.BadField("act", "must be an operation that supports plans")
 		}
 	}
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -45,7 +45,7 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Act
 		return err
 	}
 	if act.Action != action {
-		return fault.New(fault.Malformed, "engine.danger", "this is the plan of another act: "+act.Name)
+		return fault.New(fault.Malformed, "engine.danger", "the plan digest belongs to a different operation: "+act.Name)
 	}
 	p, err := e.computePlan(ctx, c, action, act, target, false)
 	if err == nil && p.Digest() != seen {

@@ -53,8 +53,9 @@ type planKey struct {
 }
 
 var errContextName = &fault.Error{
-	Kind: fault.Malformed, Op: "engine.authorize", Detail: "the context name is not valid",
-	Fields: []fault.Field{{Name: "context", Detail: "a letter or digit, then letters, digits, dots, hyphens and underscores, 64 at most"}},
+	Kind: fault.Malformed, Op: "engine.authorize", Detail: "invalid context name",
+	Fields: []fault.Field{{Name: "context", Detail: "must start with a letter or digit and contain at most 64 " +
+		"letters, digits, dots, hyphens and underscores"}},
 }
 
 // authorize checks that an application may use a context's key for an action, and requires a lease.
@@ -113,7 +114,7 @@ func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, e
 		return nil, usecase.ErrForbiddenInContext
 	}
 	if context.Status != directory.Enabled {
-		return nil, fault.New(fault.Forbidden, "engine.authorize", "the context is disabled")
+		return nil, fault.New(fault.Forbidden, "engine.authorize", "the context is disabled; ask an administrator to enable it")
 	}
 	active := tenant.Version(context.ActiveKey)
 	if active == nil {
@@ -131,8 +132,9 @@ func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, e
 }
 
 var errKeyName = &fault.Error{
-	Kind: fault.Malformed, Op: "engine.authorize", Detail: "the key's name is not valid",
-	Fields: []fault.Field{{Name: "key", Detail: "a lower-case letter, then letters, digits and hyphens, 64 at most"}},
+	Kind: fault.Malformed, Op: "engine.authorize", Detail: "invalid key name",
+	Fields: []fault.Field{{Name: "key", Detail: "must start with a lowercase letter and contain at most 64 " +
+		"lowercase letters, digits and hyphens"}},
 }
 
 // authorizeKey checks that an application may use a named key for an action, and requires a lease. The application
@@ -178,9 +180,9 @@ func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string
 	context := tenant.Context(object.Context)
 	switch {
 	case context == nil || context.Status != directory.Enabled:
-		return nil, fault.New(fault.Forbidden, "engine.authorize", "the key's context is disabled")
+		return nil, fault.New(fault.Forbidden, "engine.authorize", "the key's context is disabled; ask an administrator to enable it")
 	case object.Disabled:
-		return nil, fault.New(fault.KeyState, "engine.authorize", "the key is disabled")
+		return nil, fault.New(fault.KeyState, "engine.authorize", "the key is disabled; ask an administrator to enable it")
 	}
 	active := tenant.Version(object.ActiveKey)
 	if active == nil {

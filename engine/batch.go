@@ -172,11 +172,11 @@ func (e *Engine) retryItems(
 func checkBatch(in *BatchRequest) error {
 	switch n := len(in.Items); {
 	case n == 0:
-		return fault.BadField("items", "is empty")
+		return fault.BadField("items", "must not be empty")
 	case n > MaxBatch:
 		return &fault.Error{
-			Kind: fault.TooLarge, Op: "engine.batch", Detail: "the batch has more than 1000 items",
-			Fields: []fault.Field{{Name: "items", Detail: "at most 1000 are taken at once"}},
+			Kind: fault.TooLarge, Op: "engine.batch", Detail: "the batch has more than 1000 items; split it into smaller batches",
+			Fields: []fault.Field{{Name: "items", Detail: "must have at most 1000 items"}},
 		}
 	default:
 		return nil
@@ -276,7 +276,7 @@ func (e *Engine) recheckItems(
 	return false, nil
 }
 
-var errBatchCanceled = fault.New(fault.Unavailable, "engine.batch", "the caller has gone, or the time is up")
+var errBatchCanceled = fault.New(fault.Unavailable, "engine.batch", "the request was canceled or timed out")
 
 func (e *Engine) encryptItems(
 	ctx context.Context, p *plan, chosen suite, in *BatchRequest, r *audit.Record,

@@ -46,7 +46,8 @@ func (e *Engine) DeriveKey(ctx context.Context, c *usecase.Call, algorithm strin
 				return nil, err
 			}
 			return nil, fault.New(fault.AlgorithmNotApproved, "engine.kdf",
-				"the parameters are not approved, and FIPS mode is enabled: SP 800-131A asks for 14 bytes of secret and output, SP 800-132 for 16 of salt")
+				"the KDF parameters are not approved in FIPS mode; use a secret and an output of at least 14 "+
+					"bytes (SP 800-131A) and, for passwords, a salt of at least 16 bytes (SP 800-132)")
 		}
 		return kdf.Derive(quota.WithCaller(ctx, c.Caller()), row.Name, params)
 	}, algs.ClassKDF, algs.ClassPassword)

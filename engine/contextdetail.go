@@ -25,7 +25,7 @@ type ContextDetail struct {
 	Warnings []string
 }
 
-var errNoContext = fault.New(fault.NotFound, "engine.context", "there is no such context")
+var errNoContext = fault.New(fault.NotFound, "engine.context", "context not found")
 
 // Context returns a context. It returns fault.NotFound both if the context does not exist and if the subject may not
 // use it.
@@ -89,10 +89,10 @@ func ContextAdvice(c *directory.Context) []string {
 	}
 	var list []string
 	if row.KeyBits < d.MinimumSecurityBits {
-		list = append(list, "the layers ask for more bits than "+string(row.Name)+" has: "+string(d.Algorithm)+" is what they resolve to")
+		list = append(list, "the classification requires a larger key than "+string(row.Name)+" uses; the recommended algorithm is "+string(d.Algorithm)+"")
 	}
 	if d.QuantumResistant && !row.QuantumSafe {
-		list = append(list, "the layers ask for quantum resistance, which "+string(row.Name)+" does not give")
+		list = append(list, "the classification requires quantum resistance, which "+string(row.Name)+" does not provide")
 	}
 	return list
 }
@@ -118,7 +118,7 @@ func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string
 			return nil, err
 		}
 		if in.Revision != before.Revision {
-			return nil, fault.New(fault.Conflict, "engine.context", "the context was changed in between: read it again")
+			return nil, fault.New(fault.Conflict, "engine.context", "the context was modified concurrently; read it again and retry")
 		}
 		next := *before
 		next.Revision++
@@ -130,7 +130,7 @@ func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string
 		}
 		r.KeyID, r.Algorithm = next.ActiveKey, string(next.Algorithm)
 		if strictness(next.Enforcement) < strictness(before.Enforcement) {
-			warnings = []string{"the algorithm policy is enforced less than before: " + next.Enforcement.String() + " instead of " +
+			warnings = []string{"algorithm policy enforcement was relaxed to " + next.Enforcement.String() + " from " +
 				before.Enforcement.String()}
 		}
 		cmd := command.ChangeContext{Context: next}

@@ -77,7 +77,7 @@ func (e *Engine) RotateContext(ctx context.Context, c *usecase.Call, name string
 	return e.rotateContext(ctx, c, name, "")
 }
 
-var errAlreadyRotated = fault.New(fault.Conflict, "engine.rotate", "another version protects by now")
+var errAlreadyRotated = fault.New(fault.Conflict, "engine.rotate", "the key has already been rotated")
 
 // rotateContext rotates a context. If from is not empty, it must be the active version.
 func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from string) (RotateResult, error) {
@@ -90,7 +90,7 @@ func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from 
 		}
 		record := e.store.View().Tenant(c.Subject.Tenant).Context(name)
 		if record == nil {
-			return nil, fault.New(fault.NotFound, "engine.rotate", "there is no such context")
+			return nil, fault.New(fault.NotFound, "engine.rotate", "context not found")
 		}
 		if from != "" && record.ActiveKey != from {
 			return nil, errAlreadyRotated
@@ -113,7 +113,7 @@ func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from 
 func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number uint32) (*keys.Version, error) {
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
-		return nil, fault.New(fault.AlgorithmDisallowed, "engine.version", "the context's algorithm is not known to this node")
+		return nil, fault.New(fault.AlgorithmDisallowed, "engine.version", "this node does not support the context's algorithm")
 	}
 	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return nil, err
@@ -176,7 +176,7 @@ func (e *Engine) sealKeyPair(ctx context.Context, v *keys.Version, public, priva
 	}
 	defer again.Destroy()
 	if !bytes.Equal(again.Reveal(), private) {
-		return fault.New(fault.Internal, "engine.version", "a sealed key does not open as it was")
+		return fault.New(fault.Internal, "engine.version", "the sealed private key failed verification")
 	}
 	return nil
 }

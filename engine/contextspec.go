@@ -69,8 +69,9 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 	return record, e.base.ChangeResource(ctx, c, rbac.CreateContext, spec.Name, func() (command.Command, error) {
 		if directory.ValidContextName(spec.Name) && !directory.ValidPlainName(spec.Name) &&
 			!e.store.View().Cluster().Since3() {
-			return nil, fault.New(fault.Conflict, "engine.context", "a name with capitals, dots or underscores, or a digit in front, "+
-				"needs every node's new program: finalise version 3 first")
+			return nil, fault.New(fault.Conflict, "engine.context", "context names that start with a digit or "+
+				"contain uppercase letters, dots or underscores require cluster protocol version 3; upgrade all "+
+				"nodes and finalize version 3, or choose another name")
 		}
 		if err := e.applyContextSpec(record, &spec); err != nil {
 			return nil, err
@@ -138,7 +139,7 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 		record.RotationDays = uint16(resolved.KeyRotationDays) //nolint:gosec // a year at most
 	}
 	if record.RotationDays > MaxRotationDays {
-		return fault.BadField("rotation_days", "is more than ten years")
+		return fault.BadField("rotation_days", "must be at most 3650 days")
 	}
 	return nil
 }
@@ -162,7 +163,7 @@ func canonicalNames(field string, names []string, parse func(string) (string, bo
 	for _, name := range names {
 		known, ok := parse(name)
 		if !ok {
-			return nil, fault.BadField(field, "lists what no algorithm here is made of")
+			return nil, fault.BadField(field, "contains an unknown cipher or mode")
 		}
 		list = mergeWarnings(list, []string{known})
 	}
@@ -201,7 +202,8 @@ func (e *Engine) checkContext(record *directory.Context) error {
 		return err
 	}
 	if _, allowed := rbac.CheckAlgorithm(record, own); !allowed {
-		return algorithmDisallowed("the context's own algorithm does not meet what its policy asks for")
+		return algorithmDisallowed("the context's default algorithm violates its algorithm policy; change the " +
+			"algorithm or the policy")
 	}
 	for _, name := range record.Allowed {
 		row, _ := algs.Lookup(name)

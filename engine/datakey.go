@@ -43,7 +43,7 @@ func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyReques
 			n = defaultDataKeyBytes
 		case 16, 24, 32, 64:
 		default:
-			return fault.BadField("bytes", "is none of 16, 24, 32, 64")
+			return fault.BadField("bytes", "must be 16, 24, 32 or 64")
 		}
 		// Authorize before using the HSM's random number generator.
 		if _, err := e.authorize(c, action, in.Context); err != nil {
@@ -79,7 +79,7 @@ func (e *Engine) Random(ctx context.Context, c *usecase.Call, n int) ([]byte, er
 	var out []byte
 	err := e.base.AuthorizeKeyless(ctx, c, rbac.Random)
 	if err == nil && (n < 1 || n > MaxRandomBytes) {
-		err = fault.BadField("bytes", fmt.Sprintf("is not between 1 and %d", MaxRandomBytes))
+		err = fault.BadField("bytes", fmt.Sprintf("must be between 1 and %d", MaxRandomBytes))
 	}
 	if err == nil {
 		out, err = e.hsm.Random(quota.WithCaller(ctx, c.Caller()), n)

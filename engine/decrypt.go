@@ -176,7 +176,7 @@ func (e *Engine) checkDecryptPolicies(p *plan, f *envelope.Frame, size int, r *a
 
 func contextMismatch(got, want string) error {
 	return fault.Wrap(fault.ContextMismatch, "engine.decrypt",
-		"context mismatch: the ciphertext belongs to "+got+", not to "+want, causeContext)
+		"context mismatch: the ciphertext belongs to context "+got+", not "+want, causeContext)
 }
 
 // frameKey is the key that decrypts one frame. Exactly one field is set.

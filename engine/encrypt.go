@@ -52,7 +52,7 @@ func (e *Engine) Encrypt(ctx context.Context, c *usecase.Call, in *EncryptReques
 	return out, nil
 }
 
-var errKeyChanging = fault.New(fault.Unavailable, "engine.encrypt", "the context's key changes faster than it can be used; try again")
+var errKeyChanging = fault.New(fault.Unavailable, "engine.encrypt", "the key was rotated repeatedly during the request; retry")
 
 // encrypt encrypts one message for an action and fills in the audit record.
 func (e *Engine) encrypt(
@@ -140,7 +140,7 @@ func requireProtect(v *keys.Version) error {
 	if v.Allows(keys.Protect, false) {
 		return nil
 	}
-	return fault.New(fault.KeyState, "engine.encrypt", "the key version may not protect: it is "+v.State.String())
+	return fault.New(fault.KeyState, "engine.encrypt", "the key version cannot protect new data because its state is "+v.State.String())
 }
 
 // recheckProtect authorizes again if the epoch has changed since the plan was compiled. It reports whether the

@@ -167,10 +167,10 @@ type Engine struct {
 // New validates c, applies its defaults and returns an Engine.
 func New(c Config) (*Engine, error) {
 	if c.Vault == nil || c.Ledger == nil || c.Audit == nil {
-		return nil, errors.New("engine: vault, ledger and audit log are required")
+		return nil, errors.New("engine: Config.Vault, Config.Ledger and Config.Audit are required")
 	}
 	if c.Grace < 0 || c.CachedKeys < 0 || c.CacheIdle < 0 {
-		return nil, errors.New("engine: grace, number of cached keys and idle time must not be negative")
+		return nil, errors.New("engine: Config.Grace, Config.CachedKeys and Config.CacheIdle must not be negative")
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

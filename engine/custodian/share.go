@@ -103,7 +103,7 @@ func parseGroups(words []string, first int) ([]uint16, error) {
 		value, err := strconv.ParseUint(word[:min(len(word), groupDigits-2)], 10, 16)
 		switch {
 		case position > groups:
-			return nil, fmt.Errorf("a share has %d groups, and this line has extra ones", groups)
+			return nil, fmt.Errorf("too many groups on this line; a share has %d in total", groups)
 		case countDigits(word) != len(word):
 			return nil, fmt.Errorf("%s contains a character that is not a digit", where)
 		case len(word) != groupDigits:
@@ -171,7 +171,7 @@ func (e *ShareReader) Started() bool { return len(e.values) > 0 }
 // Share returns the share after AddLine has reported that it is complete.
 func (e *ShareReader) Share() (*Share, error) {
 	if len(e.values) != groups {
-		return nil, fmt.Errorf("the share ends after %d of %d groups", len(e.values), groups)
+		return nil, fmt.Errorf("incomplete share: got %d of %d groups", len(e.values), groups)
 	}
 	var b []byte
 	for _, v := range e.values {
@@ -179,7 +179,8 @@ func (e *ShareReader) Share() (*Share, error) {
 	}
 	content := b[:shareBytes-checkBytes]
 	if check := sha256.Sum256(content); string(check[:checkBytes]) != string(b[len(content):]) {
-		return nil, errors.New("the share is not right as a whole: two errors in one group can hide each other, so compare every group with the paper")
+		return nil, errors.New("the share's checksum does not match; compare every group with the printed share, " +
+			"because two errors in one group can cancel out")
 	}
 	return &Share{
 		Ceremony: hex.EncodeToString(content[:ceremonyBytes]), Number: int(content[ceremonyBytes]), Needed: int(content[ceremonyBytes+1]),

@@ -138,7 +138,7 @@ func Reseal(ctx context.Context, t HSM, owner Owner, sealed []byte) ([]byte, err
 	}
 	defer again.Destroy()
 	if subtle.ConstantTimeCompare(again.Reveal(), private.Reveal()) != 1 {
-		return nil, fault.New(fault.Internal, "engine.seal", "a key that was sealed anew opens as another one")
+		return nil, fault.New(fault.Internal, "engine.seal", "the re-encrypted private key failed verification")
 	}
 	return next, nil
 }

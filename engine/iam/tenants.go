@@ -34,8 +34,9 @@ const (
 var (
 	errNoTenant  = usecase.ErrNoTenant
 	errOwnTenant = fault.New(fault.Conflict, "engine.tenant",
-		"it is the operator's own tenant: an operator who is a user of another tenant must do this")
-	errTenantName = fault.BadField("name", "is not a lower-case letter, then letters, digits and hyphens, 64 at most")
+		"you cannot disable or delete your own tenant; ask an operator from another tenant")
+	errTenantName = fault.BadField("name", "must start with a lowercase letter and contain at most 64 lowercase "+
+		"letters, digits and hyphens")
 )
 
 // Tenants lists all tenants, sorted by ID. The records contain no tenant data.
@@ -92,7 +93,8 @@ func (p *Manager) InviteOwner(
 		}
 		r.Resource = tenant.ID
 		if hasOwner(p.store.View().Tenant(tenant.ID)) {
-			return nil, fault.New(fault.Conflict, "engine.tenant", "the tenant has an owner, who can invite others")
+			return nil, fault.New(fault.Conflict, "engine.tenant", "the tenant already has an owner; ask that "+
+				"owner to send the invitation")
 		}
 		var err error
 		if invitation, err = p.ownerInvitation(user, tenant.ID, invite); err != nil {
@@ -110,7 +112,7 @@ func (p *Manager) ownerInvitation(user *directory.User, tenant string, invite Ow
 	if invite.Email != "" {
 		address, err := mail.ParseAddress(invite.Email)
 		if err != nil || address.Address != invite.Email || len(invite.Email) > directory.EmailMax {
-			return nil, fault.BadField("owner_email", "is not an address such as name@example.org")
+			return nil, fault.BadField("owner_email", "must be an email address such as name@example.org")
 		}
 	}
 	now := p.now()
@@ -221,7 +223,7 @@ func (p *Manager) deletionWait(s *directory.Settings, days *uint32) (time.Durati
 	}
 	if wait < minWait || wait > maxDeletionWait {
 		return 0, fault.BadField("wait_days",
-			fmt.Sprintf("is not between %d and %d", (minWait+day-1)/day, maxDeletionWait/day))
+			fmt.Sprintf("must be between %d and %d", (minWait+day-1)/day, maxDeletionWait/day))
 	}
 	return wait, nil
 }

@@ -39,7 +39,7 @@ func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family dire
 		}
 		if len(p.liveFamilies(family.Tenant, family.Application)) >= maxFamilies {
 			return nil, fault.New(fault.Conflict, "engine.tokens",
-				"the application has too many refresh tokens: revoke them, or wait until some expire")
+				"the application has too many refresh tokens; revoke them or wait for some to expire")
 		}
 		return command.CreateRefresh{Family: family}, nil
 	})
@@ -112,7 +112,8 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	if now := p.base.Clock(); now.Gap() < -clock.MaxGap &&
 		directory.FutureDated(family.ExpiresAt-directory.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
 		return fault.New(fault.Unavailable, "engine.refresh",
-			"the node's clock is behind: correct it, or run 'cryptoserve cluster confirm-clock' if it is right")
+			"this node's clock appears to be behind; correct it, or run 'cryptoserve cluster confirm-clock' if it "+
+				"is accurate")
 	}
 	return nil
 }
@@ -214,10 +215,10 @@ func (k ApplicationKey) selfManaged() bool { return len(k.PublicKey) > 0 || len(
 
 func (k ApplicationKey) check() error {
 	if n := len(k.PublicKey); n != 0 && n != 32 {
-		return fault.BadField("public_key", "is not an Ed25519 key")
+		return fault.BadField("public_key", "must be an Ed25519 public key")
 	}
 	if n := len(k.Certificate); n != 0 && n != 32 {
-		return fault.BadField("client_certificate", "is not the hash of a certificate's key")
+		return fault.BadField("client_certificate", "must be the SHA-256 hash of a certificate's public key")
 	}
 	return nil
 }
@@ -238,7 +239,7 @@ func (p *Manager) RotateTokens(ctx context.Context, c *usecase.Call, id string, 
 		}
 		if !key.selfManaged() && len(app.SealedKey) == 0 {
 			return nil, fault.New(fault.Conflict, "engine.tokens",
-				"the application keeps its key itself: give its next public_key or client_certificate")
+				"the application manages its own key; supply a new public_key or client_certificate")
 		}
 		if err := p.checkProofs(c, user, &key, app.Name, app.ID); err != nil {
 			return nil, err

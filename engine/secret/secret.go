@@ -56,7 +56,7 @@ func (s Bytes) String() string { return s.text() }
 // LogValue returns the length, never the bytes.
 func (s Bytes) LogValue() slog.Value { return slog.StringValue(s.text()) }
 
-var errEncode = errors.New("secret: a secret is not encoded")
+var errEncode = errors.New("secret: secrets cannot be marshaled")
 
 // MarshalJSON always returns an error.
 func (s Bytes) MarshalJSON() ([]byte, error) { return nil, errEncode }

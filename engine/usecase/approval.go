@@ -42,7 +42,7 @@ func (b *Base) ChangeWithApproval(
 			return cmd, nil
 		}
 		if user == nil {
-			return nil, fault.New(fault.Forbidden, "engine.approval", "the act needs approval, which the appliance cannot ask for")
+			return nil, fault.New(fault.Forbidden, "engine.approval", "the operation requires approval, so a user must request it")
 		}
 		encoded, err := command.Encode(cmd)
 		if err != nil {

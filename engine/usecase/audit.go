@@ -37,7 +37,8 @@ func (b *Base) Record(c *Call, r *audit.Record) error {
 	}
 	receipt, err := b.appendCopy(r)
 	if err != nil {
-		return fault.Wrap(fault.AuditUnavailable, "engine.audit", "the audit record cannot be written, so the operation is refused", err)
+		return fault.Wrap(fault.AuditUnavailable, "engine.audit", "the operation was rejected because its audit "+
+			"record could not be written; retry, or ask an operator to check the audit log", err)
 	}
 	c.Receipt = receipt
 	return nil

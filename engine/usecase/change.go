@@ -74,7 +74,7 @@ const (
 )
 
 var errRotationBusy = fault.New(fault.Unavailable, "engine.rotate",
-	"others are rotating it: try again when they have finished")
+	"another rotation of this key is in progress; retry when it has finished")
 
 // isRotation reports whether a command just creates the next key version. Such a command can safely be rebuilt after a
 // conflict with another rotation. All other conflicts are returned to the caller.

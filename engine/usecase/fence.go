@@ -23,8 +23,8 @@ const unlimitedLease = math.MaxInt64
 // errStale means that this node cannot confirm that its state is current.
 var errStale = &fault.Error{
 	Kind: fault.StaleReplica, Op: "engine.fence", RetryAfter: time.Second,
-	Detail: "this node has no contact with a majority of the cluster, so it cannot know whether rights were taken away: " +
-		"try again, or ask another node",
+	Detail: "this node has lost contact with the cluster quorum and cannot confirm that permissions are current; " +
+		"retry, or use another node",
 }
 
 // RequireLease fails with fault.StaleReplica unless this node holds a read lease. Call it before reading records.
@@ -36,7 +36,8 @@ func (b *Base) RequireLease(c *Call) error {
 // reporting that a disk-backed record does not exist.
 func (b *Base) RequireReadable() error {
 	if err := b.Store.View().DiskKeyError(); err != nil {
-		return fault.Wrap(fault.StaleReplica, "engine.fence", "this node cannot read all of its records: ask another node", err)
+		return fault.Wrap(fault.StaleReplica, "engine.fence", "this node cannot read some of its records from "+
+			"disk; use another node", err)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func (e *PlanChanged) Unwrap() error { return e.err }
 
 func planChanged(p *incident.Plan) error {
 	return &PlanChanged{Plan: p, err: fault.New(fault.Conflict, "engine.incident",
-		"nothing was done: what the act would end is not what you have seen; look at the new plan")}
+		"the plan has changed since you reviewed it, so nothing was revoked; review the new plan and confirm again")}
 }
 
 // RunIncidentPlan returns the plan for an incident if seen is empty, and executes it if seen is the plan's digest or

@@ -116,15 +116,15 @@ func rateOf(r directory.Rate) limit.Rate {
 func (b *Base) denyRateLimited(c *Call, action rbac.Action, what string, retry time.Duration) error {
 	r := c.Begin(action)
 	r.Resource = what
-	return b.FinishCoalesced(c, &r, RateLimitError("requests of this "+what, retry))
+	return b.FinishCoalesced(c, &r, RateLimitError("requests from this "+what, retry))
 }
 
 // RateLimitError returns a fault.RateLimited error. what is a plural noun phrase that names the limited operations.
 func RateLimitError(what string, retry time.Duration) error {
-	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+": wait as long as Retry-After says",
+	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+"; retry after the delay in the Retry-After header",
 		causeLimited)
 	if retry == limit.Never {
-		denial.Detail = "the request asks for more than the limit for " + what + " ever lets pass: make it smaller"
+		denial.Detail = "the request alone exceeds the limit on " + what + "; send a smaller request"
 		retry = math.MaxInt32 * time.Second
 	}
 	denial.RetryAfter = retry
@@ -154,7 +154,7 @@ func (b *Base) SpendBudget(c *Call, context string, budget limit.Allowance, reco
 	key := budgetKey{c.Subject.ID, context}
 	moreRecords, moreBytes := deductPaid(&c.prepaid.records, records), deductPaid(&c.prepaid.bytes, bytes)
 	if retry, ok := b.limits.budgets.Spend(key, budget, int64(moreRecords), int64(moreBytes), b.Now()); !ok {
-		return RateLimitError("decryptions for the budget", retry)
+		return RateLimitError("decryptions under this decryption budget", retry)
 	}
 	if !b.SingleNode() {
 		b.limits.unreported.add(key, budget.Window, int64(moreRecords), int64(moreBytes))

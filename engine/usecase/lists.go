@@ -92,4 +92,4 @@ func SortedList[T any](items []T, after string, cursor func(T) string) List[T] {
 }
 
 // ErrCursor is returned for an invalid pagination cursor.
-var ErrCursor = fault.BadField("after", "is not what the list before gave as next")
+var ErrCursor = fault.BadField("after", "must be the \"next\" cursor from the previous page")

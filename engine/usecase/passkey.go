@@ -54,7 +54,8 @@ func (n PasskeyNeed) err() error {
 	case PasskeyPresentNeeded:
 		return ErrPasskeyNotPresented
 	case PasskeyEnrollNeeded:
-		return fault.Wrap(fault.Forbidden, "engine.passkey", "your role needs a passkey: sign in to the console in a browser and add one", causePasskey)
+		return fault.Wrap(fault.Forbidden, "engine.passkey", "your role requires a passkey; log in to the console "+
+			"in a browser and add one", causePasskey)
 	default:
 		return nil
 	}
@@ -62,8 +63,8 @@ func (n PasskeyNeed) err() error {
 
 // ErrPasskeyNotPresented is returned if a user who must use their passkey logged in without it.
 var ErrPasskeyNotPresented = fault.Wrap(fault.Forbidden, "engine.passkey",
-	"your role needs a passkey, and you signed in without yours: sign in with it in "+
-		"a browser. There you can also approve the command line, after 'cryptoserve login' without --user", causePasskey)
+	"your role requires a passkey, but you logged in without one; log in to the console with your passkey. For "+
+		"the CLI, run 'cryptoserve login' without --user and approve the login in the console", causePasskey)
 
 // voidIfPasskeyRequired reports whether a command comes from a session without a passkey, and so must be rejected if
 // the tenant requires one at apply time.

@@ -67,7 +67,7 @@ type View interface {
 }
 
 // ErrNoTenant is the error to return if FindTenant finds nothing.
-var ErrNoTenant = fault.New(fault.NotFound, "engine.tenant", "there is no such tenant")
+var ErrNoTenant = fault.New(fault.NotFound, "engine.tenant", "tenant not found")
 
 // FindTenant returns a tenant by ID or name, or nil. IDs and names have distinct formats.
 func FindTenant(view View, ref string) *directory.Tenant {

@@ -15,13 +15,14 @@ import (
 func CheckText(field, text string, limit int) error {
 	switch {
 	case utf8.RuneCountInString(text) > limit:
-		return fault.BadField(field, fmt.Sprintf("is too long: more than %d characters", limit))
+		return fault.BadField(field, fmt.Sprintf("must be at most %d characters", limit))
 	case !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl):
-		return fault.BadField(field, "holds a control character, or is not UTF-8")
+		return fault.BadField(field, "must be valid UTF-8 without control characters")
 	case strings.ContainsFunc(text, isMisleadingRune):
-		return fault.BadField(field, "holds an invisible character that changes how it reads, or one that was lost when it was converted")
+		return fault.BadField(field, "must not contain invisible formatting characters or the replacement "+
+			"character U+FFFD")
 	case strings.TrimSpace(text) != text:
-		return fault.BadField(field, "begins or ends with a space")
+		return fault.BadField(field, "must not start or end with whitespace")
 	}
 	return nil
 }
@@ -61,17 +62,18 @@ func (b *Base) checkVersion2Length(field, text string, bytes int) error {
 	if len(text) <= bytes || b.Since3() {
 		return nil
 	}
-	return fault.New(fault.Conflict, "engine.text", fmt.Sprintf("the cluster takes a %s of more than %d bytes once version 3 is finalised: "+
-		"finalise version 3, or shorten it", field, bytes))
+	return fault.New(fault.Conflict, "engine.text", fmt.Sprintf("a %s longer than %d bytes requires cluster "+
+		"protocol version 3; shorten it or finalize version 3", field, bytes))
 }
 
 // CheckRuleText rejects a policy expression with characters that could disguise its meaning.
 func CheckRuleText(text string) error {
 	if strings.ContainsFunc(text, isMisleadingRune) {
-		return fault.BadField("expression", "holds an invisible character that changes how it reads: write it as an escape, such as \\u202e")
+		return fault.BadField("expression", "contains an invisible formatting character; write it as an escape "+
+			"such as \\u202e")
 	}
 	return nil
 }
 
 // ErrNameIsID rejects a name for which directory.LooksLikeID is true.
-var ErrNameIsID = fault.BadField("name", "has the form of an ID: choose another name")
+var ErrNameIsID = fault.BadField("name", "must not look like an ID")

@@ -219,7 +219,7 @@ func (b *Base) FlushDenials() {
 		r := one.record
 		r.Result, r.Code, r.Cause = audit.Denied, fault.RateLimited.Code(), coalescedCause(one.n)
 		if err := b.Record(&Call{}, &r); err != nil {
-			b.Log.Warn("refusals that were counted could not be recorded", "count", one.n, "error", err)
+			b.Log.Warn("failed to write audit record for coalesced denials", "count", one.n, "error", err)
 		}
 	}
 }
