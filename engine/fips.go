@@ -10,7 +10,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// checkFIPS refuses algorithms that the FIPS mode does not allow. Go's FIPS mode restricts only its own module.
+// checkFIPS rejects algorithms that the FIPS mode does not allow. The engine must check this itself, because Go's FIPS
+// mode restricts only the Go Cryptographic Module.
 func (e *Engine) checkFIPS(row algs.Row, use algs.Use) error {
 	if e.fips.Allows(row, use) {
 		return nil
@@ -18,8 +19,8 @@ func (e *Engine) checkFIPS(row algs.Row, use algs.Use) error {
 	return fault.New(fault.AlgorithmNotApproved, "engine.fips", string(row.Name)+" is not a FIPS-approved algorithm, and FIPS mode is enabled")
 }
 
-// lookupAlgorithm returns the row of an algorithm that a request names to protect with, of one of the classes, if the
-// FIPS mode allows it.
+// lookupAlgorithm resolves an algorithm name from a request. The algorithm must belong to one of the classes and be
+// allowed for protecting new data.
 func (e *Engine) lookupAlgorithm(name string, classes ...algs.Class) (algs.Row, error) {
 	row, ok := algs.Of(algs.Canonical(name), classes...)
 	if !ok || row.ReadOnly {
@@ -31,7 +32,7 @@ func (e *Engine) lookupAlgorithm(name string, classes ...algs.Class) (algs.Row, 
 	return row, e.checkFIPS(row, algs.Protect)
 }
 
-// fipsWarnings returns the FIPS mode's warning about an allowed algorithm.
+// fipsWarnings returns the FIPS warning for an allowed algorithm, if any.
 func (e *Engine) fipsWarnings(row algs.Row) []string {
 	if w := e.fips.Warning(row); w != "" {
 		return []string{w}
@@ -39,17 +40,17 @@ func (e *Engine) fipsWarnings(row algs.Row) []string {
 	return nil
 }
 
-// AlgorithmInfo is a row of the table and what the node's FIPS mode makes of it.
+// AlgorithmInfo describes an algorithm and its availability on this node.
 type AlgorithmInfo struct {
 	Row       algs.Row
-	Protect   bool // may be used to protect here
+	Protect   bool // allowed for protecting new data
 	Process   bool
-	Validated bool // computed by a frozen version of the module in its FIPS mode
-	// Token means that keys of the algorithm can be made and used in the token.
+	Validated bool // implemented by a frozen module version running in FIPS mode
+	// Token reports whether the HSM can generate and use keys for the algorithm.
 	Token bool
 }
 
-// Algorithms lists every algorithm, in the table's order.
+// Algorithms lists every algorithm, in the order of algs.Rows.
 func (e *Engine) Algorithms(ctx context.Context, c *usecase.Call) ([]AlgorithmInfo, error) {
 	r := c.Begin(rbac.ListAlgorithms)
 	err := e.base.AuthorizeKeyless(ctx, c, rbac.ListAlgorithms)
@@ -67,27 +68,28 @@ func (e *Engine) Algorithms(ctx context.Context, c *usecase.Call) ([]AlgorithmIn
 	return list, nil
 }
 
-// FIPSStatus describes the FIPS mode and the module behind it. An approved algorithm may run outside a validated module, and
-// the other way round.
+// FIPSStatus describes the FIPS mode and the Go Cryptographic Module. Approval and validation are independent: an
+// approved algorithm may run outside a validated module, and vice versa.
 type FIPSStatus struct {
 	Mode algs.Mode
-	// Module is the version of the Go Cryptographic Module that the program was built with; "latest" is the source of the
-	// toolchain, which no validation covers.
+	// Module is the version of the Go Cryptographic Module in this binary. "latest" means the toolchain's own source,
+	// which is not validated.
 	Module string
-	// ModuleEnabled means that the module runs in its FIPS mode: its self-tests have passed and its random generator is
-	// the approved one.
+	// ModuleEnabled reports whether the module runs in FIPS mode, in which it has passed its self-tests and uses the
+	// approved random number generator.
 	ModuleEnabled bool
-	// Enforced means that the module itself refuses what is not approved (GODEBUG fips140=only).
+	// Enforced reports whether the module itself rejects non-approved algorithms (GODEBUG=fips140=only).
 	Enforced bool
-	// Validated means that the module is a frozen version made for validation, in its FIPS mode. Whether its certificate
-	// is valid today is for the list of the CMVP to say.
+	// Validated reports whether the module is a version frozen for validation and runs in FIPS mode. Check the CMVP
+	// list for the current status of its certificate.
 	Validated bool
-	// Approved and Total count the algorithms; Outside are the approved ones that the module does not compute.
+	// Approved and Total are algorithm counts. Outside lists the approved algorithms that are implemented outside the
+	// module.
 	Approved, Total int
 	Outside         []algs.Name
 }
 
-// FIPS reports the FIPS mode and what is behind it.
+// FIPS returns this node's FIPS status.
 func (e *Engine) FIPS(ctx context.Context, c *usecase.Call) (FIPSStatus, error) {
 	r := c.Begin(rbac.ReadFIPS)
 	err := e.base.AuthorizeKeyless(ctx, c, rbac.ReadFIPS)

@@ -5,21 +5,21 @@ import (
 	"sync/atomic"
 )
 
-// hotPlanCache holds the plans of the last calls, each with its data key, so that a warm call searches neither the
-// cache of plans nor that of keys. Tend empties it every second: the caches then see what is in use, and old records
-// are let go.
+// hotPlanCache holds recently used plans with their data keys, so that a repeated call skips the lookups in the plan
+// and key caches. Tend clears it every second, which lets those caches observe which entries are in use and releases
+// old state.
 type hotPlanCache struct {
 	slots [256]atomic.Pointer[plan]
 }
 
 var hotPlanSeed = maphash.MakeSeed()
 
-// slot returns the place for a key. Several keys share one and take turns.
+// slot returns the slot for k. Colliding keys evict each other.
 func (w *hotPlanCache) slot(k planKey) *atomic.Pointer[plan] {
 	return &w.slots[maphash.Comparable(hotPlanSeed, k)%uint64(len(w.slots))]
 }
 
-// get returns the plan for a key if it is of this epoch, or nil.
+// get returns the plan for k at this epoch, or nil.
 func (w *hotPlanCache) get(k planKey, epoch uint64) *plan {
 	if p := w.slot(k).Load(); p != nil && p.epoch == epoch && p.key == k {
 		return p
@@ -27,7 +27,7 @@ func (w *hotPlanCache) get(k planKey, epoch uint64) *plan {
 	return nil
 }
 
-// put adds a plan without its data key, which the next call searches in the cache of keys.
+// put stores a plan and clears its data key, so that the next call refreshes the key's entry in the key cache.
 func (w *hotPlanCache) put(p *plan) {
 	p.dek.Store(nil)
 	w.slot(p.key).Store(p)

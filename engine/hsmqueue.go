@@ -14,8 +14,8 @@ import (
 // queueTimeout is how long a call waits for a slot.
 const queueTimeout = 10 * time.Second
 
-// acquireSlot waits for a slot for the caller in ctx (quota.WithCaller), and returns its release function. A caller
-// that hung up has none.
+// acquireSlot waits for a queue slot on behalf of the caller in ctx (see quota.WithCaller) and returns a function that
+// releases it. It fails if ctx is already canceled.
 func acquireSlot(ctx context.Context, q *quota.Queue) (end func(), err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fault.Wrap(fault.Unavailable, "engine.turn", "the request ended before its turn", err)
@@ -29,12 +29,12 @@ func acquireSlot(ctx context.Context, q *quota.Queue) (end func(), err error) {
 	return end, err
 }
 
-// isSlowAlgorithm reports whether one use of a private key takes a processor for tens of milliseconds or more. Nothing
-// can stop it once it has begun.
+// isSlowAlgorithm reports whether one private key operation takes tens of milliseconds of CPU time or more. Such
+// operations cannot be interrupted.
 func isSlowAlgorithm(name algs.Name) bool { return strings.HasPrefix(string(name), "SLH-DSA-") }
 
-// queuedHSM limits the concurrent HSM calls of callers, who take turns. The remaining sessions are for the node itself:
-// TLS handshakes and data keys that are not cached.
+// queuedHSM limits concurrent HSM calls on behalf of clients and schedules them fairly. The remaining sessions are
+// reserved for the node's TLS handshakes and for deriving uncached data keys.
 type queuedHSM struct {
 	Vault
 

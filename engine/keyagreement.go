@@ -23,7 +23,7 @@ type EncapsulateResult struct {
 	Warnings     []string
 }
 
-// Encapsulate makes a shared secret for the active version of a key object (FIPS 203 section 7.2).
+// Encapsulate generates a shared secret for the active version of a named key (FIPS 203 section 7.2).
 func (e *Engine) Encapsulate(ctx context.Context, c *usecase.Call, key string) (EncapsulateResult, error) {
 	r := c.Begin(rbac.Encapsulate)
 	r.Resource = key
@@ -67,22 +67,22 @@ func (e *Engine) Decapsulate(
 		})
 }
 
-// AgreeRequest asks for a key agreed with a peer.
+// AgreeRequest describes a key agreement with a peer.
 type AgreeRequest struct {
 	KeyUse
 
-	Peer    []byte // the peer's public key: 32 bytes of X25519, an uncompressed point
-	PeerPEM string // or as SubjectPublicKeyInfo in PEM
+	Peer    []byte // the peer's public key: 32 bytes for X25519, else an uncompressed point
+	PeerPEM string // alternatively, a PEM SubjectPublicKeyInfo
 	Salt    []byte
 	Info    []byte
 	Bytes   int // 0 means 32
 }
 
-// maxAgreedKeyBytes is the longest agreed key in bytes.
+// maxAgreedKeyBytes is the maximum length of an agreed key, and of the salt and info parameters.
 const maxAgreedKeyBytes = 1024
 
-// Agree returns HKDF-SHA256 of the shared secret of a key object and a peer (RFC 5869; SP 800-56C section 5). The raw
-// shared secret never leaves the engine.
+// Agree performs key agreement between a named key and a peer, and derives a key from the shared secret with
+// HKDF-SHA256 (RFC 5869; SP 800-56C section 5). The raw shared secret never leaves the engine.
 func (e *Engine) Agree(ctx context.Context, c *usecase.Call, in *AgreeRequest) (SecretResult, error) {
 	r := c.Begin(rbac.Agree)
 	r.In = len(in.Peer)
@@ -115,7 +115,7 @@ func (e *Engine) Agree(ctx context.Context, c *usecase.Call, in *AgreeRequest) (
 		})
 }
 
-// peer returns the peer's public key, checked.
+// peer parses and validates the peer's public key.
 func (in *AgreeRequest) peer(row algs.Row) ([]byte, error) {
 	peer := in.Peer
 	switch {
@@ -133,7 +133,7 @@ func (in *AgreeRequest) peer(row algs.Row) ([]byte, error) {
 	return peer, nil
 }
 
-// agree returns the raw shared secret, computed where the version's key is.
+// agree computes the raw shared secret, in the HSM if the key is HSM-protected.
 func (e *Engine) agree(ctx context.Context, v *keys.Version, peer []byte) ([]byte, error) {
 	if len(v.Wrapped) != 0 {
 		shared, err := e.hsm.Agree(ctx, v.Algorithm, v.Wrapped, peer)

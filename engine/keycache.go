@@ -18,11 +18,11 @@ const (
 	defaultCacheIdle  = 15 * time.Minute
 )
 
-// destroyer is key material that can be overwritten.
+// destroyer is key material that can be zeroized.
 type destroyer interface{ Destroy() }
 
-// cachedKey is a reference-counted key in memory. The cache and each operation that uses the key hold a reference; the last
-// release overwrites it.
+// cachedKey is a reference-counted key in memory. The cache and each operation using the key hold a reference; the last
+// release zeroizes it.
 type cachedKey[K destroyer] struct {
 	key   K
 	owner keyOwner
@@ -32,7 +32,7 @@ type cachedKey[K destroyer] struct {
 // keyOwner identifies the record that a cached key belongs to.
 type keyOwner struct {
 	tenant, keyID string
-	legacy        uint32 // number of the master key of an imported deployment, 0 for none
+	legacy        uint32 // legacy master key number, or 0
 }
 
 func newCachedKey[K destroyer](key K, of keyOwner) *cachedKey[K] {
@@ -41,7 +41,7 @@ func newCachedKey[K destroyer](key K, of keyOwner) *cachedKey[K] {
 	return h
 }
 
-// acquire takes a reference. It fails if the key was overwritten.
+// acquire takes a reference. It returns false if the key has been zeroized.
 func (h *cachedKey[K]) acquire() bool {
 	for {
 		n := h.refs.Load()
@@ -60,8 +60,8 @@ func (h *cachedKey[K]) release() {
 	}
 }
 
-// keyCache holds keys by id, bounded in number and idle time. It is emptied when the token has been unavailable for longer than
-// the grace period.
+// keyCache holds keys by ID, with limits on count and idle time. It is cleared when the HSM has been unavailable for
+// longer than the grace period.
 type keyCache[K destroyer] struct {
 	cache *otter.Cache[string, *cachedKey[K]]
 	hsm   Vault
@@ -89,7 +89,7 @@ func newKeyCache[K destroyer](c Config) (*keyCache[K], error) {
 
 var errHSMUnavailable = fault.New(fault.HSMUnavailable, "engine.keys", "the token does not answer; try again later")
 
-// cached returns a key that is in memory, which the caller must release, or nil.
+// cached returns a cached key, which the caller must release, or nil.
 func (c *keyCache[K]) cached(id string) (*cachedKey[K], error) {
 	if !c.usable() {
 		return nil, errHSMUnavailable
@@ -139,7 +139,8 @@ func (c *keyCache[K]) get(
 	}
 }
 
-// usable reports whether cached keys may be used. If not, it drops them all.
+// usable reports whether cached keys may be used. Once the HSM grace period has expired, it evicts them all and returns
+// false.
 func (c *keyCache[K]) usable() bool {
 	since, down := c.hsm.DownSince()
 	if !down || c.now().Sub(since) < c.grace {
@@ -151,10 +152,9 @@ func (c *keyCache[K]) usable() bool {
 
 func (c *keyCache[K]) evictAll() { c.cache.InvalidateAll() }
 
-// evict drops one key.
 func (c *keyCache[K]) evict(id string) { c.cache.Invalidate(id) }
 
-// sweep drops the keys that ended reports.
+// sweep evicts the keys for which ended returns true.
 func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
 	for id, h := range c.cache.All() {
 		if ended(h.owner) {
@@ -163,8 +163,8 @@ func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
 	}
 }
 
-// Tend drops cached keys when the token has been unavailable for longer than the grace period, and keys whose version may no
-// longer be used. It also writes the audit records of counted refusals. The appliance calls it every second.
+// Tend evicts cached keys whose version is no longer usable, or all keys if the HSM grace period has expired. It also
+// writes the audit records for coalesced denials. The appliance calls it every second.
 func (e *Engine) Tend() {
 	e.updateCoarseNow()
 	e.hotPlans.reset()
@@ -175,18 +175,18 @@ func (e *Engine) Tend() {
 	e.base.FlushDenials()
 }
 
-// evictKey drops the cached keys of a version.
+// evictKey evicts a key version from all key caches.
 func (e *Engine) evictKey(keyID string) {
 	e.deks.evict(keyID)
 	e.signingKeys.evict(keyID)
 	e.decryptionKeys.evict(keyID)
 }
 
-// sweepDuration is how long the caches are swept after a change of the epoch. An operation that was authorized before
-// the change may still add a key; none takes that long.
+// sweepDuration is how long the caches are swept after an epoch change. An operation authorized before the change may
+// still add a key, so it must exceed the duration of any operation.
 const sweepDuration = 2 * time.Minute
 
-// sweepWindow says when the caches must be swept.
+// sweepWindow tracks the period during which the caches must be swept.
 type sweepWindow struct {
 	mu    sync.Mutex
 	epoch uint64
@@ -203,7 +203,7 @@ func (s *sweepWindow) due(epoch uint64, now time.Time) bool {
 	return now.Before(s.until)
 }
 
-// sweepKeyCaches drops the cached keys whose version may no longer be used, whichever node changed it.
+// sweepKeyCaches evicts keys whose version is no longer usable, including after writes made through other nodes.
 func (e *Engine) sweepKeyCaches() {
 	if !e.sweepWindow.due(e.store.Epoch(), e.now()) {
 		return
@@ -213,7 +213,7 @@ func (e *Engine) sweepKeyCaches() {
 		tenant := view.Tenant(of.tenant)
 		if of.legacy != 0 {
 			m := tenant.LegacyMaster(of.legacy)
-			return m == nil || m.Scheduled() // with which all its keys end, and none ends alone
+			return m == nil || m.Scheduled() // legacy keys are only destroyed with their master key
 		}
 		v := tenant.Version(of.keyID)
 		return v == nil || !mayCache(v) || v.Number < minVersionOf(tenant, v)
@@ -223,12 +223,13 @@ func (e *Engine) sweepKeyCaches() {
 	e.decryptionKeys.sweep(ended)
 }
 
-// mayCache reports whether a version's keys may stay in memory. A key of a compromised version is loaded for each use.
+// mayCache reports whether a version's key may be cached. The key of a compromised version is loaded for each use
+// instead.
 func mayCache(v *keys.Version) bool {
 	return v.Allows(keys.Protect, false) || v.Allows(keys.Process, false)
 }
 
-// minVersionOf returns the minimum version of a version's context or key object.
+// minVersionOf returns the minimum version set on v's context or named key.
 func minVersionOf(tenant usecase.TenantView, v *keys.Version) uint32 {
 	if v.Object != "" {
 		if o := tenant.Object(v.Object); o != nil {
@@ -240,7 +241,7 @@ func minVersionOf(tenant usecase.TenantView, v *keys.Version) uint32 {
 	return 0
 }
 
-// evictAllKeys drops every cached key. Running operations finish with the keys they hold.
+// evictAllKeys evicts every cached key. In-flight operations finish with the keys they hold.
 func (e *Engine) evictAllKeys() {
 	e.hotPlans.reset()
 	e.deks.evictAll()

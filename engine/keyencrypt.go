@@ -12,15 +12,15 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// KeyEncryptRequest asks to encrypt to a key object.
+// KeyEncryptRequest describes a plaintext to encrypt with a named key.
 type KeyEncryptRequest struct {
 	Key            string
 	Plaintext      []byte
 	Info           []byte // HPKE and ECIES
-	AssociatedData []byte // not for RSA-OAEP with a key in the token
+	AssociatedData []byte // not supported for HSM-protected RSA-OAEP keys
 }
 
-// KeyEncryptResult holds the ciphertext, in the form that the algorithm's standard gives it.
+// KeyEncryptResult holds a ciphertext in the algorithm's standard format.
 type KeyEncryptResult struct {
 	Ciphertext []byte
 	KeyID      string
@@ -28,7 +28,8 @@ type KeyEncryptResult struct {
 	Warnings   []string
 }
 
-// KeyEncrypt encrypts to the public half of a key object's active version, or with a symmetric key in the token.
+// KeyEncrypt encrypts with the active version of a named key, which is either a public key or an HSM-protected
+// symmetric key.
 func (e *Engine) KeyEncrypt(ctx context.Context, c *usecase.Call, in *KeyEncryptRequest) (KeyEncryptResult, error) {
 	r := c.Begin(rbac.KeyEncrypt)
 	r.Resource, r.In = in.Key, len(in.Plaintext)
@@ -57,7 +58,7 @@ func (e *Engine) keyEncrypt(ctx context.Context, v *keys.Version, row algs.Row, 
 	if len(in.Info) != 0 {
 		return nil, fault.BadField("info", "is only for HPKE and ECIES")
 	}
-	// The token encrypts with the key itself under random nonces, so its messages are counted.
+	// The HSM uses the key directly with random nonces, so the GCM message limit applies.
 	if err := e.spendMessage(ctx, v); err != nil {
 		if errors.Is(err, errSuperseded) {
 			return nil, errKeyChanging
@@ -67,16 +68,16 @@ func (e *Engine) keyEncrypt(ctx context.Context, v *keys.Version, row algs.Row, 
 	return e.hsm.EncryptGCM(ctx, v.Wrapped, in.Plaintext, in.AssociatedData)
 }
 
-// KeyDecryptRequest asks to decrypt what was encrypted to a key object.
+// KeyDecryptRequest describes a ciphertext to decrypt with a named key.
 type KeyDecryptRequest struct {
 	Key            string
-	KeyID          string // the version it was encrypted to; empty tries them, newest first
+	KeyID          string // if empty, versions are tried newest first
 	Ciphertext     []byte
 	Info           []byte
 	AssociatedData []byte
 }
 
-// KeyDecrypt decrypts. Every failure that depends on the ciphertext or the key is fault.DecryptFailed.
+// KeyDecrypt decrypts with a named key. Every failure that depends on the ciphertext or the key is fault.DecryptFailed.
 func (e *Engine) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecryptRequest) (SecretResult, error) {
 	r := c.Begin(rbac.KeyDecrypt)
 	r.Resource, r.In = in.Key, len(in.Ciphertext)
@@ -101,7 +102,7 @@ func (e *Engine) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecrypt
 	return out, nil
 }
 
-// keyDecrypt decrypts where the version's key is: in the token, or on this node.
+// keyDecrypt decrypts in the HSM if the key is HSM-protected, and in memory otherwise.
 func (e *Engine) keyDecrypt(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
 	if len(v.Wrapped) != 0 {
 		return e.hsmDecrypt(ctx, v, row, in)

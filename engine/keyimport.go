@@ -27,8 +27,8 @@ import (
 // importLifetime is the lifetime of an import's key pair.
 const importLifetime = time.Hour
 
-// CreateImport creates a key pair for importing one key, which must be wrapped for the public half as in PKCS#11 v3.0
-// CKM_RSA_AES_KEY_WRAP. For a key of protection hsm the private half stays in the token.
+// CreateImport generates a single-use key pair for importing a key, which must be wrapped with the public key using
+// PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP. For an HSM-protected import, the private key never leaves the HSM in plaintext.
 func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection keys.Protection) (*keys.Import, error) {
 	now := e.now()
 	i := &keys.Import{
@@ -55,7 +55,7 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 	})
 }
 
-// Imports lists the open imports of the subject's tenant, in order of id.
+// Imports lists the pending imports of the subject's tenant, sorted by ID.
 func (e *Engine) Imports(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*keys.Import], error) {
 	now := e.now().UnixMilli()
 	return usecase.ListRecords(e.base, c, rbac.ListImports,
@@ -65,7 +65,7 @@ func (e *Engine) Imports(_ context.Context, c *usecase.Call, part usecase.Range)
 		})
 }
 
-// DropImport deletes an open import.
+// DropImport deletes a pending import.
 func (e *Engine) DropImport(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.DropImport)
 	r.Resource = id
@@ -92,16 +92,16 @@ func (e *Engine) pendingImport(tenant usecase.TenantView, id string) (*keys.Impo
 	return pair, nil
 }
 
-// ImportRequest is a key wrapped for the public half of an import's pair.
+// ImportRequest holds a key wrapped with an import's public key.
 type ImportRequest struct {
 	Import  string
 	Wrapped []byte
-	// Public is the public half of an elliptic-curve key for the token, which cannot compute it: SubjectPublicKeyInfo
-	// in PEM.
+	// Public is the PEM SubjectPublicKeyInfo of the key. HSM-protected elliptic curve keys require it, because the HSM
+	// cannot compute it.
 	Public string
 }
 
-// ImportKey creates a key object from a wrapped key, or adds a version to an existing one of the same algorithm.
+// ImportKey creates a named key from a wrapped key, or adds a version to an existing named key that matches spec.
 func (e *Engine) ImportKey(ctx context.Context, c *usecase.Call, spec KeySpec, in ImportRequest) (KeyInfo, error) {
 	fill := func(o *keys.Object, v *keys.Version) (string, error) {
 		return in.Import, e.importMaterial(ctx, o, v, in)
@@ -114,7 +114,7 @@ func (e *Engine) ImportKey(ctx context.Context, c *usecase.Call, spec KeySpec, i
 	return e.addKey(ctx, c, rbac.ImportKey, spec, fill)
 }
 
-// specMatchesKey reports whether a spec matches an existing key object.
+// specMatchesKey reports whether spec describes the existing named key o.
 func specMatchesKey(o *keys.Object, spec KeySpec) bool {
 	return o.Algorithm == algs.Canonical(spec.Algorithm) && o.Context == spec.Context &&
 		(spec.Purpose == keys.PurposeUnknown || spec.Purpose == o.Purpose) &&
@@ -150,7 +150,8 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 	return e.importOnHost(ctx, row, v, key)
 }
 
-// checkHashRestriction refuses a restricted hash while the cluster may have nodes that do not know the field.
+// checkHashRestriction rejects a key that is restricted to one hash function while the cluster may contain nodes that
+// would ignore the restriction.
 func (e *Engine) checkHashRestriction(v *keys.Version) error {
 	if v.Hash == "" || e.store.View().Cluster().Since3() {
 		return nil
@@ -159,7 +160,7 @@ func (e *Engine) checkHashRestriction(v *keys.Version) error {
 		"keys that are restricted to a hash function need commands of version 3: finalise version 3 first, or make the key without a restriction")
 }
 
-// importOnHost reads an unwrapped key: PKCS#8 for a pair, the bytes themselves for a secret key.
+// importOnHost parses and seals an unwrapped key, which is PKCS#8 for a private key and raw bytes for a secret key.
 func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version, key secret.Bytes) error {
 	var public, private []byte
 	var err error
@@ -187,10 +188,10 @@ func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version
 	return e.sealKeyPair(ctx, v, public, private)
 }
 
-// importPairBits is the strength of a pair that receives wrapped keys on a node.
+// importPairBits is the RSA key size for imports with host protection.
 const importPairBits = 3072
 
-// generateImportPair gives an import a pair whose private half is sealed.
+// generateImportPair generates the key pair for an import with host protection and seals its private key.
 func (e *Engine) generateImportPair(ctx context.Context, i *keys.Import) error {
 	private, err := rsa.GenerateKey(rand.Reader, importPairBits)
 	if err != nil {
@@ -207,13 +208,12 @@ func (e *Engine) generateImportPair(ctx context.Context, i *keys.Import) error {
 	return err
 }
 
-// importAlgorithm names the private half of an import's pair where it is sealed.
+// importAlgorithm is the algorithm in the derive.Owner of an import's private key.
 const importAlgorithm = "RSA"
 
-// maxWrappedKeyBytes is the longest wrapped key.
 const maxWrappedKeyBytes = 16 << 10
 
-// unwrapImported returns a key that came wrapped for a pair on this node.
+// unwrapImported unwraps a key in memory, for an import with host protection.
 func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped []byte) (secret.Bytes, error) {
 	der, err := derive.Unseal(ctx, e.hsm,
 		derive.Owner{Tenant: pair.Tenant, KeyID: pair.ID, Version: 1, Algorithm: importAlgorithm}, pair.Sealed)
@@ -232,7 +232,7 @@ func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped 
 	return secret.New(key), nil
 }
 
-// importIntoHSM gives a version a key that is unwrapped inside the HSM only.
+// importIntoHSM unwraps a key inside the HSM and stores the resulting blob in v.
 func (e *Engine) importIntoHSM(
 	ctx context.Context, row algs.Row, v *keys.Version, pair *keys.Import, in ImportRequest,
 ) error {

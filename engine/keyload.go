@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// dek returns the data key of a version, which the caller must release: derived in the token, or unsealed.
+// dek returns a version's data key, deriving or unsealing it if it is not cached. The caller must release it.
 func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[secret.Bytes], error) {
 	return loadKey(ctx, e.deks, v, func(ctx context.Context) (secret.Bytes, error) {
 		if v.Derived() {
@@ -21,7 +21,7 @@ func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[secret.By
 	})
 }
 
-// dekFor is dek for a call with a plan, which remembers the key of its active version.
+// dekFor is like dek, but remembers the active version's key in the plan.
 func (e *Engine) dekFor(ctx context.Context, p *plan, v *keys.Version) (*cachedKey[secret.Bytes], error) {
 	if v != p.active {
 		return e.dek(ctx, v)
@@ -36,15 +36,15 @@ func (e *Engine) dekFor(ctx context.Context, p *plan, v *keys.Version) (*cachedK
 	return h, err
 }
 
-// signingKey returns the private key of a version that signs on this node, which the caller must release.
+// signingKey returns the private key of a host-protected signing key version. The caller must release it.
 func (e *Engine) signingKey(ctx context.Context, v *keys.Version) (*cachedKey[*signature.PrivateKey], error) {
 	return loadKey(ctx, e.signingKeys, v, func(ctx context.Context) (*signature.PrivateKey, error) {
 		return unsealPrivateKey(ctx, e, v, signature.ParsePrivate)
 	})
 }
 
-// decryptionKey returns the private key of a version that decapsulates, agrees or decrypts on this node, which the
-// caller must release.
+// decryptionKey returns the private key of a host-protected version used for decapsulation, key agreement or
+// decryption. The caller must release it.
 func (e *Engine) decryptionKey(ctx context.Context, v *keys.Version) (*cachedKey[*kem.PrivateKey], error) {
 	return loadKey(ctx, e.decryptionKeys, v, func(ctx context.Context) (*kem.PrivateKey, error) {
 		return unsealPrivateKey(ctx, e, v, kem.ParsePrivate)
@@ -66,7 +66,7 @@ func loadKey[K destroyer](
 	return c.get(ctx, v.ID, of, load)
 }
 
-// unsealPrivateKey unseals and parses the private half of a version.
+// unsealPrivateKey decrypts and parses a version's private key.
 func unsealPrivateKey[K any, N ~string](
 	ctx context.Context, e *Engine, v *keys.Version, parse func(N, []byte) (K, error),
 ) (K, error) {

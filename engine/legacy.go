@@ -18,37 +18,39 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// LegacyVersion is a key version of the imported deployment, as in its database.
+// LegacyVersion is a key version from the database of an upstream CryptoServe deployment.
 type LegacyVersion struct {
 	KeyID   string
 	Context string
-	Tenant  string // the original's tenant id, which its derivation takes
+	Tenant  string // upstream tenant ID, an input to key derivation
 	Number  uint32
 }
 
-// LegacyPair is a stored key pair for the deployment's hybrid ciphertexts, as in its database.
+// LegacyPair is a hybrid encryption key pair from the database of an upstream CryptoServe deployment.
 type LegacyPair = upstream.KeyPair
 
-// LegacyRequest imports key versions from a deployment of the public original.
+// LegacyRequest imports key versions from an upstream CryptoServe deployment.
 type LegacyRequest struct {
-	// Import is the import whose pair Wrapped is for; both are empty if the master key was imported before.
+	// Import is the ID of the import for which the master key in Wrapped is wrapped. Both are empty if the master key
+	// is already imported.
 	Import   string
 	Wrapped  []byte
-	Master   uint32 // number of a master key imported before, 0 with Wrapped
+	Master   uint32 // number of an already imported master key, or 0
 	Versions []LegacyVersion
 	Pairs    []LegacyPair
 }
 
-// LegacyResult is the result of an import.
+// LegacyResult holds the master key's number and the number of imported keys.
 type LegacyResult struct {
-	Master uint32 // the token object is cs-legacy-<Master>
+	Master uint32 // the HSM object label is cs-legacy-<Master>
 	Keys   int
 }
 
-// MaxLegacyKeys is the most key versions and pairs of one import.
+// MaxLegacyKeys is the maximum number of key versions and key pairs in one request.
 const MaxLegacyKeys = 1000
 
-// ImportLegacy makes the ciphertexts of a deployment of the public original readable in the caller's tenant.
+// ImportLegacy imports the keys of an upstream CryptoServe deployment, so that the caller's tenant can decrypt its
+// ciphertexts.
 func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRequest) (LegacyResult, error) {
 	r := c.Begin(rbac.ImportLegacy)
 	var out LegacyResult
@@ -65,7 +67,7 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 				State: keys.Deactivated, CreatedAt: e.now().UnixMilli(),
 			})
 		}
-		// Validate the rows before creating anything in the token.
+		// Validate the rows before creating anything in the HSM.
 		if err := checkLegacyKeys(tenant, cmd.Keys); err != nil {
 			return nil, err
 		}
@@ -91,7 +93,7 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 		}
 		out = LegacyResult{Master: master.Number, Keys: len(cmd.Keys) + known}
 		if len(cmd.Masters) == 1 {
-			pair := tenant.Import(in.Import) // which ends with the change
+			pair := tenant.Import(in.Import) // read now, because the write deletes the import
 			keep = func() { e.storeLegacyInHSM(ctx, &cmd.Masters[0], pair.Wrapped, in.Wrapped) }
 		}
 		return legacyCommands(cmd), nil
@@ -103,7 +105,7 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 	return out, nil
 }
 
-// legacyMaster returns the master key of the imported versions, and adds a new one to the command.
+// legacyMaster returns the master key for a request, and adds it to cmd if it is new.
 func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in *LegacyRequest, cmd *command.ImportLegacy) (*keys.LegacyMaster, error) {
 	if in.Import == "" {
 		m := tenant.LegacyMaster(in.Master)
@@ -125,7 +127,7 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	}
 	for _, m := range tenant.LegacyMasters() {
 		if bytes.Equal(m.KCV, kcv) {
-			return m, nil // the same key, imported before
+			return m, nil // already imported
 		}
 	}
 	m := keys.LegacyMaster{
@@ -136,20 +138,20 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	return &m, nil
 }
 
-// storeLegacyInHSM stores a newly imported master key in this node's token. It runs after the change, so that a failed
-// import leaves no object. Without the object the key is unwrapped from its record.
+// storeLegacyInHSM stores a newly imported master key in this node's HSM. It runs after the commit, so that a failed
+// import leaves no object behind. If the object is missing, the key is unwrapped from its record instead.
 func (e *Engine) storeLegacyInHSM(ctx context.Context, m *keys.LegacyMaster, pair, wrapped []byte) {
 	if err := e.hsm.KeepLegacy(ctx, m.Number, m.KCV, pair, wrapped); err != nil {
 		e.log.Warn("an imported master key has no object in the token; it is used from its record", "number", m.Number, "error", err)
 	}
 }
 
-// legacyPairs decrypts the private halves of new pairs and seals them for this cluster. It only counts pairs that are already
-// imported, so an interrupted import can be repeated.
+// legacyPairs decrypts the private keys of new key pairs and seals them for this cluster. Pairs that are already
+// imported are counted and skipped, so an interrupted import can be repeated.
 func (e *Engine) legacyPairs(
 	ctx context.Context, tenant usecase.TenantView, tenantID string, m *keys.LegacyMaster, list []LegacyPair,
 ) (added []keys.LegacyKey, known int, err error) {
-	wrapping := map[string]secret.Bytes{} // by the info of their derivation: the pairs of a context share a key
+	wrapping := map[string]secret.Bytes{} // by HKDF info; pairs in one context share a key
 	defer func() {
 		for _, key := range wrapping {
 			key.Destroy()
@@ -189,7 +191,7 @@ func (e *Engine) legacyPairs(
 	return added, known, nil
 }
 
-// legacyPairOwner returns what the private half of an imported pair belongs to.
+// legacyPairOwner returns the derive.Owner of an imported private key.
 func legacyPairOwner(k *keys.LegacyKey) derive.Owner {
 	return derive.Owner{Tenant: k.Tenant, KeyID: k.KeyID, Version: k.Number, Algorithm: string(k.Algorithm)}
 }
@@ -201,7 +203,7 @@ func invalidPairError(p *LegacyPair, detail string) error {
 	return fault.BadField("hybrid_keys", "the pair "+p.KeyID+" "+detail)
 }
 
-// resealLegacyPair decrypts a private half as stored by the public original and seals it for this cluster.
+// resealLegacyPair decrypts a private key stored by upstream CryptoServe and seals it for this cluster.
 func (e *Engine) resealLegacyPair(
 	ctx context.Context, tenant string, name algs.Name, wrapping []byte, p *LegacyPair,
 ) ([]byte, error) {
@@ -219,12 +221,12 @@ func (e *Engine) resealLegacyPair(
 		derive.Owner{Tenant: tenant, KeyID: p.KeyID, Version: legacyPairVersion, Algorithm: string(name)}, private)
 }
 
-// legacyCommandBytes bounds the keys in one command, well below the ledger's limit.
+// legacyCommandBytes bounds the key data in one command, well below the command size limit.
 const legacyCommandBytes = 160 << 10
 
-// legacyCommands splits an import into commands that can be repeated. The first one has the master key.
+// legacyCommands splits an import into idempotent commands. The first one carries the master key.
 func legacyCommands(cmd command.ImportLegacy) []command.Command {
-	const around = 64 // of a record: numbers and times
+	const around = 64 // per-record overhead for numbers and timestamps
 	var list []command.Command
 	for rest := cmd.Keys; ; {
 		n, size := 0, 0
@@ -242,7 +244,7 @@ func legacyCommands(cmd command.ImportLegacy) []command.Command {
 	}
 }
 
-// checkLegacyKeys names the first key version that cannot be imported.
+// checkLegacyKeys returns an error for the first key version that cannot be imported.
 func checkLegacyKeys(tenant usecase.TenantView, list []keys.LegacyKey) error {
 	for i := range list {
 		k := &list[i]

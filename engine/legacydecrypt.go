@@ -25,7 +25,7 @@ func unusableLegacyCause(k *keys.LegacyKey, p *plan) fault.Cause {
 	}
 }
 
-// legacyKey returns the key of an imported deployment for a frame.
+// legacyKey returns the imported key that decrypts a frame.
 func (e *Engine) legacyKey(
 	ctx context.Context, p *plan, k *keys.LegacyKey, o *decryptedFrame,
 ) (frameKey, fault.Cause, error) {
@@ -34,7 +34,8 @@ func (e *Engine) legacyKey(
 		return frameKey{}, cause, e.base.RequireReadable()
 	}
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
-	// A key pair opens hybrid frames of its own algorithm only, a derived key all others up to format 3.
+	// A key pair decrypts only hybrid frames of its own algorithm. A derived key decrypts all other frames up to format
+	// 3.
 	if !ok || f.Format > 3 || f.OriginalHybrid != (k.Algorithm != "") || f.OriginalHybrid &&
 		k.Algorithm != f.Algorithm {
 		return frameKey{}, causeAlgorithm, nil
@@ -61,7 +62,7 @@ func (e *Engine) legacyKey(
 	return frameKey{cached: d}, "", err
 }
 
-// legacySharedSecret decapsulates the shared secret of a hybrid frame of the public original.
+// legacySharedSecret decapsulates the shared secret of an upstream CryptoServe hybrid frame.
 func (e *Engine) legacySharedSecret(
 	ctx context.Context, k *keys.LegacyKey, o *decryptedFrame,
 ) (frameKey, fault.Cause, error) {

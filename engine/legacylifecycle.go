@@ -16,11 +16,11 @@ import (
 // LegacyInfo is an imported master key with the state of its keys in each context.
 type LegacyInfo struct {
 	Master   *keys.LegacyMaster
-	Contexts []LegacyContext // in order of name
+	Contexts []LegacyContext // sorted by name
 }
 
-// LegacyContext counts the imported keys of a context and their uses. A key that is still used opens data that was not
-// rewrapped.
+// LegacyContext holds the number and usage of imported keys in a context. Continued use means that some data has not
+// been rewrapped.
 type LegacyContext struct {
 	Name       string
 	Keys       int // derived data keys
@@ -28,7 +28,7 @@ type LegacyContext struct {
 	Usage      keys.Usage
 }
 
-// Legacies lists the imported master keys of the caller's tenant, by number.
+// Legacies lists the imported master keys of the caller's tenant, sorted by number.
 func (e *Engine) Legacies(_ context.Context, c *usecase.Call) ([]LegacyInfo, error) {
 	return usecase.Read(e.base, c, rbac.ListVersions, "", func() ([]LegacyInfo, error) {
 		return e.listLegacyMasters(e.store.View().Tenant(c.Subject.Tenant)), nil
@@ -67,9 +67,9 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 	return list
 }
 
-// DestroyLegacy destroys an imported master key with all its key versions after the tenant's waiting period, during
-// which they cannot be used. If that needs approval, it returns the request. It is rejected if a key was used within
-// the last waiting period. The reason is required.
+// DestroyLegacy schedules an imported master key and all its key versions for destruction after the tenant's waiting
+// period, during which they cannot be used. If approval is required, it returns the approval request. It fails if a key
+// was used more recently than one waiting period ago. A reason is required.
 func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = legacyLabel(number)
@@ -90,7 +90,7 @@ func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint
 		if err != nil {
 			return nil, err
 		}
-		if !e.store.View().Cluster().Since4() { // the previous version would destroy the keys immediately
+		if !e.store.View().Cluster().Since4() { // older releases would destroy the keys immediately
 			return nil, errLegacyNotFinalized
 		}
 		return command.DestroyLegacy{
@@ -124,7 +124,7 @@ func (e *Engine) shredLegacy(ctx context.Context, m *keys.LegacyMaster, now int6
 	})
 }
 
-// dropLegacyObjects removes the objects of destroyed master keys from this node's token.
+// dropLegacyObjects deletes the objects of destroyed legacy master keys from this node's HSM.
 func (e *Engine) dropLegacyObjects(ctx context.Context) error {
 	var errs []error
 	for _, m := range e.store.View().DestroyedLegacyMasters() {

@@ -12,14 +12,15 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// VersionInfo is a key version with its use counts.
+// VersionInfo is a key version with its usage counts.
 type VersionInfo struct {
 	Record *keys.Version
-	// Active means that it is the active version of its context or key object. Its state may still forbid protection.
+	// Active reports whether this is the active version of its context or named key. Its state may still prevent it
+	// from protecting new data.
 	Active bool
-	// Shreddable means that destroying it deletes the only copy of something needed to recover its key.
+	// Shreddable reports whether destroying the version makes its key unrecoverable, even with the master key.
 	Shreddable bool
-	// Usage is the committed use of all nodes, and this node's use since its last flush.
+	// Usage is the committed usage of all nodes plus this node's unflushed usage.
 	Usage keys.Usage
 }
 
@@ -38,7 +39,7 @@ func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) Version
 	return info
 }
 
-// usage returns the committed use counts of a version and this node's counts since its last flush.
+// usage returns a version's committed usage plus this node's unflushed usage.
 func (e *Engine) usage(tenant usecase.TenantView, keyID string) keys.Usage {
 	var committed keys.Usage
 	if u := tenant.Usage(keyID); u != nil {
@@ -47,10 +48,10 @@ func (e *Engine) usage(tenant usecase.TenantView, keyID string) keys.Usage {
 	return committed.Add(e.counters.unflushed(keyID))
 }
 
-// versionChange returns the command that changes a version.
+// versionChange builds the command that updates a key version.
 type versionChange func(tenant usecase.TenantView, v *keys.Version) (command.Command, error)
 
-// changeVersion changes a key version of the caller's tenant.
+// changeVersion authorizes, commits and audits an update to a key version in the caller's tenant.
 func (e *Engine) changeVersion(
 	ctx context.Context, c *usecase.Call, action rbac.Action, keyID, reason string, act versionChange,
 ) (VersionInfo, error) {
@@ -74,7 +75,7 @@ func (e *Engine) changeVersion(
 	return e.reloadVersion(c.Subject.Tenant, keyID)
 }
 
-// reloadVersion returns a version after its change, and drops its cached key if that may no longer be used.
+// reloadVersion returns a version after an update, and evicts its key if it may no longer be cached.
 func (e *Engine) reloadVersion(tenantID, keyID string) (VersionInfo, error) {
 	tenant := e.store.View().Tenant(tenantID)
 	v := tenant.Version(keyID)
@@ -89,7 +90,7 @@ func (e *Engine) reloadVersion(tenantID, keyID string) (VersionInfo, error) {
 
 var errNoReason = fault.BadField("reason", "is required")
 
-// setState returns the act that changes a version's state.
+// setState returns a versionChange that sets the version's state.
 func (e *Engine) setState(state keys.State, reason string) versionChange {
 	return func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
 		return command.SetVersionState{
@@ -98,13 +99,13 @@ func (e *Engine) setState(state keys.State, reason string) versionChange {
 	}
 }
 
-// SuspendVersion stops every use of a version until it is resumed. The reason may be empty.
+// SuspendVersion blocks all use of a version until it is resumed. The reason is optional.
 func (e *Engine) SuspendVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.SuspendVersion, keyID, reason, e.setState(keys.Suspended, reason))
 }
 
-// ResumeVersion ends a suspension. The version is active again if it is still the active version of its context or key object,
-// and deactivated otherwise.
+// ResumeVersion lifts a suspension. The version becomes active if it is still the active version of its context or
+// named key, and deactivated otherwise.
 func (e *Engine) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.ResumeVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
 		if v.State != keys.Suspended {
@@ -118,14 +119,14 @@ func (e *Engine) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reas
 	})
 }
 
-// DeactivateVersion stops protection with a version, which can still process. If it was the active version, its context or key
-// object must be rotated before it can protect again.
+// DeactivateVersion stops a version from protecting new data; it can still process existing data. If it is the active
+// version, its context or named key cannot protect data until it is rotated.
 func (e *Engine) DeactivateVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.DeactivateVersion, keyID, reason, e.setState(keys.Deactivated, reason))
 }
 
-// CompromiseVersion marks a version as compromised, permanently: it cannot protect, and processes only for applications whose
-// grant allows it. The reason is required.
+// CompromiseVersion permanently marks a version as compromised. It can no longer protect new data, and processes
+// existing data only for applications whose grant allows compromised versions. A reason is required.
 func (e *Engine) CompromiseVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.CompromiseVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
 		if reason == "" {
@@ -135,23 +136,23 @@ func (e *Engine) CompromiseVersion(ctx context.Context, c *usecase.Call, keyID, 
 	})
 }
 
-// Destruction is the result of DestroyVersion: the version waits for its destruction, or the act for approval.
+// Destruction is the result of DestroyVersion: either the destruction is scheduled or it awaits approval.
 type Destruction struct {
 	Version  VersionInfo
 	Warnings []string
-	Approval *directory.Approval // not nil when it waits for approval: nothing has changed yet
+	Approval *directory.Approval // set if approval is pending and nothing has changed yet
 }
 
-// maxWaitDays is the longest waiting period, as for the settings of a tenant.
+// maxWaitDays is the maximum waiting period, the same as in tenant settings.
 const maxWaitDays = 366
 
 // warnNotShreddable is the warning for a destruction that cannot shred the key.
 const warnNotShreddable = "the context derives its keys from the master key alone: the version will be refused from then on, but whoever " +
 	"has the master key can make its key again"
 
-// DestroyVersion destroys a version after a waiting period, during which it cannot be used and CancelDestruction can restore
-// it. Its state must be deactivated or compromised. The reason is required. waitDays replaces the waiting period of the
-// tenant's settings, down to the minimum of the node's configuration; nil keeps it.
+// DestroyVersion schedules a deactivated or compromised version for destruction. During the waiting period it cannot be
+// used, and CancelDestruction can restore it. A reason is required. If waitDays is not nil it overrides the default
+// waiting period, subject to the node's and the tenant's minimums.
 func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, reason string, waitDays *int) (Destruction, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = keyID
@@ -192,7 +193,8 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 	return out, err
 }
 
-// checkDestroyable applies the ledger's checks before anybody is asked for approval.
+// checkDestroyable runs the state machine's checks early, so that approval is not requested for a destruction that
+// would fail.
 func checkDestroyable(v *keys.Version) error {
 	switch {
 	case v.DestroyAt != 0:
@@ -204,7 +206,7 @@ func checkDestroyable(v *keys.Version) error {
 	return nil
 }
 
-// waitStart returns when a waiting period begins. Both are in milliseconds.
+// waitStart returns the start, in Unix milliseconds, of a waiting period of wait milliseconds.
 func (e *Engine) waitStart(wait int64) int64 {
 	return e.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli()
 }
@@ -225,7 +227,7 @@ func (e *Engine) destroyWait(s *directory.Settings, days *int) (int64, error) {
 	return wait, nil
 }
 
-// CancelDestruction cancels the destruction of a version that is still waiting, and restores its state.
+// CancelDestruction cancels a scheduled destruction and makes the version usable again.
 func (e *Engine) CancelDestruction(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.CancelDestruction, keyID, reason, func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
 		return command.ScheduleDestruction{

@@ -11,15 +11,15 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// MACRequest asks for the MAC of a message with a key object.
+// MACRequest describes a message to authenticate with a named key.
 type MACRequest struct {
 	Key           string
 	Message       []byte
 	Customization []byte // KMAC only
-	OutputBytes   int    // 0 means the usual length
+	OutputBytes   int    // 0 selects the algorithm's default
 }
 
-// MACResult holds the code.
+// MACResult holds a MAC and the key version that computed it.
 type MACResult struct {
 	MAC       []byte
 	KeyID     string
@@ -28,7 +28,7 @@ type MACResult struct {
 	Warnings  []string
 }
 
-// MAC computes a MAC with the active version of a key object.
+// MAC computes a MAC with the active version of a named key.
 func (e *Engine) MAC(ctx context.Context, c *usecase.Call, in *MACRequest) (MACResult, error) {
 	r := c.Begin(rbac.MAC)
 	r.Resource, r.In = in.Key, len(in.Message)
@@ -49,7 +49,7 @@ func (e *Engine) MAC(ctx context.Context, c *usecase.Call, in *MACRequest) (MACR
 	return out, nil
 }
 
-// macWith computes a MAC in the token or on this node, depending on where the version's key is.
+// macWith computes a MAC in the HSM if the key is HSM-protected, and in memory otherwise.
 func (e *Engine) macWith(ctx context.Context, v *keys.Version, in *MACRequest) ([]byte, error) {
 	o := mac.Options{Customization: in.Customization, OutputBytes: in.OutputBytes}
 	if len(v.Wrapped) == 0 {
@@ -71,15 +71,15 @@ func (e *Engine) macWith(ctx context.Context, v *keys.Version, in *MACRequest) (
 	return tag[:min(n, len(tag))], nil
 }
 
-// MACVerifyRequest asks to verify the MAC of a message.
+// MACVerifyRequest describes a MAC to verify.
 type MACVerifyRequest struct {
 	MACRequest
 
 	MAC   []byte // its length must be OutputBytes
-	KeyID string // the version that made it; empty tries them, newest first
+	KeyID string // if empty, versions are tried newest first
 }
 
-// VerifyMAC verifies a MAC in constant time. An invalid MAC is a result, not an error.
+// VerifyMAC verifies a MAC in constant time. An invalid MAC is reported in the result, not as an error.
 func (e *Engine) VerifyMAC(ctx context.Context, c *usecase.Call, in *MACVerifyRequest) (VerifyResult, error) {
 	r := c.Begin(rbac.VerifyMAC)
 	r.Resource, r.In = in.Key, len(in.Message)

@@ -12,23 +12,23 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// budgetBlock is how many messages a node draws from a version's budget at a time. That makes 4,096 draws for a whole
-// budget. What a node has left when it stops counts as used.
+// budgetBlock is the number of messages that a node reserves from a key version's message limit at a time, so the whole
+// limit takes 4,096 reservations. Messages left over when a node stops count as used.
 const budgetBlock = 1 << 20
 
-// rotateByCountTimeout bounds a rotation by count.
+// rotateByCountTimeout bounds a rotation triggered by the message count.
 const rotateByCountTimeout = 10 * time.Second
 
-// messageBudget counts what is left of the messages that this node has drawn for one key version.
+// messageBudget tracks the unused part of this node's reservation for one key version.
 type messageBudget struct {
 	version   *keys.Version
 	remaining atomic.Int64
-	refill    sync.Mutex // held while the next lease is drawn
+	refill    sync.Mutex // held while reserving the next block
 }
 
-// messageBudgets holds a budget for the active key version of each context whose format has a message limit. The
-// remainder of an older version is dropped and counts as used, so there are about as many budgets as contexts.
-type messageBudgets struct{ byKey sync.Map } // key version id -> *meter
+// messageBudgets holds a budget for each active key version that has a message limit. The remainder of an older version
+// is discarded and counts as used, so there is about one budget per key.
+type messageBudgets struct{ byKey sync.Map } // key version ID -> *messageBudget
 
 func (m *messageBudgets) forVersion(v *keys.Version) *messageBudget {
 	if found, ok := m.byKey.Load(v.ID); ok {
@@ -41,7 +41,7 @@ func (m *messageBudgets) forVersion(v *keys.Version) *messageBudget {
 	return found.(*messageBudget)
 }
 
-// dropBefore drops the budgets of the versions before v of its context.
+// dropBefore discards the budgets of older versions of v's key.
 func (m *messageBudgets) dropBefore(v *keys.Version) {
 	m.byKey.Range(func(id, found any) bool {
 		if old := found.(*messageBudget).version; old.Tenant == v.Tenant && old.Context == v.Context &&
@@ -52,15 +52,15 @@ func (m *messageBudgets) dropBefore(v *keys.Version) {
 	})
 }
 
-// errSuperseded makes an operation start over with the version that is active now.
+// errSuperseded restarts an operation with the currently active key version.
 var errSuperseded = errors.New("engine: the key version no longer protects in its context")
 
 var errMessageLimit = fault.New(fault.KeyState, "engine.usage",
 	"the key version has encrypted as many messages as one key may; rotate the context")
 
-// spendMessage takes one message from the version's budget of keys.GCMRandomNonceLimit, and draws another block if this
-// node has none left. Once the total drawn passes keys.RotateAt, the context is rotated. It returns errSuperseded if
-// the version is no longer active.
+// spendMessage counts one message against the version's limit of keys.GCMRandomNonceLimit, reserving another block if
+// this node has none left. Once the reserved total reaches keys.RotateAt, the key is rotated. It returns errSuperseded
+// if the version is no longer active.
 func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	m := e.budgets.forVersion(v)
 	if m.remaining.Add(-1) >= 0 {
@@ -68,7 +68,7 @@ func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	}
 	m.refill.Lock()
 	defer m.refill.Unlock()
-	if m.remaining.Add(-1) >= 0 { // another call drew meanwhile
+	if m.remaining.Add(-1) >= 0 { // another call refilled the budget
 		return nil
 	}
 	out, err := e.store.Propose(ctx, command.LeaseUsage{Key: v.ID, Count: budgetBlock})
@@ -88,8 +88,8 @@ func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	return nil
 }
 
-// rotateByCount rotates a context whose active version is near its message limit. A failure is only logged: the block
-// just drawn is good, and the next draw tries again. The rotation continues if the caller disconnects.
+// rotateByCount rotates a key whose active version is near its message limit. A failure is only logged, because the
+// current block is still valid and the next reservation retries. The rotation continues if the caller disconnects.
 func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
 	if !e.isActive(v) {
 		return
@@ -108,7 +108,7 @@ func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
 	}
 }
 
-// isActive reports whether v is the active version of its context or key object.
+// isActive reports whether v is the active version of its context or named key.
 func (e *Engine) isActive(v *keys.Version) bool {
 	tenant := e.store.View().Tenant(v.Tenant)
 	if v.Object != "" {

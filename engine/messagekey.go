@@ -14,23 +14,23 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// How many messages a message key is given out for: at most, and when the request does not say. With random nonces a key could
-// serve 2^32 (SP 800-38D section 8.3). Smaller numbers make the audit log say more.
+// Maximum and default number of messages per message key. With random nonces a key could encrypt 2^32 messages (SP
+// 800-38D section 8.3), but lower limits give a more detailed audit trail.
 const (
 	MaxKeyMessages     = 1 << 20
 	defaultKeyMessages = 1000
 )
 
-// MessageKeyRequest asks for a message key (package envelope).
+// MessageKeyRequest describes a message key to issue; see package envelope.
 type MessageKeyRequest struct {
 	Context  string
-	Head     []byte // to open: the beginning of a frame, up to its nonce
-	Messages int    // how many the caller means to seal or open; 0 means 1,000
+	Head     []byte // for decryption: the frame up to its nonce
+	Messages int    // expected number of messages; 0 means 1,000
 }
 
-// MessageKeyResult is a key with which the caller seals or opens so many messages within so many seconds.
+// MessageKeyResult is a key that the caller may use locally for up to Messages messages within Seconds seconds.
 type MessageKeyResult struct {
-	Head      []byte // of the frames that are sealed with a new key
+	Head      []byte // prefix of the frames encrypted with a new key
 	Key       []byte
 	Algorithm string
 	KeyID     string
@@ -40,31 +40,32 @@ type MessageKeyResult struct {
 	Warnings  []string
 }
 
-// MessageKey gives out a key to seal messages with that do not pass the node. The DEK that it is derived from stays here.
+// MessageKey issues a key for client-side encryption. The data key from which it is derived never leaves the node.
 func (e *Engine) MessageKey(ctx context.Context, c *usecase.Call, in *MessageKeyRequest) (MessageKeyResult, error) {
 	return e.issueMessageKey(ctx, c, rbac.MessageKey, in, e.newMessageKey)
 }
 
-// OpenMessageKey gives out the key that a message was sealed with. Failures are those of Decrypt. Messages can be sealed with the
-// key too, so it needs the right to encrypt as well.
+// OpenMessageKey returns the key that encrypted a message, and fails in the same ways as Decrypt. The key can also
+// encrypt, so the caller needs both permissions.
 func (e *Engine) OpenMessageKey(ctx context.Context, c *usecase.Call, in *MessageKeyRequest) (MessageKeyResult, error) {
 	return e.issueMessageKey(ctx, c, rbac.OpenMessageKey, in, e.recoverMessageKey)
 }
 
-// messageKeyActions lists an action that gives out a key, what the key is asked for, and what else can be done with it.
+// messageKeyActions maps each action that issues a key to all the actions that must be authorized for it, starting with
+// the action itself.
 var messageKeyActions = map[rbac.Action][]rbac.Action{
 	rbac.MessageKey:     {rbac.MessageKey, rbac.Encrypt},
 	rbac.OpenMessageKey: {rbac.OpenMessageKey, rbac.Decrypt, rbac.Encrypt},
 }
 
-// issuedKey is a message key with what counts its use.
+// issuedKey is a message key with a function that records its usage.
 type issuedKey struct {
 	MessageKeyResult
 
 	countUse func(messages int)
 }
 
-// actionPlan is the plan of one of the actions of messageKeyActions.
+// actionPlan is the plan for one entry of messageKeyActions.
 type actionPlan struct {
 	*plan
 
@@ -92,7 +93,7 @@ func (e *Engine) issueMessageKey(
 	return out, nil
 }
 
-// issueMessageKeyAtEpoch starts over if records have changed since the key was authorized.
+// issueMessageKeyAtEpoch issues a message key, restarting if the epoch changes after authorization.
 func (e *Engine) issueMessageKeyAtEpoch(
 	ctx context.Context, c *usecase.Call, action rbac.Action, in *MessageKeyRequest, r *audit.Record, issue keyIssuer,
 ) (MessageKeyResult, error) {
@@ -135,8 +136,8 @@ func messageKeysDenied(cause string) error {
 	return fault.New(fault.Forbidden, "engine.messagekey", "the context gives out no message keys: "+cause)
 }
 
-// authorizeMessageKey requires the right to everything that can be done with the key, in a context that allows message
-// keys.
+// authorizeMessageKey checks that the context allows message keys and that the subject may perform every action that
+// the key enables.
 func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, context string) ([]actionPlan, error) {
 	var plans []actionPlan
 	for _, as := range messageKeyActions[action] {
@@ -159,8 +160,8 @@ func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, contex
 	return plans, nil
 }
 
-// checkMessageKeyPolicies checks the policies for everything that can be done with the key. One that depends on the
-// size or the time of a message is not met, since no message will be seen.
+// checkMessageKeyPolicies evaluates the policies for every action that the key enables. A policy that depends on
+// message size or time counts as violated, because the node never sees the messages.
 func (e *Engine) checkMessageKeyPolicies(
 	plans []actionPlan, row algs.Row, r *audit.Record,
 ) (warnings []string, err error) {
@@ -207,7 +208,7 @@ func (e *Engine) newMessageKey(
 	}, err
 }
 
-// messageKey returns a new message key and the beginning of its frames.
+// messageKey returns a new message key and the prefix of its frames.
 func (m *encrypter) messageKey() (head, key []byte, err error) {
 	params := m.params
 	var secret []byte
@@ -263,7 +264,7 @@ func (e *Engine) recoverMessageKey(
 	}, nil
 }
 
-// checkClientKeys refuses message keys for a context that cannot have them.
+// checkClientKeys rejects client_key_seconds on a context that cannot support message keys.
 func (e *Engine) checkClientKeys(record *directory.Context) error {
 	const field = "client_key_seconds"
 	switch {

@@ -16,30 +16,31 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// KeySpec describes a new key object.
+// KeySpec describes a named key to create.
 type KeySpec struct {
 	Name        string
 	Context     string
 	Description string
-	Purpose     keys.Purpose    // unknown means the one that the algorithm is for
-	Algorithm   string          //
-	Protection  keys.Protection // unknown means host
+	Purpose     keys.Purpose // defaults to the algorithm's purpose
+	Algorithm   string
+	Protection  keys.Protection // defaults to host
 }
 
-// KeyInfo is a key object with its versions, newest first.
+// KeyInfo is a named key with its versions, newest first.
 type KeyInfo struct {
 	Record   *keys.Object
 	Versions []*keys.Version
 }
 
-// CreateKey creates a key object in the caller's tenant, with a new first version.
+// CreateKey creates a named key and its first version in the caller's tenant.
 func (e *Engine) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (KeyInfo, error) {
 	return e.addKey(ctx, c, rbac.CreateKey, spec, func(o *keys.Object, v *keys.Version) (string, error) {
 		return "", e.generateKeyMaterial(ctx, o, v)
 	})
 }
 
-// addKey creates a key object. fill sets the key material of its first version, and returns the import that it used.
+// addKey creates a named key. fill sets the key material of its first version and returns the ID of the import it
+// consumed, if any.
 func (e *Engine) addKey(
 	ctx context.Context, c *usecase.Call, action rbac.Action, spec KeySpec, fill func(*keys.Object, *keys.Version) (string, error),
 ) (KeyInfo, error) {
@@ -148,12 +149,12 @@ func (e *Engine) generateKeyMaterial(ctx context.Context, o *keys.Object, v *key
 	}
 }
 
-// RotateKey creates a new active version of a key object. Older versions can still process.
+// RotateKey creates a new active version of a named key. Older versions can still process existing data.
 func (e *Engine) RotateKey(ctx context.Context, c *usecase.Call, name string) (KeyInfo, error) {
 	return e.rotateKey(ctx, c, name, "")
 }
 
-// rotateKey rotates a key object. If from is not empty, it must be the active version.
+// rotateKey rotates a named key. If from is not empty, it must be the active version.
 func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from string) (KeyInfo, error) {
 	return e.addKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
 		if from != "" && o.ActiveKey != from {
@@ -191,7 +192,6 @@ func (e *Engine) addKeyVersion(
 	return e.keyInfo(e.store.View().Tenant(v.Tenant), name), nil
 }
 
-// namedKey returns the record of a named key of a tenant.
 func (e *Engine) namedKey(tenant, name string) (*keys.Object, error) {
 	if !keys.ValidName(name) {
 		return nil, errKeyName
@@ -203,7 +203,7 @@ func (e *Engine) namedKey(tenant, name string) (*keys.Object, error) {
 	return o, nil
 }
 
-// SetKeyDisabled disables a key object, so that it can neither protect nor process, or enables it.
+// SetKeyDisabled disables or enables a named key. A disabled key cannot be used for any operation.
 func (e *Engine) SetKeyDisabled(ctx context.Context, c *usecase.Call, name string, disabled bool) (KeyInfo, error) {
 	action := rbac.EnableKey
 	if disabled {
@@ -225,12 +225,12 @@ func (e *Engine) SetKeyDisabled(ctx context.Context, c *usecase.Call, name strin
 	return e.keyInfo(e.store.View().Tenant(c.Subject.Tenant), name), nil
 }
 
-// keyInfo returns a key object with its versions. The record is nil if the key was deleted.
+// keyInfo returns a named key with its versions. Record is nil if the key was deleted.
 func (e *Engine) keyInfo(tenant usecase.TenantView, name string) KeyInfo {
 	return KeyInfo{Record: tenant.Object(name), Versions: tenant.ObjectVersions(name)}
 }
 
-// Keys lists the key objects that the subject may use, in order of name.
+// Keys lists the named keys that the subject may use, sorted by name.
 func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo], error) {
 	r := c.Begin(rbac.ListKeys)
 	list, err := e.keys(c, part)
@@ -253,7 +253,7 @@ func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo
 	}), func(o *keys.Object) KeyInfo { return e.keyInfo(tenant, o.Name) }), nil
 }
 
-// visibleKeys returns a filter for the key objects that a subject may see.
+// visibleKeys returns a filter for the named keys that the subject may see.
 func (e *Engine) visibleKeys(c *usecase.Call, action rbac.Action) (func(*keys.Object) bool, usecase.TenantView, error) {
 	s := c.Subject
 	if s == nil {
@@ -275,7 +275,7 @@ func (e *Engine) visibleKeys(c *usecase.Call, action rbac.Action) (func(*keys.Ob
 	return func(o *keys.Object) bool { return rbac.ApplicationMay(s, app, rbac.ReadKey, o.Context) }, tenant, nil
 }
 
-// Key returns one key object.
+// Key returns a named key. It returns fault.NotFound both if the key does not exist and if the subject may not see it.
 func (e *Engine) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo, error) {
 	r := c.Begin(rbac.ReadKey)
 	r.Resource = name
@@ -300,7 +300,7 @@ func (e *Engine) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo, 
 	return info, nil
 }
 
-// setHSMPublicKey gives a version the public key of an HSM-protected key pair. A secret key has none.
+// setHSMPublicKey stores the public key of an HSM-protected key pair in v. It does nothing for a secret key.
 func setHSMPublicKey(v *keys.Version, row algs.Row, spki []byte) error {
 	if row.Class == algs.ClassMAC || row.Class == algs.ClassAEAD {
 		return nil

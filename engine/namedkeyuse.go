@@ -13,8 +13,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// protectWithKey runs a protecting operation with a key object: authorize, work with the active version, recheck,
-// record. work runs again if another version became active meanwhile.
+// protectWithKey runs an operation that protects new data with a named key. It authorizes the call, runs work with the
+// active version, rechecks permissions and writes the audit record. If the key was rotated meanwhile, it runs work
+// again.
 func (e *Engine) protectWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name string, purpose keys.Purpose,
 	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
@@ -59,7 +60,7 @@ func (e *Engine) protectWithKey(
 	return e.base.Finish(c, r, err)
 }
 
-// keyPlan authorizes an action with a key object, and checks the key's purpose and algorithm.
+// keyPlan authorizes an action on a named key, and checks the key's purpose and algorithm.
 func (e *Engine) keyPlan(
 	c *usecase.Call, action rbac.Action, name string, purpose keys.Purpose, use algs.Use,
 ) (*plan, algs.Row, error) {
@@ -79,12 +80,12 @@ func (e *Engine) keyPlan(
 	return p, row, e.checkFIPS(row, use)
 }
 
-// maxCandidateVersions bounds the versions that one call tries if it names none.
+// maxCandidateVersions bounds the number of versions tried if the request does not specify one.
 const maxCandidateVersions = 16
 
-// processWithKey runs a processing operation with a key object. It calls work with the version that keyID names, or
-// with each usable version, newest first, until work reports true. If it never does, the result is noMatchErr, which
-// may be nil.
+// processWithKey runs an operation that processes existing data with a named key. It calls work with the version keyID,
+// or with each usable version, newest first, until work returns true. If no version matches, it returns noMatchErr,
+// which may be nil.
 func (e *Engine) processWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name, keyID string,
 	purpose keys.Purpose,
@@ -100,12 +101,12 @@ func (e *Engine) processWithKey(
 		if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 			return err
 		}
-		if action == rbac.KeyDecrypt || action == rbac.Decapsulate || action == rbac.Agree { // the answer is a secret
+		if action == rbac.KeyDecrypt || action == rbac.Decapsulate || action == rbac.Agree { // these return a secret
 			if err := e.base.SpendBudget(c, p.context.Name, p.budget, 1, r.In); err != nil {
 				return err
 			}
 		}
-		// Before any version is looked up, so that a refusal reveals nothing about versions.
+		// Check policies before looking up versions, so that a denial reveals nothing about them.
 		policyWarnings, err := e.checkPolicies(p, keys.Process, row, r.In, r)
 		if err != nil {
 			return err
@@ -150,12 +151,12 @@ func (e *Engine) processWithKey(
 	return e.base.Finish(c, r, err)
 }
 
-// errNoVersionMatched means that work succeeded with no version. It has the kind NotFound so that the operation is
-// retried if records changed.
+// errNoVersionMatched means that work did not succeed with any version. Its kind is NotFound so that the operation is
+// retried if the state has changed.
 var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no version of the key did it")
 
-// candidates returns the versions of the plan's key object that may process, newest first, or only the one with this
-// id.
+// candidates returns the usable versions of the plan's named key, newest first. If keyID is set, only that version is
+// considered.
 func (p *plan) candidates(keyID string) ([]*keys.Version, error) {
 	if keyID == "" && p.namedKey.Versions == 1 {
 		return p.processable([]*keys.Version{p.active})
@@ -183,8 +184,8 @@ func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {
 	return may, nil
 }
 
-// recheckProcess authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first. v is
-// nil if no version matched.
+// recheckProcess authorizes again if the epoch has changed since the plan was compiled. v is nil if no version matched.
+// Call RenewLease first.
 func (e *Engine) recheckProcess(
 	c *usecase.Call, action rbac.Action, p *plan, v *keys.Version, row algs.Row, r *audit.Record,
 ) error {
@@ -205,7 +206,7 @@ func (e *Engine) recheckProcess(
 	return nil
 }
 
-// KeyUse names the key object of a request, and its version; empty means the active one.
+// KeyUse identifies a named key and one of its versions. An empty KeyID selects the active version.
 type KeyUse struct {
 	Key   string
 	KeyID string
@@ -219,8 +220,8 @@ type SecretResult struct {
 	Warnings  []string
 }
 
-// processWithVersion is processWithKey with exactly one version, the named or the active one, because the result does
-// not show whether the version was wrong.
+// processWithVersion is like processWithKey, but uses only the requested or active version. It is for operations whose
+// result does not reveal that the version was wrong.
 func (e *Engine) processWithVersion(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, use KeyUse, purpose keys.Purpose,
 	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
@@ -229,11 +230,11 @@ func (e *Engine) processWithVersion(
 	r.Resource = use.Key
 	keyID := use.KeyID
 	if keyID == "" {
-		// Using another version than the peer gives a different secret and no error.
+		// Catch up first: using a different version than the peer would silently yield a different secret.
 		if err := e.base.BarrierOnce(ctx, c); err != nil {
 			return SecretResult{}, e.base.Finish(c, r, err)
 		}
-		// processWithKey authorizes again; after a rotation in between it still uses this version.
+		// processWithKey authorizes again, and keeps this version even if the key is rotated in between.
 		if p, err := e.authorizeKey(c, action, use.Key); err == nil {
 			keyID = p.active.ID
 		}

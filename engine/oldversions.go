@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// KeyUsage lists replaced key versions that were used to process since, by context and key object, newest first. An empty name
-// means all contexts.
+// KeyUsage lists key versions that have processed data since they were replaced, grouped by context and named key,
+// newest first. An empty name selects all contexts.
 func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.KeyUsage)
 	r.Context = name
@@ -60,7 +60,7 @@ func (e *Engine) listOldVersionsInUse(
 	}, nil
 }
 
-// oldVersionsInUse iterates over the replaced versions of one key that were used to process since.
+// oldVersionsInUse iterates over the versions of one key that have processed data since they were replaced.
 func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) iter.Seq[VersionInfo] {
 	return func(yield func(VersionInfo) bool) {
 		var newer *keys.Version
@@ -68,7 +68,7 @@ func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) ite
 			info := e.versionInfo(tenant, v)
 			since := v.DeactivatedAt
 			if since == 0 && newer != nil {
-				since = newer.CreatedAt // it was suspended or compromised when it was replaced
+				since = newer.CreatedAt // suspended or compromised at the time of replacement
 			}
 			newer = v
 			if !info.Active && info.Usage.LastProcess > since && !yield(info) {
@@ -78,13 +78,13 @@ func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) ite
 	}
 }
 
-// usageCursor is a position in the list of KeyUsage: contexts first, then key objects.
+// usageCursor is a position in the KeyUsage list, which has context keys first and named keys second.
 type usageCursor struct {
 	context, object string
 	number          uint32
 }
 
-// String is the cursor: "context/NAME/NUMBER" or "key/NAME/NUMBER".
+// String formats the cursor as "context/NAME/NUMBER" or "key/NAME/NUMBER".
 func (p usageCursor) String() string {
 	if p.object != "" {
 		return fmt.Sprintf("key/%s/%d", p.object, p.number)
@@ -112,7 +112,7 @@ func parseUsageCursor(cursor string) (p usageCursor, err error) {
 	return p, usecase.ErrCursor
 }
 
-// before reports whether the key of p stands before that of q.
+// before reports whether p's key sorts before q's.
 func (p usageCursor) before(q usageCursor) bool {
 	if (p.object == "") != (q.object == "") {
 		return p.object == ""
@@ -123,7 +123,7 @@ func (p usageCursor) before(q usageCursor) bool {
 	return p.context < q.context
 }
 
-// sameKey reports whether both are versions of one key.
+// sameKey reports whether p and q refer to the same key.
 func (p usageCursor) sameKey(q usageCursor) bool {
 	return p.object == q.object && (p.object != "" || p.context == q.context)
 }

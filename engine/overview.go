@@ -11,20 +11,20 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// The kinds of Waiting.
+// Values of Waiting.Kind.
 const (
 	WaitingApproval = "approval"
 	WaitingJoin     = "join"
 )
 
-// Waiting is something that the subject can decide.
+// Waiting is an approval or join request that awaits the subject's decision.
 type Waiting struct {
 	Kind, ID string
-	What     string    // the act and its resource, or the name of the node
-	Due      time.Time // when it is too late
+	What     string    // the operation and resource, or the node name
+	Due      time.Time // when the request expires
 }
 
-// Waiting returns what waits for the subject, by deadline.
+// Waiting returns the requests that await the subject's decision, sorted by expiry.
 func (e *Engine) Waiting(ctx context.Context, c *usecase.Call) ([]Waiting, error) {
 	r := c.Begin(rbac.ReadOverview)
 	err := e.base.AuthorizeKeyless(ctx, c, rbac.ReadOverview)
@@ -41,7 +41,7 @@ func (e *Engine) Waiting(ctx context.Context, c *usecase.Call) ([]Waiting, error
 func pendingDecisions(s *rbac.Subject, view usecase.View, now int64) (list []Waiting) {
 	tenant := view.Tenant(s.Tenant)
 	user := tenant.User(s.ID)
-	if user == nil { // an application decides nothing
+	if user == nil { // applications cannot approve requests
 		return nil
 	}
 	if rbac.UserMay(user.Roles, rbac.DecideApproval) {

@@ -19,29 +19,29 @@ import (
 )
 
 const (
-	// maxTasksPerRound bounds the tasks of one round; the next round does the rest.
+	// maxTasksPerRound bounds the number of tasks in one round. The rest run in later rounds.
 	maxTasksPerRound = 100
-	// taskRetryDelay is the pause after a failed task, so that it neither fills the audit log nor delays others.
+	// taskRetryDelay is the backoff after a failed task, so that it neither fills the audit log nor delays other tasks.
 	taskRetryDelay = 10 * time.Minute
 	dayMillis      = int64(24 * time.Hour / time.Millisecond)
 )
 
-// taskState is what periodic tasks remember between rounds.
+// taskState is the state that periodic tasks keep between rounds.
 type taskState struct {
-	mu      sync.Mutex // held during one
+	mu      sync.Mutex // held for the duration of a round
 	retryAt map[string]time.Time
-	// droppedLegacy are the numbers of destroyed master keys that this node's token has no object of any more.
+	// droppedLegacy is the set of destroyed legacy master keys already deleted from this node's HSM.
 	droppedLegacy map[uint32]bool
-	// lastResealFailure is the last stored key that could not be sealed anew: the next round begins after it.
+	// lastResealFailure is the last stored key that failed to re-encrypt. The next round starts after it.
 	lastResealFailure storedKeyID
 }
 
-// RunDuties does one round of what happens by itself: it rotates contexts and keys that are old enough or were used enough,
-// destroys the key versions that are due, deletes the tenants that are, and seals stored keys under a new master key. Only the node that leads does that; every node
-// then sees to backups (fleet.RunBackupSchedule) and removes what was destroyed from its own disk.
+// RunDuties runs one round of periodic tasks. The leader rotates keys that are due by age or usage, destroys key
+// versions and deletes tenants whose waiting period is over, and re-encrypts stored keys under a new master key. Every
+// node then runs the backup schedule and erases destroyed keys from its own disk.
 //
-// Each act names what it found (the version it replaces, the time that has come), and the ledger refuses it when somebody else
-// was first: two nodes that take themselves for the leader do nothing twice. An act that fails does not stop the others.
+// Each command specifies the state it expects, so if two nodes both believe that they are the leader, the second
+// command is rejected. A failed task does not stop the others.
 func (e *Engine) RunDuties(ctx context.Context) error {
 	e.tasks.mu.Lock()
 	defer e.tasks.mu.Unlock()
@@ -73,11 +73,11 @@ type taskRound struct {
 	engine    *Engine
 	now       time.Time
 	clock     clock.Reading
-	remaining int // tasks
+	remaining int // tasks left in this round
 	errs      []error
 }
 
-// pruneRetries forgets tasks whose pause is long over: some will never be tried again.
+// pruneRetries discards long-expired backoff entries, since some tasks are never retried.
 func (r *taskRound) pruneRetries() {
 	rest := r.engine.tasks.retryAt
 	for what, until := range rest {
@@ -98,7 +98,7 @@ func (r *taskRound) run(what string, act func() error) {
 	case fault.Unknown, fault.Conflict, fault.NotFound:
 		delete(rest, what)
 	case fault.NotLeader:
-		r.remaining = 0 // the rest is for the node that leads by now
+		r.remaining = 0 // leave the rest to the new leader
 	default:
 		rest[what] = r.now.Add(taskRetryDelay)
 		r.errs = append(r.errs, fmt.Errorf("%s: %w", what, err))
@@ -132,9 +132,9 @@ func (e *Engine) shred(ctx context.Context, v *keys.Version, now int64) error {
 	return err
 }
 
-// rotateDue rotates the contexts and keys of a tenant that are due. Disabled ones are rotated only with their master
-// key, so that they are safe when they are enabled again. A suspended version is rotated only after it is resumed,
-// because a new version would end the suspension.
+// rotateDue rotates a tenant's contexts and named keys that are due. Disabled ones are rotated only after a master key
+// rotation, so that they are safe to enable again. A suspended version is rotated only after it is resumed, because a
+// new version would defeat the suspension.
 func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 	e, tenantID := r.engine, t.ID
 	tenant := e.store.View().Tenant(tenantID)
@@ -165,16 +165,16 @@ func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 	}
 }
 
-// dueByAge reports whether a version has been active for so many days; 0 means never. A version dated in the future has
-// an unknown age and counts as old.
+// dueByAge reports whether a version is at least days old; 0 days disables the check. A version dated in the future has
+// an unknown age and is treated as due.
 func (r *taskRound) dueByAge(active *keys.Version, days uint16) bool {
 	return days > 0 && active != nil && active.Allows(keys.Protect, false) &&
 		(r.now.UnixMilli()-active.CreatedAt >= int64(days)*dayMillis || r.clock.Future(time.UnixMilli(active.CreatedAt)))
 }
 
-// replacedMasterKeys returns what reports whether a version of a tenant protects under a master key that was replaced together with the keys. A
-// new one of the cluster replaces those of the cluster, one of the tenant every earlier one. A version that was imported stays: others use it
-// too.
+// replacedMasterKeys returns a predicate that reports whether an active version must be rotated because its master key
+// was rotated with RotateKeys set. A new cluster master key supersedes earlier cluster master keys; a new tenant master
+// key supersedes all earlier ones. Imported versions are exempt, because other systems use the same key.
 func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active *keys.Version) bool {
 	list, current := view.MasterKeys(), view.Generation(tenant)
 	return func(active *keys.Version) bool {
@@ -192,14 +192,14 @@ func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active
 	}
 }
 
-// createdUnder returns the generation of the master key that a version was created under. Resealing a stored key does
-// not change that: whoever had the earlier master key may still have the key itself.
+// createdUnder returns the master key generation under which a version was created. Re-encrypting a stored key does not
+// change it, because an attacker who had the earlier master key may still have the key itself.
 func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) uint32 {
 	if len(v.Sealed) == 0 {
 		return v.MasterKey()
 	}
-	// A key resealed before cluster protocol version 4 has no Origin, so the creation time counts too. An activation
-	// dated in the future is no evidence: it would make every new version look older.
+	// A key resealed before cluster protocol version 4 has no Origin, so also infer the generation from the creation
+	// time. Ignore activation times in the future, which would make every new version look older.
 	byTime, own := uint32(1), false
 	for _, m := range masters {
 		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)
@@ -210,8 +210,8 @@ func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) ui
 	return min(byTime, cmp.Or(v.Origin, v.MasterKey()))
 }
 
-// dueByCount reports whether a version has protected about so many messages; 0 means never. The counts of other nodes
-// lag behind.
+// dueByCount reports whether a version has protected at least after messages; 0 disables the check. The count is
+// approximate, because other nodes report with a delay.
 func (e *Engine) dueByCount(tenant usecase.TenantView, active *keys.Version, after uint64) bool {
 	if after == 0 || active == nil || !active.Allows(keys.Protect, false) {
 		return false

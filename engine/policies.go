@@ -18,15 +18,15 @@ import (
 type PolicySpec struct {
 	Name        string
 	Description string
-	Expression  string // CEL: package rules
+	Expression  string // a CEL expression; see package rules
 	Message     string
 	Enforcement directory.Enforcement
 	Contexts    []string // empty means all
-	Operations  []string // actions that use keys, protect or process; empty means all
+	Operations  []string // key actions, "protect" or "process"; empty means all
 	Disabled    bool
 }
 
-// PolicyInfo is a policy after a change, with warnings for its author.
+// PolicyInfo is a created or updated policy, with warnings for its author.
 type PolicyInfo struct {
 	Record   *directory.Policy
 	Warnings []string
@@ -34,7 +34,7 @@ type PolicyInfo struct {
 
 var errNoPolicy = fault.New(fault.NotFound, "engine.policy", "there is no such policy")
 
-// DefaultPolicies are policies that a tenant may begin with: those of package rules.
+// DefaultPolicies returns the suggested policies for a new tenant, from package rules.
 func DefaultPolicies() []PolicySpec {
 	var list []PolicySpec
 	for _, d := range rules.Defaults() {
@@ -46,7 +46,8 @@ func DefaultPolicies() []PolicySpec {
 	return list
 }
 
-// DefaultPolicies lists them for a subject that may list policies. They have no effect until created.
+// DefaultPolicies returns the suggested policies to a subject that may list policies. They have no effect until they
+// are created.
 func (e *Engine) DefaultPolicies(_ context.Context, c *usecase.Call) ([]PolicySpec, error) {
 	r := c.Begin(rbac.ListPolicies)
 	r.Resource = "defaults"
@@ -57,7 +58,7 @@ func (e *Engine) DefaultPolicies(_ context.Context, c *usecase.Call) ([]PolicySp
 	return DefaultPolicies(), nil
 }
 
-// Policies lists the policies of the subject's tenant, in order of name.
+// Policies lists the policies of the subject's tenant, sorted by name.
 func (e *Engine) Policies(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Policy], error) {
 	return usecase.ListRecords(e.base, c, rbac.ListPolicies, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Policy] {
 		return usecase.ListOf(tenant.PoliciesIn(part), func(p *directory.Policy) string { return p.Name })
@@ -74,8 +75,8 @@ func (e *Engine) Policy(_ context.Context, c *usecase.Call, name string) (*direc
 	})
 }
 
-// CreatePolicy makes a policy of the caller's tenant. Unless it is disabled every operation that begins after this returns
-// must meet it.
+// CreatePolicy creates a policy in the caller's tenant. Unless it is disabled, the policy applies to every operation
+// that starts after CreatePolicy returns.
 func (e *Engine) CreatePolicy(ctx context.Context, c *usecase.Call, spec PolicySpec) (PolicyInfo, error) {
 	var info PolicyInfo
 	err := e.base.ChangeResource(ctx, c, rbac.CreatePolicy, spec.Name, func() (command.Command, error) {
@@ -114,7 +115,7 @@ func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 	return info, nil
 }
 
-// relaxationWarnings lists where a policy is more lenient than before.
+// relaxationWarnings returns a warning for each way in which an update weakens a policy's enforcement.
 func relaxationWarnings(before, now *directory.Policy) []string {
 	var list []string
 	if strictness(now.Enforcement) < strictness(before.Enforcement) {
@@ -126,7 +127,7 @@ func relaxationWarnings(before, now *directory.Policy) []string {
 	return list
 }
 
-// DeletePolicy deletes a policy.
+// DeletePolicy deletes a policy from the caller's tenant.
 func (e *Engine) DeletePolicy(ctx context.Context, c *usecase.Call, name string) error {
 	return e.base.ChangeResource(ctx, c, rbac.DeletePolicy, name, func() (command.Command, error) {
 		if e.store.View().Tenant(c.Subject.Tenant).Policy(name) == nil {
@@ -164,7 +165,7 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 	if err := compileRule(spec.Expression); err != nil {
 		return nil, err
 	}
-	// Streams return the message in a header.
+	// Streams return the message in an HTTP header.
 	if !isPrintableLine(spec.Message) {
 		return nil, fault.BadField("message", "is not one line of text")
 	}
@@ -185,8 +186,8 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 	return p, e.checkDynamicLimit(tenant, p)
 }
 
-// maxDynamicPolicies is how many policies of a tenant may ask for the size or the time: these are recomputed in each
-// call, and cost processor time that all tenants share.
+// maxDynamicPolicies is the maximum number of enabled policies per tenant that depend on data size or time. They are
+// evaluated on every call, using CPU time that all tenants share.
 const maxDynamicPolicies = 16
 
 func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Policy) error {
@@ -206,7 +207,7 @@ func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Polic
 	return nil
 }
 
-// PolicyOperations returns the actions that policies decide on.
+// PolicyOperations returns the actions to which policies can apply.
 func PolicyOperations() []string {
 	var list []string
 	for _, a := range rbac.KeyActions() {
@@ -215,7 +216,7 @@ func PolicyOperations() []string {
 	return list
 }
 
-// compileRule compiles a rule, and returns the position of an error in it.
+// compileRule validates a policy expression and reports a compile error against the expression field.
 func compileRule(text string) error {
 	_, err := rules.Compile(text)
 	var f *fault.Error

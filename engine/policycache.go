@@ -15,27 +15,28 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Bounds of the caches: compiled rules by their text, and the policies of all tenants together.
+// Cache sizes for compiled expressions and for policies across all tenants.
 const (
 	maxCompiledRules  = 10_000
 	maxCachedPolicies = 20_000
 )
 
-// compiledPolicy is a policy in force, with its rule.
+// compiledPolicy is an enabled policy with its compiled rule.
 type compiledPolicy struct {
 	*directory.Policy
 
 	rule *rules.Rule
-	// compileErr is the compiler's error: a newer version may have accepted a rule that this node does not know.
+	// compileErr is set if the rule does not compile on this node, which can happen if a newer release accepted it.
 	compileErr error
-	// operations are the names under which the rule is evaluated; nil means that of the input. See scoped.
+	// operations lists the values of the "operation" variable for which the rule is evaluated. If it is nil, the
+	// input's value is used. See scoped.
 	operations []string
 }
 
 // dynamic reports whether the rule depends on the size or time of a call.
 func (s *compiledPolicy) dynamic() bool { return s.rule != nil && s.rule.Dynamic() }
 
-// evaluate reports whether an operation meets the policy. An operation for which the rule fails does not meet it.
+// evaluate reports whether an operation satisfies the policy. An evaluation error counts as a violation.
 func (s *compiledPolicy) evaluate(in *rules.Input) (bool, error) {
 	if s.compileErr != nil {
 		return false, s.compileErr
@@ -52,7 +53,7 @@ func (s *compiledPolicy) evaluate(in *rules.Input) (bool, error) {
 	return true, nil
 }
 
-// message is the text for the caller when the policy is not met.
+// message returns the text shown to the caller when the policy is violated.
 func (s *compiledPolicy) message() string {
 	if s.Message == "" {
 		return "policy " + s.Name
@@ -60,7 +61,7 @@ func (s *compiledPolicy) message() string {
 	return "policy " + s.Name + ": " + s.Message
 }
 
-// strictness orders enforcements, the most lenient first.
+// strictness ranks enforcement levels, with the most lenient lowest.
 func strictness(e directory.Enforcement) int {
 	switch e {
 	case directory.EnforceNone:
@@ -72,20 +73,20 @@ func strictness(e directory.Enforcement) int {
 	}
 }
 
-// tenantPolicies holds a tenant's policies in force, strictest first. It is at least as new as its epoch.
+// tenantPolicies holds a tenant's enabled policies, strictest first. They are at least as recent as epoch.
 type tenantPolicies struct {
 	mu      sync.Mutex
 	epoch   uint64
 	loaded  bool
-	records []*directory.Policy // as they were read, also those that are disabled
+	records []*directory.Policy // all records read, including disabled ones
 	enabled []*compiledPolicy
 }
 
-// policyCache keeps the policies of tenants, and compiled rules by their text, so that a rule is compiled once however
-// often other records change.
+// policyCache caches each tenant's policies, and compiled rules by expression, so that unrelated writes do not cause
+// recompilation.
 type policyCache struct {
 	tenants *otter.Cache[string, *tenantPolicies]
-	rules   *otter.Cache[string, *compiledPolicy] // only rule and compileErr
+	rules   *otter.Cache[string, *compiledPolicy] // only rule and compileErr are set
 }
 
 func newPolicyCache() (*policyCache, error) {
@@ -107,8 +108,7 @@ func newPolicyCache() (*policyCache, error) {
 	return &policyCache{tenants: cache, rules: compiled}, nil
 }
 
-// forTenant returns a tenant's policies in force, at least as new as the epoch, which must be read before the tenant's
-// view.
+// forTenant returns a tenant's enabled policies as of epoch or later. The caller must read epoch before the tenant view.
 func (b *policyCache) forTenant(id string, tenant usecase.TenantView, epoch uint64) []*compiledPolicy {
 	policies, ok := b.tenants.GetIfPresent(id)
 	if !ok {
@@ -141,7 +141,7 @@ func (b *policyCache) compileEnabled(records []*directory.Policy) []*compiledPol
 	return enabled
 }
 
-// compilePolicy compiles a policy's rule, or takes it from the cache.
+// compilePolicy compiles a policy's rule, using the cache if possible.
 func (b *policyCache) compilePolicy(p *directory.Policy) *compiledPolicy {
 	found, ok := b.rules.GetIfPresent(p.Expression)
 	if !ok {
@@ -152,7 +152,7 @@ func (b *policyCache) compilePolicy(p *directory.Policy) *compiledPolicy {
 	return &compiledPolicy{Policy: p, rule: found.rule, compileErr: found.compileErr}
 }
 
-// The words for classes of use, as rules and scopes of policies write them.
+// Names of the key usage classes in policy expressions and scopes.
 const (
 	classProtect = "protect"
 	classProcess = "process"
@@ -165,14 +165,14 @@ func className(c keys.Class) string {
 	return classProtect
 }
 
-// operationName is what a rule reads of an action: its last word.
+// operationName returns the value of the "operation" variable for an action, which is the part after the last dot.
 func operationName(a rbac.Action) string {
 	return string(a)[strings.LastIndexByte(string(a), '.')+1:]
 }
 
 const causePolicy fault.Cause = "policy"
 
-// policyDenialError is the error for an operation that does not meet an enforced policy.
+// policyDenialError returns the error for an operation that violates an enforced policy.
 func policyDenialError(s *compiledPolicy) error {
 	return fault.Wrap(fault.Forbidden, "engine.policy", s.message(), causePolicy)
 }

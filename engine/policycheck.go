@@ -15,29 +15,29 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// policySet holds the policies that apply to a plan's operation in one class, with the input that is the same for every
-// call. The verdict of the static ones is computed once for each algorithm.
+// policySet holds the policies that apply to a plan's action in one usage class, with the input common to all calls.
+// Static policies are evaluated once per algorithm.
 type policySet struct {
 	static, dynamic []*compiledPolicy
-	input           rules.Input // but the algorithm, size and time
+	input           rules.Input // without algorithm, size and time
 	verdicts        atomic.Pointer[[]*staticVerdict]
 }
 
 // staticVerdict is the result of the static policies for an algorithm.
 type staticVerdict struct {
 	algorithm algs.Name
-	input     rules.Input // with the algorithm
+	input     rules.Input // including the algorithm
 	policyResult
 }
 
-// policyResult is the result of checking policies.
+// policyResult accumulates the results of several policies.
 type policyResult struct {
 	denial   error
 	warnings []string
-	unmet    []string // names, for the auditor
+	unmet    []string // names of violated policies, for the audit record
 }
 
-// add checks one policy and adds its result.
+// add evaluates one policy and records its result.
 func (f *policyResult) add(s *compiledPolicy, in *rules.Input) (met bool, err error) {
 	met, err = s.evaluate(in)
 	if met && err == nil {
@@ -47,7 +47,7 @@ func (f *policyResult) add(s *compiledPolicy, in *rules.Input) (met bool, err er
 	return false, err
 }
 
-// addUnmet adds a policy that is not met.
+// addUnmet records a policy violation according to its enforcement level.
 func (f *policyResult) addUnmet(s *compiledPolicy) {
 	f.unmet = append(f.unmet, s.Name)
 	switch s.Enforcement {
@@ -61,7 +61,7 @@ func (f *policyResult) addUnmet(s *compiledPolicy) {
 	}
 }
 
-// recordUnmet adds the names of unmet policies to the audit record, each once.
+// recordUnmet adds the names of violated policies to the audit record, without duplicates.
 func (f *policyResult) recordUnmet(r *audit.Record) {
 	for _, name := range f.unmet {
 		if !slices.Contains(strings.Split(r.Policies, ","), name) {
@@ -77,7 +77,7 @@ func (e *Engine) attachPolicies(p *plan, app *directory.Application, action rbac
 		return
 	}
 	switch action {
-	case rbac.Rewrap, rbac.RewrapBatch: // they decrypt and encrypt again
+	case rbac.Rewrap, rbac.RewrapBatch: // a rewrap both decrypts and encrypts
 		p.processPolicies = newPolicySet(policies, p.context, app, action, keys.Process)
 		p.protectPolicies = newPolicySet(policies, p.context, app, action, keys.Protect)
 	default:
@@ -111,7 +111,7 @@ func newPolicySet(
 	return c
 }
 
-// ruleInput is the rules' input for an action in a context. app may be nil.
+// ruleInput returns the policy input for an action in a context. app may be nil.
 func ruleInput(context *directory.Context, app *directory.Application, action rbac.Action, class keys.Class) rules.Input {
 	in := rules.Input{
 		Context: ruleContext(context), Identity: rules.Identity{Type: rbac.KindApplication.String()},
@@ -123,7 +123,7 @@ func ruleInput(context *directory.Context, app *directory.Application, action rb
 	return in
 }
 
-// ruleContext is the rules' input for a context. Without layers nothing is known about its data.
+// ruleContext returns the policy input that describes a context. Without classification layers, only the name is set.
 func ruleContext(c *directory.Context) rules.Context {
 	out := rules.Context{Name: c.Name}
 	l := c.Layers
@@ -153,9 +153,9 @@ func (c *policySet) verdictFor(row algs.Row) *staticVerdict {
 	v := &staticVerdict{algorithm: row.Name, input: c.input}
 	v.input.Algorithm = rules.AlgorithmOf(row)
 	for _, s := range c.static {
-		_, _ = v.add(s, &v.input) // the result holds what it says
+		_, _ = v.add(s, &v.input) // the outcome is recorded in v
 	}
-	// If two calls store a verdict at once, one is lost and computed again later.
+	// If two calls store a verdict concurrently, one is lost and recomputed later.
 	next := []*staticVerdict{v}
 	if kept != nil {
 		next = append(slices.Clip(*kept), v)
@@ -164,14 +164,14 @@ func (c *policySet) verdictFor(row algs.Row) *staticVerdict {
 	return v
 }
 
-// sizeUnknown is the size of a stream that has just begun. Policies that depend on the call are then checked at its end.
+// sizeUnknown is the size of a stream of unknown length. Dynamic policies are then evaluated at the end of the stream.
 const sizeUnknown = -1
 
-// sizeClientSide is the size of messages that do not pass the node. They meet no policy that depends on the call.
+// sizeClientSide is the size of messages processed by the client with a message key. They violate every dynamic policy.
 const sizeClientSide = -2
 
-// checkPolicies checks an operation with an algorithm, on so many bytes, against the policies of its plan, and returns their
-// warnings. The names of unmet policies go into the audit record. A refusal is fault.Forbidden.
+// checkPolicies evaluates the plan's policies for an algorithm and data size, and returns their warnings. It adds the
+// names of violated policies to the audit record. A denial is fault.Forbidden.
 func (e *Engine) checkPolicies(p *plan, class keys.Class, row algs.Row, size int, r *audit.Record) (warnings []string, err error) {
 	c := p.protectPolicies
 	if class == keys.Process {
@@ -192,12 +192,12 @@ func (e *Engine) checkPolicies(p *plan, class keys.Class, row algs.Row, size int
 		if size == sizeClientSide {
 			now.addUnmet(s)
 		} else {
-			_, _ = now.add(s, &in) // the result holds what it says
+			_, _ = now.add(s, &in) // the outcome is recorded in now
 		}
 	}
 	now.recordUnmet(r)
 	return append(slices.Clip(v.warnings), now.warnings...), now.denial
 }
 
-// isPolicyDenial reports whether an error is the refusal of a policy.
+// isPolicyDenial reports whether err was caused by an enforced policy.
 func isPolicyDenial(err error) bool { return fault.CauseOf(err) == causePolicy }

@@ -15,48 +15,49 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxReplayRows is how many kinds of unmet calls end an answer.
+// maxReplayRows is the maximum number of UnmetCalls groups in one response.
 const maxReplayRows = 1000
 
-// PolicyReplay is a policy that is not saved, and from when to when it is tried on the calls that the audit logs have.
+// PolicyReplay describes a proposed policy and the time range of audited calls to test it against.
 type PolicyReplay struct {
-	Name       string // of the saved policy whose place it would take; may be empty
+	Name       string // the saved policy that it would replace, if any
 	Expression string
 	Contexts   []string // empty means all, as in a policy
 	Operations []string
 	From, To   time.Time
-	After      string // Next of an answer
+	After      string // Next from the previous response
 }
 
-// UnmetCalls are calls of one kind that succeeded and do not meet the policy.
+// UnmetCalls groups the successful calls, by one subject with one action and context, that would violate the policy.
 type UnmetCalls struct {
-	Subject, Name   string // Name is empty when the application is gone
+	Subject, Name   string // Name is empty if the application was deleted
 	Action, Context string
-	Error           string // why the rule has no answer for one of them, which counts as not met; empty when it has
+	Error           string // evaluation error for one of the calls, if any
 	Calls           int
 	First, Last     time.Time
 }
 
-// MissingInput is what the policy reads of calls that cannot be judged, since nothing has it any more.
+// MissingInput counts the calls that could not be evaluated because a policy input is no longer available.
 type MissingInput struct {
 	Input string
 	Calls int
 }
 
-// ReplayedPolicy is what a policy would have made of past calls.
+// ReplayedPolicy reports how a policy would have affected past calls.
 type ReplayedPolicy struct {
-	Judged   int          // calls that it is about and that could be judged
-	Unmet    []UnmetCalls // those that occur most come first
-	Already  int          // calls that do not meet it either, but that saved policies refuse by now
+	Judged   int          // calls in the policy's scope that could be evaluated
+	Unmet    []UnmetCalls // most frequent first
+	Already  int          // violating calls that saved policies now deny anyway
 	Unjudged int
-	Lacking  []MissingInput // a call can lack several
-	Reached  time.Time      // back to which all calls were looked at; zero when that is the whole time
-	Next     string         // where it goes on; empty at the end
+	Lacking  []MissingInput // a call can lack several inputs
+	Reached  time.Time      // oldest time covered; zero if the whole range was covered
+	Next     string         // pagination cursor; empty on the last page
 	Missing  []auditquery.NodeResult
 }
 
-// ReplayPolicy tries a policy on calls that succeeded, the newest first, by the same rules and inputs as the operations themselves, as if it
-// were enforced. What the audit log does not tell of them, such as the team of an application, is taken as it is today.
+// ReplayPolicy evaluates a proposed policy against past successful calls, newest first, as if it had been enforced. It
+// uses the same evaluation code as live operations. Inputs that the audit log lacks, such as an application's team,
+// take their current values.
 func (e *Engine) ReplayPolicy(ctx context.Context, c *usecase.Call, in *PolicyReplay) (*ReplayedPolicy, error) {
 	r := c.Begin(rbac.ReplayPolicy)
 	r.Resource = in.Expression
@@ -80,7 +81,7 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 	if err != nil {
 		return nil, err
 	}
-	p.Status = directory.Enabled // it is judged by, not counted among those in force
+	p.Status = directory.Enabled // enabled only now, so that it does not count toward maxDynamicPolicies
 	rule, err := rules.CompilePartial(in.Expression)
 	if err != nil {
 		return nil, err
@@ -93,7 +94,7 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 		}
 	}
 	q := audit.Query{From: in.From, To: in.To, Actions: PolicyOperations(), Result: audit.Success.String()}
-	if len(in.Contexts) == 1 { // by which a log has an index
+	if len(in.Contexts) == 1 { // the audit log is indexed by context
 		q.Context = in.Contexts[0]
 	}
 	walked, err := e.WalkAudit(ctx, c, q, in.After, func(r *audit.Entry) bool {
@@ -110,7 +111,7 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 type policyReplayer struct {
 	policy  *directory.Policy
 	rule    *rules.Partial
-	saved   []*compiledPolicy // others that are enforced
+	saved   []*compiledPolicy // the other enforced policies
 	decoder *useDecoder
 
 	evaluated, alreadyDenied, undecided int
@@ -118,21 +119,20 @@ type policyReplayer struct {
 	missing                             map[string]int
 }
 
-// replayVerdict is what the policy would have made of a call or an item of a batch. That of a batch is the last in this
-// order.
+// replayVerdict is the policy's verdict on a call or batch item. A batch takes the highest verdict of its items.
 type replayVerdict int
 
 const (
 	verdictNotApplicable replayVerdict = iota
 	verdictMet
-	verdictAlreadyDenied // by a saved policy, whatever this one says
+	verdictAlreadyDenied // denied by a saved policy, regardless of this one
 	verdictUndecided
 	verdictNewlyDenied
 )
 
-// evaluate counts a call.
+// evaluate adds the verdict on one audited call to the totals.
 func (p *policyReplayer) evaluate(r *audit.Entry) {
-	at, _ := time.Parse(time.RFC3339Nano, r.Time) // the log wrote it
+	at, _ := time.Parse(time.RFC3339Nano, r.Time) // the audit log writes valid timestamps
 	verdict, missingInputs, cause := verdictNotApplicable, map[string]bool{}, ""
 	for _, uses := range p.decoder.usesOf(r) {
 		one, err := p.evaluateUses(uses, at, missingInputs)
@@ -158,8 +158,8 @@ func (p *policyReplayer) evaluate(r *audit.Entry) {
 	p.evaluated++
 }
 
-// evaluateUses evaluates what is refused together, and adds what it lacks for that. The error says why the rule has no
-// answer.
+// evaluateUses evaluates key uses that are allowed or denied as a unit, and adds unavailable inputs to missingInputs.
+// err is the rule's evaluation error, if any.
 func (p *policyReplayer) evaluateUses(
 	uses []loggedUse, at time.Time, missingInputs map[string]bool,
 ) (verdict replayVerdict, err error) {
@@ -184,7 +184,7 @@ func (p *policyReplayer) evaluateUses(
 	return verdict, err
 }
 
-// addUnmet adds a call that does not meet the policy.
+// addUnmet counts a call that violates the policy.
 func (p *policyReplayer) addUnmet(r *audit.Entry, at time.Time, cause string) {
 	kind := [3]string{r.Subject, r.Action, r.Context}
 	u := p.unmet[kind]
@@ -197,7 +197,7 @@ func (p *policyReplayer) addUnmet(r *audit.Entry, at time.Time, cause string) {
 	}
 	u.Calls++
 	u.Error = cmp.Or(u.Error, cause)
-	if at.Before(u.First) { // they come the newest first, but clocks can be set
+	if at.Before(u.First) { // clock adjustments can break the newest-first order
 		u.First = at
 	}
 	if at.After(u.Last) {
@@ -205,7 +205,7 @@ func (p *policyReplayer) addUnmet(r *audit.Entry, at time.Time, cause string) {
 	}
 }
 
-// report sorts what was counted into an answer.
+// report builds the response from the totals.
 func (p *policyReplayer) report(walked *auditquery.SearchResult) *ReplayedPolicy {
 	out := &ReplayedPolicy{
 		Judged: p.evaluated, Already: p.alreadyDenied, Unjudged: p.undecided, Reached: walked.Reached,

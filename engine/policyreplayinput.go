@@ -14,19 +14,20 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// loggedUse is a use of a key on which policies decided in a call of the audit log.
+// loggedUse is a key use reconstructed from an audit record, for policy evaluation.
 type loggedUse struct {
 	*loggedInput
 
 	action     rbac.Action
 	class      keys.Class
-	algorithms []algs.Row // the one that it had, or those of which it had one
-	size       int64      // of the data; sizeUnknown, or sizeClientSide
+	algorithms []algs.Row // the algorithm used, or the candidates if it is unknown
+	size       int64      // data size, sizeUnknown or sizeClientSide
 }
 
-// loggedInput is what a rule sees of all calls of a kind, and the names of what nothing has any more.
+// loggedInput is the policy input shared by calls with the same loggedUseKey. unknown lists the inputs that are no
+// longer available.
 type loggedInput struct {
-	rules.Input // but the algorithm, size and time
+	rules.Input // without algorithm, size and time
 
 	unknown []string
 }
@@ -38,24 +39,24 @@ type loggedUseKey struct {
 	class            keys.Class
 }
 
-// useDecoder reads the calls of a tenant from their audit records. Contexts and applications are taken as they are now.
+// useDecoder reconstructs a tenant's key uses from audit records, using the current state of contexts and applications.
 type useDecoder struct {
 	tenant              usecase.TenantView
 	inputs              map[loggedUseKey]*loggedInput
-	algorithmsByVersion map[string][]algs.Row // by key version
+	algorithmsByVersion map[string][]algs.Row // by key version ID
 }
 
 func newUseDecoder(tenant usecase.TenantView) *useDecoder {
 	return &useDecoder{tenant, map[loggedUseKey]*loggedInput{}, map[string][]algs.Row{}}
 }
 
-// usesOf returns the uses of a call that succeeded, as far as its record tells, in lists of what is refused together: each item of a batch is
-// refused alone.
+// usesOf returns the key uses of a successful call, grouped into units that are allowed or denied together. Each batch
+// item is its own unit.
 func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
 	action := rbac.Action(r.Action)
 	class, algorithms := rbac.ClassOf(action), algorithmsNamed(r.Algorithm)
 	switch action {
-	case rbac.DataKey, rbac.DataKeyWrapped: // the record has no size of the key
+	case rbac.DataKey, rbac.DataKeyWrapped: // the record omits the key size
 		return [][]loggedUse{{p.use(r, action, class, algorithms, sizeUnknown)}}
 	case rbac.MessageKey, rbac.OpenMessageKey:
 		var uses []loggedUse
@@ -70,7 +71,7 @@ func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
 			return p.usesOfItems(r, action)
 		}
 		size := r.In
-		if action == rbac.DecryptStream && size == 0 { // older programs left it out where the caller had not said it
+		if action == rbac.DecryptStream && size == 0 { // older releases omitted the size if the caller did not declare it
 			size = sizeUnknown
 		}
 		return [][]loggedUse{{p.use(r, action, class, algorithms, size)}}
@@ -83,7 +84,7 @@ func (p *useDecoder) usesOfItems(r *audit.Entry, action rbac.Action) (all [][]lo
 		size, keyID, ok := parseBatchItem(r, item)
 		switch {
 		case !ok:
-		case action == rbac.RewrapBatch: // its record has the new key versions alone
+		case action == rbac.RewrapBatch: // the record lists only the new key versions
 			all = append(all, p.usesOfRewrap(r, action, "", size))
 		case r.Algorithm == "":
 			all = append(all, []loggedUse{p.use(r, action, rbac.ClassOf(action), p.candidateAlgorithms(keyID), size)})
@@ -94,7 +95,7 @@ func (p *useDecoder) usesOfItems(r *audit.Entry, action rbac.Action) (all [][]lo
 	return all
 }
 
-// usesOfRewrap returns both halves. The record has no size of the plaintext.
+// usesOfRewrap returns the decryption and the encryption of a rewrap. The record omits the plaintext size.
 func (p *useDecoder) usesOfRewrap(r *audit.Entry, action rbac.Action, previousKeyID string, size int64) []loggedUse {
 	return []loggedUse{
 		p.use(r, action, keys.Process, p.candidateAlgorithms(previousKeyID), size),
@@ -108,8 +109,7 @@ func (p *useDecoder) use(
 	return loggedUse{p.input(loggedUseKey{r.Subject, r.Context, action, class}), action, class, algorithms, size}
 }
 
-// parseBatchItem reads an item of a batch, as the package audit says that they are written; ok is false for one that
-// failed.
+// parseBatchItem parses a batch item in the format of package audit. ok is false if the item failed.
 func parseBatchItem(r *audit.Entry, item []any) (size int64, keyID string, ok bool) {
 	if len(item) == 0 || len(item) > 2 && item[2] != "" {
 		return 0, "", false
@@ -122,7 +122,7 @@ func parseBatchItem(r *audit.Entry, item []any) (size int64, keyID string, ok bo
 	return int64(n), keyID, ok
 }
 
-// algorithmsNamed returns the algorithm of a name, or all when this program does not know it.
+// algorithmsNamed returns the named algorithm, or all algorithms if the name is unknown.
 func algorithmsNamed(name string) []algs.Row {
 	if row, ok := algs.Lookup(algs.Name(name)); ok {
 		return []algs.Row{row}
@@ -130,8 +130,8 @@ func algorithmsNamed(name string) []algs.Row {
 	return algs.Rows()
 }
 
-// candidateAlgorithms returns those that a frame can have had which a key version opened, since records do not say.
-// Nothing is known of the frames of other keys, such as those of an imported deployment.
+// candidateAlgorithms returns the algorithms that a frame decrypted by a key version could have used, since the audit
+// record omits it. For unknown keys, such as legacy keys, it returns every AEAD and hybrid algorithm.
 func (p *useDecoder) candidateAlgorithms(keyID string) []algs.Row {
 	rows, known := p.algorithmsByVersion[keyID]
 	if known {
@@ -147,8 +147,8 @@ func (p *useDecoder) candidateAlgorithms(keyID string) []algs.Row {
 	return rows
 }
 
-// encryptedWith reports whether messages can have been encrypted with a version and this algorithm: its own, what FIPS mode takes instead, or
-// one that the context lets requests name.
+// encryptedWith reports whether v could have encrypted with an algorithm: its own, the FIPS replacement for it, or one
+// that the context lets requests choose.
 func (p *useDecoder) encryptedWith(v *keys.Version, row algs.Row) bool {
 	if !canDecrypt(v, &envelope.Frame{Format: 4, Algorithm: row.Name}) {
 		return false
@@ -194,7 +194,8 @@ func usesForPolicy(p *directory.Policy, uses []loggedUse) (seen []loggedUse) {
 	return seen
 }
 
-// evaluate returns the verdict of checkPolicies, or the names of what is not known and decides.
+// evaluate returns the verdict that checkPolicies would give, or the names of the unavailable inputs on which it
+// depends.
 func (u *loggedUse) evaluate(rule *rules.Partial, at time.Time) (pass bool, missingInputs []string, err error) {
 	if u.size == sizeClientSide && rule.Dynamic() {
 		return false, nil, nil
@@ -223,7 +224,7 @@ func (u *loggedUse) evaluate(rule *rules.Partial, at time.Time) (pass bool, miss
 	return pass, nil, err
 }
 
-// deniedBy reports whether one of these policies refuses the use for certain.
+// deniedBy reports whether one of the policies definitely denies the use.
 func (u *loggedUse) deniedBy(policies []*compiledPolicy, at time.Time) bool {
 	if len(u.algorithms) != 1 || len(u.unknown) > 0 {
 		return false

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// baseAction maps an action to the operation that it is another form of. Message keys are covered by messageKeyActions.
+// baseAction maps batch and stream actions to their single-message form. Message keys are covered by messageKeyActions.
 var baseAction = map[rbac.Action]rbac.Action{
 	rbac.EncryptBatch:  rbac.Encrypt,
 	rbac.EncryptStream: rbac.Encrypt,
@@ -17,7 +17,7 @@ var baseAction = map[rbac.Action]rbac.Action{
 	rbac.RewrapBatch:   rbac.Rewrap,
 }
 
-// dataKeyActions encrypt a key that the node generates. A rewrap is not listed anywhere here as an encryption or a
+// dataKeyActions encrypt a key that the node generates. A rewrap, by contrast, never counts as an encryption or a
 // decryption, because its caller neither supplies nor sees plaintext.
 var dataKeyActions = []rbac.Action{rbac.DataKey, rbac.DataKeyWrapped}
 

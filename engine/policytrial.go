@@ -17,32 +17,33 @@ import (
 type PolicyTrial struct {
 	Context     string
 	Operation   string // an action that uses a key
-	Application string // id; empty means none in particular, so that grants do not count
-	Algorithm   string // empty means what the operation would take with the context's own key
-	Expression  string // a rule that is not saved and counts as enforced; may be empty
+	Application string // application ID; if empty, grants are not checked
+	Algorithm   string // defaults to the algorithm used with the context key
+	Expression  string // optional unsaved rule, treated as enforced
 	Bytes       int
 }
 
-// PolicyDecision is the result of one policy. The error says why its rule could not be evaluated, which counts as not met.
+// PolicyDecision is the result of one policy. Error is set if its rule could not be evaluated, which counts as a
+// violation.
 type PolicyDecision struct {
 	Policy      string
 	Enforcement directory.Enforcement
 	Met         bool
 	Error       string
-	Message     string // what the caller would read; empty when it is met
+	Message     string // the message that the caller would see; empty if Met
 }
 
-// PolicyVerdict is the result of a trial.
+// PolicyVerdict is the result of TestPolicy.
 type PolicyVerdict struct {
 	Allowed bool
-	// Reason says what refuses the operation before any policy is asked; empty when nothing does.
+	// Reason is set if the operation would be denied before any policy is evaluated.
 	Reason    string
 	Decisions []PolicyDecision
 	Algorithm string
 	Warnings  []string
 }
 
-// trialPolicyName is what the rule of a trial is called. No policy can have the name.
+// trialPolicyName labels the unsaved rule of a trial. It is not a valid policy name.
 const trialPolicyName = "(expression)"
 
 // TestPolicy explains whether an operation would be allowed, with the same code as the operation itself. For a rewrap it
@@ -114,7 +115,7 @@ func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict
 	return out, nil
 }
 
-// evaluateEach asks every policy that concerns the operation.
+// evaluateEach evaluates every policy that applies to the operation and adds the decisions to out.
 func (e *Engine) evaluateEach(
 	out *PolicyVerdict, policies []*compiledPolicy, context *directory.Context, app *directory.Application,
 	action rbac.Action,
@@ -142,8 +143,7 @@ func (e *Engine) evaluateEach(
 	out.Warnings = mergeWarnings(out.Warnings, all.warnings)
 }
 
-// trialAlgorithm chooses the algorithm as the operation would. If it refuses the algorithm, the row is returned all the
-// same.
+// trialAlgorithm chooses the algorithm as the operation would. It returns the row even if the algorithm is denied.
 func (e *Engine) trialAlgorithm(
 	context *directory.Context, action rbac.Action, name string,
 ) (row algs.Row, warnings []string, denial *fault.Error, err error) {
@@ -178,7 +178,7 @@ func (e *Engine) trialAlgorithm(
 	return chosen.row, chosen.warnings, nil, nil
 }
 
-// usesContextKey reports whether an action works with a context's own key and not with a key object.
+// usesContextKey reports whether an action uses the context key rather than a named key.
 func usesContextKey(a rbac.Action) bool {
 	switch a {
 	case rbac.Encrypt, rbac.EncryptStream, rbac.EncryptBatch, rbac.Decrypt, rbac.DecryptStream, rbac.DecryptBatch,

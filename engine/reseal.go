@@ -17,21 +17,21 @@ import (
 )
 
 const (
-	// resealTimeout bounds how long one round seals keys anew; the next one goes on.
+	// resealTimeout bounds re-encryption in one round. The next round continues the work.
 	resealTimeout = 20 * time.Second
-	// resealBatchBytes is how much of them goes into one entry of the log.
+	// resealBatchBytes is the amount of re-encrypted key data per Raft log entry.
 	resealBatchBytes = 64 << 10
 )
 
-// resealDue seals the stored keys anew that are sealed under an earlier master key than their tenant's active one. Each entry of the log is a
-// step of its own, so a stop costs nothing, and keys are in use meanwhile.
+// resealDue re-encrypts stored keys that are still sealed under a master key older than their tenant's active one. Each
+// batch commits independently, so the work can be interrupted safely and the keys stay usable throughout.
 func (e *Engine) resealDue(ctx context.Context) error {
 	if len(e.store.View().MasterKeys()) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, resealTimeout)
 	defer cancel()
-	var batch []command.ResealedKey // of one generation
+	var batch []command.ResealedKey // all sealed under the same generation
 	bytes, active := 0, uint32(0)
 	commit := func() error {
 		if len(batch) == 0 {
@@ -84,10 +84,11 @@ func (e *Engine) resealDue(ctx context.Context) error {
 	return errors.Join(append(errs, commit())...)
 }
 
-// maxResealErrors ends a round in which the token does not do it, or keys are damaged. The next one goes on behind them.
+// maxResealErrors aborts a round if the HSM is failing or keys are corrupt. The next round starts after the last failed
+// key.
 const maxResealErrors = 10
 
-// storedKeyID names a stored key.
+// storedKeyID identifies a sealed key in the replicated state.
 type storedKeyID struct {
 	kind       command.SealedIn
 	tenant, id string
@@ -95,8 +96,7 @@ type storedKeyID struct {
 
 func storedKeyIDOf(k command.ResealedKey) storedKeyID { return storedKeyID{k.Of, k.Tenant, k.ID} }
 
-// startingAfter yields the keys behind one first, then the others up to it. If that one is not among them they come in
-// their order.
+// startingAfter yields list rotated to start after last. If last is not in the list, the order is unchanged.
 func startingAfter(
 	last storedKeyID, list iter.Seq2[derive.Owner, command.ResealedKey],
 ) iter.Seq2[derive.Owner, command.ResealedKey] {
@@ -116,8 +116,9 @@ func startingAfter(
 	}
 }
 
-// keysToReseal yields every stored key that is sealed on a node under an earlier master key than its tenant's active one, with what it belongs
-// to. Those under a retired one, which an old backup can bring back, open nowhere.
+// keysToReseal yields, with its owner, every host-protected key that is sealed under a master key older than its
+// tenant's active one. It skips keys under a retired master key, which an old backup can restore but no node can
+// decrypt.
 func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
 	view := e.store.View()
 	retired := map[uint32]bool{}

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// RewrapRequest asks to encrypt a frame's plaintext again with the context's active key version and algorithm.
+// RewrapRequest describes a frame to re-encrypt with the context's active key version and algorithm.
 type RewrapRequest struct {
 	Context        string
 	Ciphertext     []byte
@@ -47,7 +47,7 @@ func (e *Engine) rewrap(
 	}, r)
 }
 
-// rewrappedItem is one item of a batch, decrypted and encrypted again, before the recheck.
+// rewrappedItem is a re-encrypted batch item that has not been rechecked yet.
 type rewrappedItem struct {
 	decryptPlan *plan
 	decrypted   decryptedFrame
@@ -55,7 +55,7 @@ type rewrappedItem struct {
 	record      audit.Record
 }
 
-// rewrapBatch works on all items first, so that one lease covers the recheck of all of them.
+// rewrapBatch re-encrypts all items before rechecking any, so that one lease covers every recheck.
 func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequest, r *audit.Record) (BatchResult, error) {
 	p, err := e.authorize(c, rbac.RewrapBatch, in.Context)
 	if err != nil {
@@ -99,7 +99,7 @@ func (in *BatchRequest) request(i int) *RewrapRequest {
 	return &RewrapRequest{Context: in.Context, Ciphertext: in.Items[i].Data, AssociatedData: in.Items[i].AssociatedData}
 }
 
-// rewrapItem decrypts an item and encrypts its plaintext again.
+// rewrapItem decrypts and re-encrypts one item.
 func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) error {
 	var err error
 	w.decryptPlan, w.decrypted, err = e.decryptFrame(ctx, c, rbac.RewrapBatch, &DecryptRequest{
@@ -121,7 +121,8 @@ func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequ
 	return errKeyChanging
 }
 
-// finishRewrap rechecks both halves of an item. If another key version is active by now, it rewraps the item again.
+// finishRewrap rechecks an item's decryption and encryption. If the key was rotated meanwhile, it rewraps the item
+// again.
 func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) (EncryptResult, error) {
 	action := rbac.RewrapBatch
 	if err := e.recheckDecrypt(c, action, w.decryptPlan, &w.decrypted, len(in.Ciphertext), &w.record); err != nil {

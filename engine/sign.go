@@ -19,17 +19,17 @@ const (
 	formatJWS = "jws"
 )
 
-// SignRequest asks to sign a message with a key object.
+// SignRequest describes a message to sign with a named key.
 type SignRequest struct {
 	Key       string
 	Message   []byte
-	Prehashed bool   // the message is its digest already
-	Hash      string // of ECDSA and RSA; empty means the algorithm's own
-	Format    string // der or raw for ECDSA, jws for a detached JWS; empty means the usual one
+	Prehashed bool   // Message is already a digest
+	Hash      string // ECDSA and RSA only; empty selects the default
+	Format    string // "der" or "raw" for ECDSA, or "jws" (detached); empty selects the default
 	Context   []byte // ML-DSA and SLH-DSA only
 }
 
-// SignResult holds the signature, or the detached JWS when that was asked for.
+// SignResult holds a signature or, for format jws, a detached JWS.
 type SignResult struct {
 	Signature []byte
 	JWS       string
@@ -39,7 +39,7 @@ type SignResult struct {
 	Warnings  []string
 }
 
-// Sign signs with the active version of a key object.
+// Sign signs a message with the active version of a named key.
 func (e *Engine) Sign(ctx context.Context, c *usecase.Call, in *SignRequest) (SignResult, error) {
 	r := c.Begin(rbac.Sign)
 	r.Resource, r.In = in.Key, len(in.Message)
@@ -75,7 +75,7 @@ func (in *SignRequest) options(v *keys.Version) (signature.Options, error) {
 	return signature.Options{Hash: hash, Prehashed: in.Prehashed, Format: format, Context: in.Context}, err
 }
 
-// hash returns the hash function that is asked for, or that the version is restricted to.
+// hash returns the requested hash function, or the one to which the version is restricted.
 func (in *SignRequest) hash(v *keys.Version) (algs.Name, error) {
 	asked := algs.Canonical(in.Hash)
 	if v.Hash != "" && asked != "" && asked != v.Hash {
@@ -103,7 +103,7 @@ func (e *Engine) signJWS(ctx context.Context, v *keys.Version, in *SignRequest) 
 	return signature.AssembleJWS(input, signed), nil
 }
 
-// signMessage signs in the token or on this node, depending on where the version's key is.
+// signMessage signs in the HSM if the key is HSM-protected, and in memory otherwise.
 func (e *Engine) signMessage(ctx context.Context, v *keys.Version, message []byte, o signature.Options) ([]byte, error) {
 	if isSlowAlgorithm(v.Algorithm) {
 		end, err := acquireSlot(ctx, e.slowQueue)
@@ -135,16 +135,16 @@ func (e *Engine) signMessage(ctx context.Context, v *keys.Version, message []byt
 	return signature.FromHSM(v.Algorithm, raw, o.Format)
 }
 
-// VerifyRequest asks whether a signature of a message was made with a key object.
+// VerifyRequest describes a signature to verify with a named key.
 type VerifyRequest struct {
 	SignRequest
 
 	Signature []byte
 	JWS       string // instead of Signature, with format jws
-	KeyID     string // the version that signed; empty tries them, newest first
+	KeyID     string // if empty, versions are tried newest first
 }
 
-// VerifyResult reports whether the signature is valid, and which version made it.
+// VerifyResult reports whether a signature or MAC is valid, and which key version produced it.
 type VerifyResult struct {
 	Valid     bool
 	KeyID     string
@@ -152,10 +152,10 @@ type VerifyResult struct {
 	Warnings  []string
 }
 
-// causeInvalid marks the audit record of a check that found a signature, MAC or password not valid.
+// causeInvalid is the audit cause for a signature, MAC or password that failed verification.
 const causeInvalid = "invalid"
 
-// Verify checks a signature. An invalid signature is a result, not an error.
+// Verify verifies a signature. An invalid signature is reported in the result, not as an error.
 func (e *Engine) Verify(ctx context.Context, c *usecase.Call, in *VerifyRequest) (VerifyResult, error) {
 	r := c.Begin(rbac.Verify)
 	r.Resource, r.In = in.Key, len(in.Message)
@@ -191,6 +191,6 @@ func (in *VerifyRequest) verify(v *keys.Version) error {
 		}
 		return public.Verify(in.Message, in.Signature, o)
 	}
-	// The kid is a hint (RFC 7515 section 4.1.4), and the request has named the key.
+	// Ignore the kid header: it is only a hint (RFC 7515 section 4.1.4), and the request names the key.
 	return signature.VerifyJWS(signature.Only(public), in.JWS, in.Message)
 }

@@ -69,7 +69,7 @@ func (e *Engine) decryptStream(
 	return e.decryptSegments(ctx, c, in, r, p, &o, key, src, begin)
 }
 
-// beginDecryptStream authorizes a stream by its header, and returns the key of its segments.
+// beginDecryptStream checks limits and policies against a stream's header, and returns the key for its segments.
 func (e *Engine) beginDecryptStream(
 	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, p *plan, o *decryptedFrame,
 ) ([]byte, error) {
@@ -93,7 +93,8 @@ func (e *Engine) beginDecryptStream(
 	return e.streamKey(ctx, p, o, r)
 }
 
-// failAfterBarrier returns a decryption failure after the same wait as every other one.
+// failAfterBarrier returns failure after the same log barrier as other decryption failures, so that timing does not
+// distinguish them.
 func (e *Engine) failAfterBarrier(ctx context.Context, c *usecase.Call, failure error) error {
 	_, err := e.base.RecordsChanged(ctx, c, failure)
 	return err
@@ -142,7 +143,7 @@ func (e *Engine) decryptSegments(
 	if err != nil {
 		return e.failAfterBarrier(ctx, c, classifyReadError(err))
 	}
-	// The first segment shows whether key and associated data are right. Until begin is called, errors get a normal
+	// Decrypt the first segment before calling begin, so that a wrong key or associated data yields a normal error
 	// response.
 	segment, err := reader.Next()
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -180,7 +181,7 @@ func (e *Engine) decryptSegments(
 	if err != nil && !errors.Is(err, io.EOF) {
 		return classifyReadError(err)
 	}
-	// The end is authenticated. Its audit record is written before its plaintext.
+	// The final segment is authenticated. Write the audit record before releasing its plaintext.
 	if err := w.recheckEnd(); err != nil {
 		return err
 	}
@@ -268,7 +269,7 @@ func (e *Engine) decryptUnsegmented(
 	return classifyStreamError(err)
 }
 
-// readUnsegmented reads a frame into memory. The caller bounds the memory of all requests together.
+// readUnsegmented reads a frame into memory. The caller limits total memory across requests.
 func readUnsegmented(src io.Reader) ([]byte, error) {
 	frame, err := io.ReadAll(io.LimitReader(src, maxUnsegmentedFrame+1))
 	switch {
@@ -292,7 +293,7 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// hasFinalResult reports whether the audit record of the operation's end was written, or tried.
+// hasFinalResult reports whether the final audit record was written or attempted.
 func hasFinalResult(r *audit.Record) bool {
 	return r.Result != audit.ResultUnknown && r.Result != audit.Started
 }

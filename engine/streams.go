@@ -15,28 +15,28 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// StreamRequest asks to encrypt or decrypt data of any size.
+// StreamRequest describes a streaming encryption or decryption of any size.
 type StreamRequest struct {
 	Context        string
 	AssociatedData []byte
-	// Length is the number of bytes of the input, -1 when it is not known.
+	// Length is the input size in bytes, or -1 if unknown.
 	Length int64
-	// Range is the part of the plaintext that a decryption is to give; nil means all of it.
+	// Range selects the part of the plaintext that a decryption returns. Nil selects all of it.
 	Range *ByteRange
 }
 
-// ByteRange is the bytes [From, To) of a plaintext. To may lie behind its end.
+// ByteRange is the half-open range [From, To) of a plaintext. To may exceed the plaintext's length.
 type ByteRange struct{ From, To int64 }
 
-// StreamInfo is what is known before the first byte of the output.
+// StreamInfo holds the metadata available before any output is written.
 type StreamInfo struct {
 	KeyID     string
 	Algorithm string
 	Format    int
 	Rewrap    bool
 	Warnings  []string
-	// Length is the number of bytes of the output, -1 when it is not known. Total is that of the whole plaintext, of which
-	// a range is a part. Both are unauthenticated until the end of the stream.
+	// Length is the output size in bytes, and Total is the size of the whole plaintext; both are -1 if unknown. They
+	// are unauthenticated until the end of the stream.
 	Length, Total int64
 }
 
@@ -128,7 +128,7 @@ func (e *Engine) beginEncryptStream(
 	return w, encrypting, err
 }
 
-// streamSuite returns the algorithm that a stream is encrypted with.
+// streamSuite returns the algorithm for encrypting a stream.
 func (e *Engine) streamSuite(p *plan) (suite, error) {
 	if p.defaultSuiteErr != nil {
 		return suite{}, p.defaultSuiteErr
@@ -147,26 +147,27 @@ func (e *Engine) streamSuite(p *plan) (suite, error) {
 	return suite{row, nonEmpty(warning, "streams are encrypted with AES-256-GCM")}, nil
 }
 
-// streamWriter writes a stream to its destination. Before each segment it checks the lease, and rechecks the rights if the
-// epoch has changed.
+// streamWriter writes a stream to its destination. Before each segment it checks the lease, and rechecks permissions if
+// the epoch has changed.
 type streamWriter struct {
-	ctx           context.Context // of the call; the writer does not outlive it
+	ctx           context.Context // the call's context; the writer does not outlive it
 	call          *usecase.Call
 	plan          *plan
 	w             io.Writer
 	prefix        []byte // written before the first segment
 	prefixWritten bool
-	counter       *usageCounter // of the version that encrypts
+	counter       *usageCounter // counts uses of the encrypting key version
 	epoch         uint64
 	engine        *Engine
 	recheck       func() error
-	spend         func(bytes int) error // of the budget for decryption; nil when nothing is decrypted
+	spend         func(bytes int) error // charges the decryption budget; nil when encrypting
 	// For a strict context: the time of the last log barrier, and the segments written since.
 	lastBarrier          time.Time
 	segmentsSinceBarrier int
 }
 
-// A strict context needs a log barrier before the first segment, at the end, and after so long or so many segments in between.
+// A stream in a strict context waits for a log barrier before the first segment, at the end, and whenever one of these
+// limits is reached.
 const (
 	strictBarrierInterval = time.Second
 	strictBarrierSegments = 64 // 4 MiB
@@ -202,7 +203,7 @@ func (g *streamWriter) recheckSegment() error {
 	return g.recheckEnd()
 }
 
-// recheckEnd checks that the stream may end. In a strict context it always waits for the log barrier.
+// recheckEnd renews the lease and rechecks permissions. In a strict context it always waits for a log barrier.
 func (g *streamWriter) recheckEnd() error {
 	if g.plan.strict() {
 		g.lastBarrier, g.segmentsSinceBarrier = g.engine.now(), 0
@@ -228,8 +229,8 @@ func (g *streamWriter) recheckIfChanged() error {
 	return nil
 }
 
-// recheckStream authorizes a running stream again. A rotation does not end the stream: its key version may be deactivated by
-// now.
+// recheckStream reauthorizes a running stream. A rotation does not interrupt the stream, so a deactivated key version
+// is accepted.
 func (e *Engine) recheckStream(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, keyID string, row algs.Row, r *audit.Record,
 ) error {
@@ -247,7 +248,7 @@ func (e *Engine) recheckStream(
 	})
 }
 
-// checkFinalSize checks the policies that depend on the size, if the size was unknown or announced wrongly at the start.
+// checkFinalSize evaluates size-dependent policies at the end of a stream whose declared size was missing or wrong.
 func (e *Engine) checkFinalSize(
 	c *usecase.Call, action rbac.Action, context string, row algs.Row, announced, size int64, r *audit.Record,
 ) error {
@@ -262,7 +263,7 @@ func (e *Engine) checkFinalSize(
 	return err
 }
 
-// classifyStreamError classifies an error of the caller's connection as the caller's, not as a failure of the node.
+// classifyStreamError reports an I/O error on the client connection as a client error rather than a node failure.
 func classifyStreamError(err error) error {
 	if err == nil || fault.Of(err) != fault.Internal {
 		return err

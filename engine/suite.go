@@ -15,27 +15,27 @@ type suite struct {
 	warnings []string
 }
 
-// Usages of data that a request may name (the usage contexts of the public original).
+// Data usages that a request may specify. Upstream CryptoServe calls them usage contexts.
 const (
 	usageAtRest    = "at_rest"
 	usageInTransit = "in_transit"
 	usageInUse     = "in_use"
 	usageStreaming = "streaming"
-	usageDisk      = "disk" // of the public original, for whole volumes
+	usageDisk      = "disk" // upstream's usage for whole volumes
 )
 
-// Usages lists what EncryptRequest.Usage may be.
+// Usages lists the valid values of EncryptRequest.Usage.
 var Usages = []string{usageAtRest, usageInTransit, usageInUse, usageStreaming}
 
-// usageSuites is the algorithm for each usage, instead of the context's own. Data in use is encrypted many times under one key
-// by programs that cannot count messages, so it needs a misuse-resistant mode.
+// usageSuites maps a usage to the algorithm that overrides the context's default. Data in use needs a misuse-resistant
+// mode, because applications encrypt it many times under one key without counting messages.
 var usageSuites = map[string]algs.Name{
 	usageInTransit: algs.AES256GCM,
 	usageInUse:     algs.AES256GCMSIV,
 	usageStreaming: algs.AES256GCM,
 }
 
-// defaultSuite is the context's own algorithm, or its replacement in the FIPS mode.
+// defaultSuite returns the context's default algorithm, or its replacement in FIPS mode.
 func (e *Engine) defaultSuite(c *directory.Context) (suite, error) {
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
@@ -51,15 +51,16 @@ func (e *Engine) defaultSuite(c *directory.Context) (suite, error) {
 	return suite{row, e.fipsWarnings(row)}, nil
 }
 
-// allowsOtherAlgorithms reports whether a context can encrypt with other algorithms than its own: format 4 binds each
-// message's key to its algorithm; format 3 and encapsulated keys do not.
+// allowsOtherAlgorithms reports whether a context can encrypt with algorithms other than its default. Format 4 binds
+// each message key to its algorithm; format 3 and encapsulated keys do not.
 func allowsOtherAlgorithms(c *directory.Context) bool {
 	row, _ := algs.Lookup(c.Algorithm)
 	return c.Format == 4 && row.Class == algs.ClassAEAD
 }
 
-// chooseSuite chooses the algorithm of an encryption: the one that the request names, if the context's policy and the
-// FIPS mode allow it; else what the usage asks for, if they allow it; else the context's own.
+// chooseSuite selects the algorithm for an encryption. An explicitly requested algorithm must be allowed by the
+// context's policy and the FIPS mode. Otherwise it uses the usage's algorithm if that is allowed, and falls back to the
+// context's default.
 func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 	if algorithm != "" {
 		return e.namedSuite(p, algorithm)
@@ -115,7 +116,7 @@ func algorithmDisallowed(detail string) error {
 	return fault.New(fault.AlgorithmDisallowed, "engine.suite", detail)
 }
 
-// checkPlaintextSize refuses a message that is longer than the algorithm allows.
+// checkPlaintextSize rejects a message that exceeds the algorithm's limit.
 func checkPlaintextSize(row algs.Row, plaintext uint64) error {
 	if row.MaxPlaintext != 0 && plaintext > row.MaxPlaintext {
 		return fault.New(fault.TooLarge, "engine.suite", "the message is longer than "+string(row.Name)+" takes")

@@ -13,23 +13,23 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// usageBatchSize is how many key versions one command reports.
+// usageBatchSize is the maximum number of key versions in one MergeUsage command.
 const usageBatchSize = 500
 
 // usageCounter counts this node's operations with one key version since the last flush.
 type usageCounter struct {
 	key, tenant              string
-	protected, processed     atomic.Uint64 // operations; each item of a batch is one
+	protected, processed     atomic.Uint64 // each batch item counts as one operation
 	lastProtect, lastProcess atomic.Int64  // Unix milliseconds, updated once a second; a flush does not reset them
 }
 
 // usageCounters holds the counters of each key version that this node has used.
 type usageCounters struct {
-	byKey sync.Map   // key version id -> *use
+	byKey sync.Map   // key version ID -> *usageCounter
 	flush sync.Mutex // held during FlushUsage
 }
 
-// forVersion returns the counters of a version. A plan keeps those of its active version.
+// forVersion returns a version's counters, creating them if needed.
 func (u *usageCounters) forVersion(v *keys.Version) *usageCounter {
 	if found, ok := u.byKey.Load(v.ID); ok {
 		return found.(*usageCounter)
@@ -66,14 +66,14 @@ func (u *usageCounter) addProcess(at int64) {
 	advanceTimestamp(&u.lastProcess, at)
 }
 
-// advanceTimestamp stores a new value only, so that processors do not contend for the cache line.
+// advanceTimestamp writes only if the timestamp increases, to avoid cache line contention.
 func advanceTimestamp(last *atomic.Int64, at int64) {
 	if last.Load() < at {
 		last.Store(at)
 	}
 }
 
-// read returns the counts, each read by take.
+// read returns the counts, using take to load or swap each counter.
 func (u *usageCounter) read(take func(*atomic.Uint64) uint64) keys.Usage {
 	usage := keys.Usage{Key: u.key, Tenant: u.tenant, Protected: take(&u.protected), Processed: take(&u.processed)}
 	if usage.Protected > 0 {
@@ -104,12 +104,12 @@ func (e *Engine) countProcess(v *keys.Version) {
 	}
 }
 
-// updateCoarseNow updates the time that uses are stamped with, since reading the clock for each use would cost more
-// than counting.
+// updateCoarseNow refreshes the timestamp used for key usage. Reading the clock on every use would cost more than the
+// counting itself.
 func (e *Engine) updateCoarseNow() { e.coarseNow.Store(e.now().UnixMilli()) }
 
-// FlushUsage commits the use counts of this node. Counts that fail to commit are retried on the next flush; if the outcome is
-// unknown, they may be counted twice. The appliance calls it every minute and before Close.
+// FlushUsage commits this node's usage counts. Counts that fail to commit are retried on the next flush, so they may be
+// counted twice if the outcome was unknown. The appliance calls it every minute and before Close.
 func (e *Engine) FlushUsage(ctx context.Context) error {
 	e.counters.flush.Lock()
 	defer e.counters.flush.Unlock()
@@ -117,7 +117,7 @@ func (e *Engine) FlushUsage(ctx context.Context) error {
 	var usage []keys.Usage
 	e.counters.byKey.Range(func(id, found any) bool {
 		u := found.(*usageCounter)
-		// The entry was made from a record, so if the current view lacks the version, it was deleted.
+		// Counters are created only for existing versions, so a missing version has been deleted.
 		if !usageKeyExists(e.store.View().Tenant(u.tenant), u.key) {
 			e.counters.byKey.Delete(id)
 			return true
@@ -148,7 +148,7 @@ func usageKeyExists(tenant usecase.TenantView, key string) bool {
 	return v != nil && v.State != keys.Destroyed
 }
 
-// restoreCounts adds counts back that could not be committed.
+// restoreCounts returns uncommitted counts to the counters.
 func (e *Engine) restoreCounts(list []keys.Usage) {
 	for _, usage := range list {
 		if found, ok := e.counters.byKey.Load(usage.Key); ok {

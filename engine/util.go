@@ -22,14 +22,14 @@ func mergeWarnings(warnings, more []string) []string {
 	return out
 }
 
-// nonEmpty returns the texts that are not empty.
+// nonEmpty returns texts without its empty strings.
 func nonEmpty(texts ...string) []string {
 	return slices.DeleteFunc(texts, func(s string) bool { return s == "" })
 }
 
 func joinBytes(a, b []byte) []byte { return append(append(make([]byte, 0, len(a)+len(b)), a...), b...) }
 
-// growZeroizing returns b with capacity for n more bytes, and overwrites the old array if it moves.
+// growZeroizing returns b with capacity for n more bytes. If it reallocates, it zeroizes the old contents.
 func growZeroizing(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
@@ -40,12 +40,12 @@ func growZeroizing(b []byte, n int) []byte {
 	return more
 }
 
-// isPrintableLine reports whether a text is one printable line.
+// isPrintableLine reports whether s is a single line of printable UTF-8.
 func isPrintableLine(s string) bool {
 	return utf8.ValidString(s) && !slices.ContainsFunc([]rune(s), func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
-// publicDetail returns the public part of an error.
+// publicDetail returns the part of an error that may be shown to the caller.
 func publicDetail(err error) string {
 	if f, ok := err.(*fault.Error); ok { //nolint:errorlint // it is not wrapped
 		return f.Detail

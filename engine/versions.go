@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContextVersions lists the versions of a context's own key, newest first.
+// ContextVersions lists the versions of a context key, newest first.
 func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.ListVersions)
 	r.Context = name
@@ -31,7 +31,7 @@ func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string
 	return list, nil
 }
 
-// KeyVersions lists the versions of a key object, newest first.
+// KeyVersions lists the versions of a named key, newest first.
 func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.ListVersions)
 	r.Resource = name
@@ -52,7 +52,7 @@ func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, pa
 	return list, nil
 }
 
-// Version returns one version by its id, whatever it is a version of.
+// Version returns a version of a context key or named key by ID.
 func (e *Engine) Version(_ context.Context, c *usecase.Call, keyID string) (VersionInfo, error) {
 	return usecase.Read(e.base, c, rbac.ListVersions, keyID, func() (VersionInfo, error) {
 		tenant := e.store.View().Tenant(c.Subject.Tenant)
@@ -64,8 +64,7 @@ func (e *Engine) Version(_ context.Context, c *usecase.Call, keyID string) (Vers
 	})
 }
 
-// versions authorizes and lists the versions of a key of the subject's tenant, newest first. Their cursors are their
-// numbers.
+// versions authorizes the call and lists a key's versions, newest first, with version numbers as cursors.
 func (e *Engine) versions(
 	c *usecase.Call, part usecase.Range, find func(usecase.TenantView) (context, object string, err error),
 ) (usecase.List[VersionInfo], error) {
@@ -89,7 +88,7 @@ func (e *Engine) versions(
 	}), func(v *keys.Version) VersionInfo { return e.versionInfo(tenant, v) }), nil
 }
 
-// SetContextMinimum sets the lowest version of a context's key that may process. 0 means no minimum.
+// SetContextMinimum sets the lowest version of a context key that may process existing data. 0 removes the minimum.
 func (e *Engine) SetContextMinimum(ctx context.Context, c *usecase.Call, name string, minimum uint32) error {
 	r := c.Begin(rbac.SetMinimumVersion)
 	r.Context = name
@@ -104,7 +103,7 @@ func (e *Engine) SetContextMinimum(ctx context.Context, c *usecase.Call, name st
 	})
 }
 
-// SetKeyMinimum is SetContextMinimum for a key object.
+// SetKeyMinimum is like SetContextMinimum for a named key.
 func (e *Engine) SetKeyMinimum(ctx context.Context, c *usecase.Call, name string, minimum uint32) error {
 	r := c.Begin(rbac.SetMinimumVersion)
 	r.Resource = name
@@ -118,7 +117,7 @@ func (e *Engine) SetKeyMinimum(ctx context.Context, c *usecase.Call, name string
 	})
 }
 
-// SetKeyRotation sets the age in days at which a key object is rotated automatically; 0 means never.
+// SetKeyRotation sets the age in days at which a named key is rotated automatically. 0 disables automatic rotation.
 func (e *Engine) SetKeyRotation(ctx context.Context, c *usecase.Call, name string, days int) error {
 	r := c.Begin(rbac.SetKeyRotation)
 	r.Resource = name

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// accessOperations are about applications, people and tenants.
+// accessOperations are the operations on applications, users and tenants.
 var accessOperations = []Operation{
 	{Action: rbac.DisableApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return append([]Effect{
@@ -89,7 +89,8 @@ func contextsOf(a *directory.Application) (names []string) {
 	return names
 }
 
-// lastDecrypterEffects names the contexts in which nobody may decrypt once an application has lost some grants.
+// lastDecrypterEffects lists the contexts in which no application will be able to decrypt once a has lost the given
+// grants.
 func (f *Facts) lastDecrypterEffects(a *directory.Application, lost []directory.Grant) []Effect {
 	var contexts []string
 	for _, g := range lost {
@@ -111,7 +112,7 @@ func (f *Facts) lastDecrypterEffects(a *directory.Application, lost []directory.
 	return []Effect{effect("No other application may decrypt in %s.", countAndList(contexts, "context", "contexts"))}
 }
 
-// planRevokeGrant is about APPLICATION/CONTEXT.
+// planRevokeGrant plans the revocation of a grant. target has the form APPLICATION/CONTEXT.
 func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 	id, context, _ := strings.Cut(target, "/")
 	a := f.Tenant.Application(id)
@@ -126,7 +127,8 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 		f.messageKeyEffects(context), f.lastDecrypterEffects(a, []directory.Grant{g}))...), nil
 }
 
-// refreshTokenEffects counts the refresh tokens that end. The program renews them all the time, so their number is no fact.
+// refreshTokenEffects counts the refresh tokens to be revoked. The count is excluded from the digest, because the
+// application refreshes continually.
 func (f *Facts) refreshTokenEffects(a *directory.Application) []Effect {
 	open := 0
 	for _, r := range f.Tenant.RefreshFamilies(a.ID) {
@@ -167,7 +169,8 @@ func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
 	return effect("Programs that they made go on working: %s.", countAndList(made, "application", "applications"))
 }
 
-// onTenant makes a plan for another tenant. It counts what is there, and names nothing of it: operators see nothing of tenants.
+// onTenant returns a plan function for an operation on a tenant. The plan reports only counts, because operators may
+// not see a tenant's data.
 func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, ref string) (*Plan, error) {
 		t := f.FindTenant(ref)

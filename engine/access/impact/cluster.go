@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// clusterOperations are about nodes, master keys, backups and settings.
+// clusterOperations are the operations on nodes, master keys, backups and settings.
 var clusterOperations = []Operation{
 	{Action: rbac.RemoveMember, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
@@ -81,12 +81,12 @@ var clusterOperations = []Operation{
 	}},
 }
 
-// onMember makes a plan for a node; without an id it is the one that answers.
+// onMember returns a plan function for an operation on a node. An empty ID selects the node that serves the request.
 func onMember(effects func(*Facts, *directory.Member) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		id = cmp.Or(id, f.Node)
 		m := f.Cluster.Member(id)
-		if m == nil && id == f.Node { // one that nobody can join has no record of itself
+		if m == nil && id == f.Node { // a standalone node has no member record
 			m = &directory.Member{ID: id, Name: "this node"}
 		}
 		if m == nil {
@@ -96,7 +96,7 @@ func onMember(effects func(*Facts, *directory.Member) []Effect) func(*Facts, str
 	}
 }
 
-// quorumWithout says how many nodes may fail once one is gone: removed, or only out of service.
+// quorumWithout describes the cluster's failure tolerance once a node is removed or out of service.
 func (f *Facts) quorumWithout(id string, removed bool) Effect {
 	voters, healthy := 0, 0
 	for _, n := range f.Nodes() {
@@ -155,7 +155,7 @@ func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 	return f.requireSecondOperator(p), nil
 }
 
-// requireSecondOperator asks for another operator where the cluster wants two people.
+// requireSecondOperator adds the second approver to a plan if the cluster requires dual control.
 func (f *Facts) requireSecondOperator(p *Plan) *Plan {
 	if f.NeedsSecondOperator {
 		p.Approvers = 1

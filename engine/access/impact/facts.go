@@ -11,21 +11,23 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Facts are what plans are counted from, at one moment.
+// Facts is the snapshot of state from which plans are computed.
 type Facts struct {
 	Now     time.Time
-	Tenant  Tenant // that of whoever asks
+	Tenant  Tenant // the caller's tenant
 	Cluster Cluster
-	// FindTenant returns another tenant by id or name, or nil.
+	// FindTenant returns a tenant by ID or name, or nil.
 	FindTenant func(ref string) Tenant
-	// Unflushed is the use of a key version that this node has not added to its records yet.
+	// Unflushed returns the usage of a key version that this node has not committed yet.
 	Unflushed func(keyID string) keys.Usage
-	// Callers are the applications that used a key version in the last 30 days, the newest first. Nil leaves them out.
+	// Callers returns the applications that used a key version in the last 30 days, most recent first. If it is nil,
+	// plans omit them.
 	Callers func(keyID string) []Caller
-	// Nodes is how the nodes of the cluster are; none when that is not known. Node is the id of the one that answers.
+	// Nodes returns the status of the cluster's nodes, or nothing if it is unknown. Node is the ID of the node that
+	// serves the request.
 	Nodes func() []directory.NodeStatus
 	Node  string
-	// NeedsSecondOperator reports whether another operator must want the same restore, or the same master key gone, before it happens.
+	// NeedsSecondOperator reports whether restoring a backup or retiring a master key requires dual control.
 	NeedsSecondOperator bool
 }
 
@@ -33,11 +35,11 @@ type Facts struct {
 type Caller struct {
 	Name  string
 	Calls int
-	More  bool // than were counted
+	More  bool // Calls is a lower bound
 	Last  time.Time
 }
 
-// Tenant is what plans read of a tenant.
+// Tenant is the part of a tenant's state that plans read.
 type Tenant interface {
 	Record() *directory.Tenant
 	Context(name string) *directory.Context
@@ -58,14 +60,14 @@ type Tenant interface {
 	Policy(name string) *directory.Policy
 }
 
-// Cluster is what plans read of the cluster.
+// Cluster is the part of the cluster state that plans read.
 type Cluster interface {
 	Member(id string) *directory.Member
 	BackupRuns() []*directory.BackupRun
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 }
 
-// usage is how much a key version of a tenant was used, on all nodes.
+// usage returns a key version's committed usage plus this node's unflushed usage.
 func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
 	var committed keys.Usage
 	if u := t.Usage(keyID); u != nil {
@@ -74,7 +76,7 @@ func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
 	return committed.Add(f.Unflushed(keyID))
 }
 
-// grantedApplications returns the names of the applications that may do something in a context.
+// grantedApplications returns the names of the applications whose grant for a context satisfies may.
 func (f *Facts) grantedApplications(context string, may func(directory.Grant) bool) []string {
 	var list []string
 	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
@@ -96,7 +98,7 @@ func countApplications(t Tenant) string {
 
 func anyGrant(directory.Grant) bool { return true }
 
-// messageKeyEffects warns that message keys outlive the right to ask for them, in contexts that give them out.
+// messageKeyEffects warns that issued message keys outlive a revocation, if any of the contexts allows them.
 func (f *Facts) messageKeyEffects(contexts ...string) []Effect {
 	seconds := uint16(0)
 	for _, name := range contexts {
@@ -110,10 +112,10 @@ func (f *Facts) messageKeyEffects(contexts ...string) []Effect {
 	return []Effect{effect("Message keys that programs have by then go on for up to %s.", plural(int(seconds), "second", "seconds"))}
 }
 
-// maxListedNames is how many names stand in a sentence.
+// maxListedNames is the maximum number of names listed in one sentence.
 const maxListedNames = 5
 
-// countAndList counts things and names the first of them: "3 applications (a, b, c)".
+// countAndList formats a count with the first few names, as in "3 applications (a, b, c)".
 func countAndList(list []string, one, more string) string {
 	if len(list) == 0 {
 		return "no " + one
@@ -142,7 +144,7 @@ func groupDigits[N int | uint64](n N) string {
 	return digits
 }
 
-// ago says how long something is over.
+// ago formats a past time relative to f.Now.
 func (f *Facts) ago(at time.Time) string {
 	const day = 24 * time.Hour
 	switch d := f.Now.Sub(at); {

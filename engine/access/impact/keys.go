@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// keyOperations are about contexts, keys and policies.
+// keyOperations are the operations on contexts, keys and policies.
 var keyOperations = []Operation{
 	{Action: rbac.RotateContext, NonDestructive: true, plan: onContext(func(_ *Facts, c *directory.Context, use string) []Effect {
 		return []Effect{effect("A new key version protects from now on, and older ones still open what they protected. Who may use it: %s.", use)}
@@ -55,7 +55,7 @@ var keyOperations = []Operation{
 	{Action: rbac.DeletePolicy, plan: planDeletePolicy},
 }
 
-// onContext makes a plan for a context. use names the applications that may use it.
+// onContext returns a plan function for an operation on a context. use lists the applications that have a grant for it.
 func onContext(effects func(f *Facts, c *directory.Context, use string) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, name string) (*Plan, error) {
 		c := f.Tenant.Context(name)
@@ -77,7 +77,7 @@ func onKey(effects func(*Facts, *keys.Object) []Effect) func(*Facts, string) (*P
 	}
 }
 
-// onVersion makes a plan for a key version, which begins with who used it.
+// onVersion returns a plan function for an operation on a key version. The plan starts with the version's usage.
 func onVersion(effects func(*Facts, *keys.Version) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		v := f.Tenant.Version(id)
@@ -88,7 +88,7 @@ func onVersion(effects func(*Facts, *keys.Version) []Effect) func(*Facts, string
 	}
 }
 
-// usageEffects says how much a key version was used, by whom, and how lately.
+// usageEffects describes how often a key version was used, by which applications, and how recently.
 func (f *Facts) usageEffects(v *keys.Version) []Effect {
 	u := f.usage(f.Tenant, v.ID)
 	if u.Protected+u.Processed == 0 {
@@ -112,7 +112,7 @@ func (f *Facts) usageEffects(v *keys.Version) []Effect {
 	return list
 }
 
-// lastDecryptText says when a version opened something, in Unix milliseconds.
+// lastDecryptText describes the last decryption or verification, given its time in Unix milliseconds.
 func (f *Facts) lastDecryptText(at int64) string {
 	if at == 0 {
 		return ""
@@ -120,7 +120,8 @@ func (f *Facts) lastDecryptText(at int64) string {
 	return " The last time that it opened something was " + f.ago(time.UnixMilli(at)) + "."
 }
 
-// recency is what of a time counts as a fact: that somebody needs it today is one, that the last minute has passed is none.
+// recency maps a timestamp to a coarse bucket for the plan digest, so that the plan changes if an idle key comes into
+// use but not as minutes pass.
 func (f *Facts) recency(at int64) string {
 	switch since := f.Now.Sub(time.UnixMilli(at)); {
 	case at == 0:
@@ -136,7 +137,7 @@ func (f *Facts) recency(at int64) string {
 
 const month = 30 * 24 * time.Hour
 
-// lastUseEffects says when the newest use of some versions was.
+// lastUseEffects describes the most recent use of any of the versions.
 func (f *Facts) lastUseEffects(versions []*keys.Version) []Effect {
 	last := int64(0)
 	for _, v := range versions {
@@ -149,7 +150,7 @@ func (f *Facts) lastUseEffects(versions []*keys.Version) []Effect {
 	return []Effect{volatileEffect("used "+f.recency(last), "The last time that somebody used it was %s.", f.ago(time.UnixMilli(last)))}
 }
 
-// minimumVersionEffects says which of the older versions would be missed.
+// minimumVersionEffects lists the older versions that were used in the last 30 days.
 func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 	list := []Effect{effect("Versions below the one that you give open nothing until you give a lower one. Nothing is lost.")}
 	for i, v := range versions {
@@ -160,7 +161,7 @@ func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 	return list
 }
 
-// versionMessageKeyEffects is messageKeyEffects for a key version. Those of key objects have no message keys.
+// versionMessageKeyEffects is like messageKeyEffects for a key version. Named keys have no message keys.
 func (f *Facts) versionMessageKeyEffects(v *keys.Version) []Effect {
 	if v.Object != "" {
 		return nil
@@ -168,7 +169,7 @@ func (f *Facts) versionMessageKeyEffects(v *keys.Version) []Effect {
 	return f.messageKeyEffects(v.Context)
 }
 
-// activeVersionEffects warns that nothing protects when the active version stops.
+// activeVersionEffects warns that new data cannot be protected if v is the active version.
 func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 	of, active := "context "+v.Context, ""
 	if v.Object != "" {
@@ -185,7 +186,7 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 	return []Effect{effect("The %s protects with it: nothing is protected there until somebody rotates it.", of)}
 }
 
-// destructionEffects is what becomes of what a key protected.
+// destructionEffects describes the data loss from destroying a key version.
 func (f *Facts) destructionEffects(protected uint64) []Effect {
 	return []Effect{
 		effect("It opens nothing from now on, so that whoever still needs it notices. It is destroyed after %s, and can be kept after all until then.",

@@ -12,30 +12,30 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// Plan says what an act will do.
+// Plan describes the effects of an operation.
 type Plan struct {
 	Operation string
-	Target    string // as it was asked for
-	Name      string // what people call the target, and type from rbac.ConfirmName on
+	Target    string // as given in the request
+	Name      string // display name; typed to confirm at rbac.ConfirmName and above
 	Level     rbac.Confirmation
 	Effects   []Effect
-	// Approvers is how many others must agree before anything happens.
+	// Approvers is the number of other users who must approve the operation.
 	Approvers int
-	// owner is the tenant whose settings ask for them; nil is that of whoever asks.
+	// owner is the tenant whose approval settings apply. Nil means the caller's tenant.
 	owner Tenant
 }
 
-// Effect is one thing that will happen, in a sentence. Numbers and times that move by themselves while people read stand in Text alone:
-// a plan counts as changed when a Fact has changed, and an effect may have none.
+// Effect is one consequence of an operation. Text is shown to the user. Fact, which may be empty, goes into the plan
+// digest, so it omits counts and times that change while the user reads the plan.
 type Effect struct{ Text, Fact string }
 
-// effect returns an Effect whose whole text counts as its fact.
+// effect returns an Effect whose entire text goes into the digest.
 func effect(format string, args ...any) Effect {
 	text := fmt.Sprintf(format, args...)
 	return Effect{text, text}
 }
 
-// volatileEffect is an effect with numbers that change all the time. fact is what must not.
+// volatileEffect returns an Effect whose text changes frequently. Only fact goes into the digest.
 func volatileEffect(fact, format string, args ...any) Effect {
 	return Effect{fmt.Sprintf(format, args...), fact}
 }
@@ -63,7 +63,8 @@ func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 
 const op = "engine.danger"
 
-// Digest identifies the plan and says what it is of: ACT:TARGET:HASH.
+// Digest identifies the plan, in the form OPERATION:TARGET:HASH. The hash covers the wording of effects, so releases
+// may compute different digests for the same operation; a mismatch only makes the caller confirm the new plan.
 func (p *Plan) Digest() string {
 	b := lp.Append(lp.Append(lp.Append(lp.Append(nil, "cryptoserve/act/1"), p.Operation), p.Target), p.Name)
 	b = lp.Append(b, fmt.Sprint(p.Level, p.Approvers))
@@ -76,7 +77,7 @@ func (p *Plan) Digest() string {
 	return p.Operation + ":" + url.QueryEscape(p.Target) + ":" + hex.EncodeToString(sum[:16])
 }
 
-// ParseDigest returns the act and the target of a plan's digest.
+// ParseDigest returns the operation and target named in a plan digest.
 func ParseDigest(digest string) (a *Operation, target string, err error) {
 	parts := strings.Split(digest, ":")
 	if len(parts) == 3 {
@@ -90,7 +91,7 @@ func ParseDigest(digest string) (a *Operation, target string, err error) {
 	return a, target, nil
 }
 
-// PlanChangedError refuses an act whose plan is another one by now.
+// PlanChangedError is returned if an operation's plan has changed since the caller confirmed it.
 type PlanChangedError struct{ Plan *Plan }
 
 var errChanged = fault.New(fault.Conflict, op, "nothing was done: what the act would do is not what you have seen; look at the new plan")

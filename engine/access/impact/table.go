@@ -1,6 +1,6 @@
-// Package impact computes the plans of destructive operations: what an operation will do, derived from the records.
-// The API serves the plans, and the command line and the console show them. Nothing here changes records or checks
-// permissions. Confirmation levels come from the action table of package rbac.
+// Package impact computes the plans of destructive operations, which describe their effects based on the replicated
+// state. The API serves the plans, and the CLI and console display them. This package neither modifies state nor checks
+// permissions. Confirmation levels come from the action table in package rbac.
 //
 // Each area has a file with its operations and their plan functions.
 package impact
@@ -18,18 +18,19 @@ type Operation struct {
 	Name   string            // defaults to the name of the action; set only where that is not specific enough
 	Action rbac.Action       // the action that the caller must be allowed to perform
 	Level  rbac.Confirmation // copied from the action table
-	// NonDestructive acts take nothing away: people see what will happen, and nothing warns of it.
+	// NonDestructive operations show their plan without a warning.
 	NonDestructive bool
-	// approvalRule is the act that the settings of a tenant can ask others to approve; empty when they cannot.
+	// approvalRule is the tenant setting that can require approval for the operation, if any.
 	approvalRule directory.ApprovalAction
-	// plan says what the act does to its target. It is nil where the act's own route returns a plan, which depends on further choices.
+	// plan computes the operation's effects on a target. It is nil if the plan depends on further options, in which
+	// case the operation's own endpoint returns it.
 	plan func(f *Facts, target string) (*Plan, error)
 }
 
-// HasPlan reports whether the act has its plan here.
+// HasPlan reports whether this package computes the operation's plan.
 func (a *Operation) HasPlan() bool { return a.plan != nil }
 
-// All are the acts, by area.
+// All lists the operations, grouped by area.
 var All = func() []Operation {
 	all := slices.Concat(keyOperations, accessOperations, clusterOperations)
 	for i := range all {
@@ -39,7 +40,7 @@ var All = func() []Operation {
 	return all
 }()
 
-// Find returns an act by its name, or nil.
+// Find returns the named operation, or nil.
 func Find(name string) *Operation {
 	if i := slices.IndexFunc(All, func(a Operation) bool { return a.Name == name }); i >= 0 {
 		return &All[i]

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Application is the plan for a stolen token of an application. With disable the application may do nothing until it is enabled.
+// Application returns the plan for a stolen application token. If disable is set, the application is also disabled.
 func Application(tenant Tenant, a *directory.Application, disable bool, now int64) *Plan {
 	p := &Plan{Incident: "application", ID: a.ID, Name: a.Name}
 	families := namesWhere(tenant.RefreshFamilies(a.ID), func(f *directory.RefreshFamily) bool { return !f.Revoked && f.ExpiresAt > now },
