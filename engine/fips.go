@@ -16,7 +16,8 @@ func (e *Engine) checkFIPS(row algs.Row, use algs.Use) error {
 	if e.fips.Allows(row, use) {
 		return nil
 	}
-	return fault.New(fault.AlgorithmNotApproved, "engine.fips", string(row.Name)+" is not a FIPS-approved algorithm, and FIPS mode is enabled")
+	return fault.New(fault.AlgorithmNotApproved, "engine.fips", string(row.Name)+" is not FIPS-approved and FIPS "+
+		"mode is enabled; use an approved algorithm")
 }
 
 // lookupAlgorithm resolves an algorithm name from a request. The algorithm must belong to one of the classes and be
@@ -25,8 +26,8 @@ func (e *Engine) lookupAlgorithm(name string, classes ...algs.Class) (algs.Row, 
 	row, ok := algs.Of(algs.Canonical(name), classes...)
 	if !ok || row.ReadOnly {
 		return algs.Row{}, &fault.Error{
-			Kind: fault.Malformed, Op: "engine.algorithm", Detail: "the algorithm is not known here",
-			Fields: []fault.Field{{Name: "algorithm", Detail: "GET /api/v1/algorithms lists what there is"}},
+			Kind: fault.Malformed, Op: "engine.algorithm", Detail: "the algorithm is unknown or not supported for this operation",
+			Fields: []fault.Field{{Name: "algorithm", Detail: "must be one of the algorithms listed by GET /api/v1/algorithms"}},
 		}
 	}
 	return row, e.checkFIPS(row, algs.Protect)

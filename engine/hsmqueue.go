@@ -18,13 +18,13 @@ const queueTimeout = 10 * time.Second
 // releases it. It fails if ctx is already canceled.
 func acquireSlot(ctx context.Context, q *quota.Queue) (end func(), err error) {
 	if err := ctx.Err(); err != nil {
-		return nil, fault.Wrap(fault.Unavailable, "engine.turn", "the request ended before its turn", err)
+		return nil, fault.Wrap(fault.Unavailable, "engine.turn", "the request was canceled or timed out before it could run", err)
 	}
 	wait, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
 	end, err = q.Wait(wait, quota.CallerOf(ctx), 0)
 	if err != nil && wait.Err() != nil {
-		return nil, fault.Wrap(fault.Unavailable, "engine.turn", "too many such calls wait; try again later", err)
+		return nil, fault.Wrap(fault.Unavailable, "engine.turn", "too many operations of this type are queued; retry later", err)
 	}
 	return end, err
 }

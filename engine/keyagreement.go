@@ -93,10 +93,10 @@ func (e *Engine) Agree(ctx context.Context, c *usecase.Call, in *AgreeRequest) (
 	return e.processWithVersion(ctx, c, &r, rbac.Agree, in.KeyUse, keys.PurposeAgree,
 		func(ctx context.Context, v *keys.Version, row algs.Row) ([]byte, error) {
 			if n < 16 || n > maxAgreedKeyBytes {
-				return nil, fault.BadField("bytes", "is not between 16 and 1024")
+				return nil, fault.BadField("bytes", "must be between 16 and 1024")
 			}
 			if len(in.Salt) > maxAgreedKeyBytes || len(in.Info) > maxAgreedKeyBytes {
-				return nil, fault.BadField("info", "and salt have at most 1024 bytes each")
+				return nil, fault.BadField("info", "info and salt must be at most 1024 bytes each")
 			}
 			peer, err := in.peer(row)
 			if err != nil {
@@ -120,15 +120,15 @@ func (in *AgreeRequest) peer(row algs.Row) ([]byte, error) {
 	peer := in.Peer
 	switch {
 	case len(in.Peer) != 0 && in.PeerPEM != "":
-		return nil, fault.BadField("peer_public_key", "and peer_public_key_pem cannot both be given")
+		return nil, fault.BadField("peer_public_key", "must not be combined with peer_public_key_pem")
 	case in.PeerPEM != "":
 		var err error
 		if peer, err = keyenc.ParsePEM(row.Name, []byte(in.PeerPEM)); err != nil {
-			return nil, fault.BadField("peer_public_key_pem", "is not a public key of "+string(row.Name))
+			return nil, fault.BadField("peer_public_key_pem", "must be a valid public key for "+string(row.Name))
 		}
 	}
 	if err := kem.CheckPublic(row.Name, peer); err != nil {
-		return nil, fault.BadField("peer_public_key", "is not a public key of "+string(row.Name))
+		return nil, fault.BadField("peer_public_key", "must be a valid public key for "+string(row.Name))
 	}
 	return peer, nil
 }

@@ -87,7 +87,7 @@ func newKeyCache[K destroyer](c Config) (*keyCache[K], error) {
 	return &keyCache[K]{cache: cache, hsm: c.Vault, grace: c.Grace, now: c.Now}, nil
 }
 
-var errHSMUnavailable = fault.New(fault.HSMUnavailable, "engine.keys", "the token does not answer; try again later")
+var errHSMUnavailable = fault.New(fault.HSMUnavailable, "engine.keys", "the HSM is not responding; retry later")
 
 // cached returns a cached key, which the caller must release, or nil.
 func (c *keyCache[K]) cached(id string) (*cachedKey[K], error) {

@@ -56,7 +56,7 @@ func (e *Engine) keyEncrypt(ctx context.Context, v *keys.Version, row algs.Row, 
 		return kem.Encrypt(row.Name, v.Public, in.Plaintext, in.Info, in.AssociatedData)
 	}
 	if len(in.Info) != 0 {
-		return nil, fault.BadField("info", "is only for HPKE and ECIES")
+		return nil, fault.BadField("info", "is supported only for HPKE and ECIES")
 	}
 	// The HSM uses the key directly with random nonces, so the GCM message limit applies.
 	if err := e.spendMessage(ctx, v); err != nil {

@@ -43,7 +43,7 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 		case keys.Host:
 			err = e.generateImportPair(ctx, i)
 		default:
-			err = fault.BadField("protection", "is neither host nor hsm")
+			err = fault.BadField("protection", "must be host or hsm")
 		}
 		if err != nil {
 			return nil, err
@@ -73,10 +73,11 @@ func (e *Engine) DropImport(ctx context.Context, c *usecase.Call, id string) err
 		view := e.store.View()
 		switch {
 		case view.Tenant(c.Subject.Tenant).Import(id) == nil:
-			return nil, fault.New(fault.NotFound, "engine.import", "there is no such import, or it was used")
+			return nil, fault.New(fault.NotFound, "engine.import", "import not found or already used")
 		case !view.Cluster().Since3():
 			return nil, fault.New(fault.Conflict, "engine.import",
-				"dropping an import needs commands of version 3: finalise version 3 first, or wait until it expires")
+				"dropping an import requires cluster protocol version 3; run 'cryptoserve cluster finalise 3', or "+
+					"wait for the import to expire")
 		}
 		return command.DropImport{Tenant: c.Subject.Tenant, ID: id}, nil
 	})
@@ -87,7 +88,7 @@ func (e *Engine) pendingImport(tenant usecase.TenantView, id string) (*keys.Impo
 	pair := tenant.Import(id)
 	if pair == nil || pair.ExpiresAt < e.now().UnixMilli() {
 		return nil, fault.New(fault.NotFound, "engine.import",
-			"the import does not exist, was used or has expired: begin another")
+			"import not found, already used or expired; start a new import")
 	}
 	return pair, nil
 }
@@ -125,7 +126,7 @@ func specMatchesKey(o *keys.Object, spec KeySpec) bool {
 func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Version, in ImportRequest) error {
 	row, ok := algs.Lookup(o.Algorithm)
 	if !ok {
-		return fault.New(fault.AlgorithmDisallowed, "engine.key", "the key's algorithm is not known to this node")
+		return fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")
 	}
 	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return err
@@ -136,7 +137,7 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 	}
 	if pair.Protection != o.Protection {
 		return fault.New(fault.Conflict, "engine.import",
-			"the import was begun for protection "+pair.Protection.String())
+			"the key's protection must match the import's, which is "+pair.Protection.String())
 	}
 	v.Imported = true
 	if o.Protection == keys.HSM {
@@ -157,7 +158,8 @@ func (e *Engine) checkHashRestriction(v *keys.Version) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, "engine.import",
-		"keys that are restricted to a hash function need commands of version 3: finalise version 3 first, or make the key without a restriction")
+		"keys restricted to one hash function require cluster protocol version 3; run 'cryptoserve cluster "+
+			"finalise 3', or import a key without the restriction")
 }
 
 // importOnHost parses and seals an unwrapped key, which is PKCS#8 for a private key and raw bytes for a secret key.
@@ -168,7 +170,7 @@ func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version
 	case algs.ClassMAC:
 		if least, most := mac.KeyLengths(row.Name); key.Len() < least || key.Len() > most {
 			return fault.BadField("wrapped_key",
-				fmt.Sprintf("holds a key of %d bytes; %s takes %d to %d", key.Len(), row.Name, least, most))
+				fmt.Sprintf("contains a %d-byte key, but %s requires %d to %d bytes", key.Len(), row.Name, least, most))
 		}
 		return e.sealKeyPair(ctx, v, nil, key.Reveal())
 	case algs.ClassSignature:
@@ -237,13 +239,13 @@ func (e *Engine) importIntoHSM(
 	ctx context.Context, row algs.Row, v *keys.Version, pair *keys.Import, in ImportRequest,
 ) error {
 	if len(in.Wrapped) > maxWrappedKeyBytes {
-		return fault.BadField("wrapped_key", "is too long")
+		return fault.BadField("wrapped_key", "must be at most 16 KiB")
 	}
 	var public []byte
 	if in.Public != "" {
 		block, rest := pem.Decode([]byte(in.Public))
 		if block == nil || block.Type != "PUBLIC KEY" || len(rest) != 0 {
-			return fault.BadField("public_key", "is not one PEM block PUBLIC KEY")
+			return fault.BadField("public_key", "must be a single PEM block of type PUBLIC KEY")
 		}
 		var err error
 		if public, v.Hash, err = signature.PlainRSA(block.Bytes); err == nil {

@@ -57,7 +57,7 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 	keep := func() {}
 	err := e.base.ChangeAll(ctx, c, &r, rbac.ImportLegacy, func(*directory.User) ([]command.Command, error) {
 		if n := len(in.Versions) + len(in.Pairs); n > MaxLegacyKeys {
-			return nil, fault.BadField("keys", fmt.Sprintf("are %d, at most %d are taken at once", n, MaxLegacyKeys))
+			return nil, fault.BadField("keys", fmt.Sprintf("has %d entries; at most %d can be imported per request", n, MaxLegacyKeys))
 		}
 		tenant := e.store.View().Tenant(c.Subject.Tenant)
 		cmd := command.ImportLegacy{Tenant: c.Subject.Tenant, Import: in.Import}
@@ -110,7 +110,7 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	if in.Import == "" {
 		m := tenant.LegacyMaster(in.Master)
 		if m == nil {
-			return nil, fault.New(fault.NotFound, "engine.legacy", "there is no imported master key with this number")
+			return nil, fault.New(fault.NotFound, "engine.legacy", "imported master key not found")
 		}
 		return m, nil
 	}
@@ -119,7 +119,8 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 		return nil, err
 	}
 	if pair.Protection != keys.HSM {
-		return nil, fault.New(fault.Conflict, "engine.legacy", "a master key is imported into the token: begin the import with protection hsm")
+		return nil, fault.New(fault.Conflict, "engine.legacy", "a master key must be imported into the HSM; start "+
+			"the import with protection hsm")
 	}
 	blob, kcv, err := e.hsm.UnwrapLegacy(ctx, cmd.Tenant, pair.Wrapped, in.Wrapped)
 	if err != nil {
@@ -142,7 +143,7 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 // import leaves no object behind. If the object is missing, the key is unwrapped from its record instead.
 func (e *Engine) storeLegacyInHSM(ctx context.Context, m *keys.LegacyMaster, pair, wrapped []byte) {
 	if err := e.hsm.KeepLegacy(ctx, m.Number, m.KCV, pair, wrapped); err != nil {
-		e.log.Warn("an imported master key has no object in the token; it is used from its record", "number", m.Number, "error", err)
+		e.log.Warn("failed to store imported master key in HSM; using its wrapped copy", "number", m.Number, "error", err)
 	}
 }
 
@@ -165,7 +166,7 @@ func (e *Engine) legacyPairs(
 			continue
 		}
 		if row, ok := algs.Of(name, algs.ClassHybrid); !ok {
-			return nil, 0, invalidPairError(p, "has an algorithm that the original did not have")
+			return nil, 0, invalidPairError(p, "uses an algorithm that upstream CryptoServe does not support")
 		} else if err := e.checkFIPS(row, algs.Process); err != nil {
 			return nil, 0, err
 		}
@@ -200,7 +201,7 @@ func legacyPairOwner(k *keys.LegacyKey) derive.Owner {
 const legacyPairVersion = 1
 
 func invalidPairError(p *LegacyPair, detail string) error {
-	return fault.BadField("hybrid_keys", "the pair "+p.KeyID+" "+detail)
+	return fault.BadField("hybrid_keys", "key pair "+p.KeyID+" "+detail)
 }
 
 // resealLegacyPair decrypts a private key stored by upstream CryptoServe and seals it for this cluster.
@@ -209,12 +210,13 @@ func (e *Engine) resealLegacyPair(
 ) ([]byte, error) {
 	private, err := p.Open(wrapping)
 	if err != nil {
-		return nil, invalidPairError(p, "does not open under the imported master key: its master string or salt is another, or the row is not whole")
+		return nil, invalidPairError(p, "cannot be decrypted with the imported master key; check the master key "+
+			"and salt, and that the database row is complete")
 	}
 	defer clear(private)
 	key, err := kem.ParseExpanded(name, private)
 	if err != nil {
-		return nil, invalidPairError(p, "is not a decapsulation key of its algorithm")
+		return nil, invalidPairError(p, "is not a valid decapsulation key for its algorithm")
 	}
 	key.Destroy()
 	return derive.Seal(ctx, e.hsm,
@@ -252,7 +254,7 @@ func checkLegacyKeys(tenant usecase.TenantView, list []keys.LegacyKey) error {
 			return fault.BadField("keys", err.Error())
 		}
 		if c := tenant.Context(k.Context); c == nil || c.Status != directory.Enabled {
-			return fault.BadField("keys", "the context "+k.Context+" of "+k.KeyID+" does not exist here, or is disabled: create it first")
+			return fault.BadField("keys", "context "+k.Context+" of key "+k.KeyID+" does not exist or is disabled; create or enable it first")
 		}
 	}
 	return nil

@@ -84,7 +84,7 @@ func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint
 		}
 		tenant := e.store.View().Tenant(c.Subject.Tenant)
 		if tenant.LegacyMaster(number) == nil {
-			return nil, fault.New(fault.NotFound, "engine.legacy", "there is no imported master key with this number")
+			return nil, fault.New(fault.NotFound, "engine.legacy", "imported master key not found")
 		}
 		wait, err := e.destroyWait(tenant.Record().EffectiveSettings(), nil)
 		if err != nil {
@@ -100,8 +100,8 @@ func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint
 }
 
 var errLegacyNotFinalized = fault.New(fault.Conflict, "engine.legacy",
-	"scheduling the destruction of imported keys needs cluster protocol version 4: "+
-		"upgrade every node, then run 'cryptoserve cluster finalise 4'")
+	"scheduling the destruction of imported keys requires cluster protocol version 4; upgrade every node, then "+
+		"run 'cryptoserve cluster finalise 4'")
 
 // legacyLabel names an imported master key in the HSM and in audit records.
 func legacyLabel(number uint32) string { return fmt.Sprintf("cs-legacy-%d", number) }
@@ -132,7 +132,7 @@ func (e *Engine) dropLegacyObjects(ctx context.Context) error {
 			continue
 		}
 		if err := e.hsm.DropLegacy(ctx, m.Number, m.KCV); err != nil {
-			errs = append(errs, fmt.Errorf("remove the destroyed master key cs-legacy-%d from the token: %w", m.Number, err))
+			errs = append(errs, fmt.Errorf("delete destroyed master key cs-legacy-%d from the HSM: %w", m.Number, err))
 			continue
 		}
 		e.tasks.droppedLegacy[m.Number] = true

@@ -24,7 +24,7 @@ type VersionInfo struct {
 	Usage keys.Usage
 }
 
-var errNoVersion = fault.New(fault.NotFound, "engine.lifecycle", "there is no such key version")
+var errNoVersion = fault.New(fault.NotFound, "engine.lifecycle", "key version not found")
 
 func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) VersionInfo {
 	info := VersionInfo{Record: v, Shreddable: true, Usage: e.usage(tenant, v.ID)}
@@ -109,7 +109,7 @@ func (e *Engine) SuspendVersion(ctx context.Context, c *usecase.Call, keyID, rea
 func (e *Engine) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.ResumeVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
 		if v.State != keys.Suspended {
-			return nil, fault.New(fault.KeyState, "engine.lifecycle", "only a version that is suspended can be resumed: this one is "+v.State.String())
+			return nil, fault.New(fault.KeyState, "engine.lifecycle", "only a suspended key version can be resumed, and this version is "+v.State.String())
 		}
 		state := keys.Deactivated
 		if e.versionInfo(tenant, v).Active {
@@ -147,8 +147,8 @@ type Destruction struct {
 const maxWaitDays = 366
 
 // warnNotShreddable is the warning for a destruction that cannot shred the key.
-const warnNotShreddable = "the context derives its keys from the master key alone: the version will be refused from then on, but whoever " +
-	"has the master key can make its key again"
+const warnNotShreddable = "this context derives its keys deterministically: the appliance will reject the " +
+	"destroyed version, but anyone with the master key can derive its key again"
 
 // DestroyVersion schedules a deactivated or compromised version for destruction. During the waiting period it cannot be
 // used, and CancelDestruction can restore it. A reason is required. If waitDays is not nil it overrides the default
@@ -198,10 +198,11 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 func checkDestroyable(v *keys.Version) error {
 	switch {
 	case v.DestroyAt != 0:
-		return fault.New(fault.Conflict, "engine.lifecycle", "the destruction of the version is already scheduled")
+		return fault.New(fault.Conflict, "engine.lifecycle", "the key version is already scheduled for destruction")
 	case !v.State.MayBecome(keys.Destroyed):
 		return fault.New(fault.KeyState, "engine.lifecycle",
-			"a version that is "+v.State.String()+" cannot be destroyed: rotate, deactivate or mark it as compromised first")
+			"the key version is "+v.State.String()+" and cannot be destroyed; rotate the key, deactivate the "+
+				"version or mark it as compromised first")
 	}
 	return nil
 }
@@ -217,12 +218,12 @@ func (e *Engine) destroyWait(s *directory.Settings, days *int) (int64, error) {
 		return max(s.DestructionDelay(), e.minDestroyWait), nil
 	}
 	if *days < 0 || *days > maxWaitDays {
-		return 0, fault.BadField("wait_days", "is not between 0 and 366")
+		return 0, fault.BadField("wait_days", "must be between 0 and 366")
 	}
 	wait := int64(*days) * dayMillis
 	if least := max(e.minDestroyWait, s.DestroyWait); wait < least {
-		return 0, fault.BadField("wait_days", "is shorter than the node's configuration or the tenant's settings allow: "+
-			(time.Duration(least)*time.Millisecond).String()+" at least")
+		return 0, fault.BadField("wait_days", "must be at least "+
+			(time.Duration(least)*time.Millisecond).String()+", the minimum set by the node configuration or tenant settings")
 	}
 	return wait, nil
 }

@@ -53,10 +53,10 @@ func (m *messageBudgets) dropBefore(v *keys.Version) {
 }
 
 // errSuperseded restarts an operation with the currently active key version.
-var errSuperseded = errors.New("engine: the key version no longer protects in its context")
+var errSuperseded = errors.New("engine: the key version is no longer active")
 
 var errMessageLimit = fault.New(fault.KeyState, "engine.usage",
-	"the key version has encrypted as many messages as one key may; rotate the context")
+	"the key version has reached its message limit; rotate the context or named key")
 
 // spendMessage counts one message against the version's limit of keys.GCMRandomNonceLimit, reserving another block if
 // this node has none left. Once the reserved total reaches keys.RotateAt, the key is rotated. It returns errSuperseded
@@ -104,7 +104,7 @@ func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
 		_, err = e.rotateContext(ctx, call, v.Context, v.ID)
 	}
 	if err != nil {
-		e.log.Warn("a key near its message limit could not be rotated", "key_id", v.ID, "error", err)
+		e.log.Warn("failed to rotate key near its message limit", "key_id", v.ID, "error", err)
 	}
 }
 

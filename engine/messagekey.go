@@ -99,7 +99,7 @@ func (e *Engine) issueMessageKeyAtEpoch(
 ) (MessageKeyResult, error) {
 	messages := min(in.Messages, MaxKeyMessages)
 	if messages < 0 {
-		return MessageKeyResult{}, fault.BadField("messages", "is negative")
+		return MessageKeyResult{}, fault.BadField("messages", "must not be negative")
 	}
 	if messages == 0 {
 		messages = defaultKeyMessages
@@ -133,7 +133,7 @@ func (e *Engine) issueMessageKeyAtEpoch(
 }
 
 func messageKeysDenied(cause string) error {
-	return fault.New(fault.Forbidden, "engine.messagekey", "the context gives out no message keys: "+cause)
+	return fault.New(fault.Forbidden, "engine.messagekey", "message keys are not available in this context: "+cause)
 }
 
 // authorizeMessageKey checks that the context allows message keys and that the subject may perform every action that
@@ -149,13 +149,13 @@ func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, contex
 	}
 	switch p := plans[0]; {
 	case p.context.ClientKeySeconds == 0:
-		return nil, messageKeysDenied("an administrator allows them with client_key_seconds")
+		return nil, messageKeysDenied("an administrator must enable them by setting client_key_seconds")
 	case p.strict():
-		return nil, messageKeysDenied("it checks rights with the whole cluster at each message")
+		return nil, messageKeysDenied("strict consistency requires authorizing every message")
 	case p.budget.Records > 0 || p.budget.Bytes > 0:
-		return nil, messageKeysDenied("a budget bounds what the application decrypts")
+		return nil, messageKeysDenied("the application has a decryption budget")
 	case p.context.Format != 4:
-		return nil, algorithmDisallowed("message keys need format 4")
+		return nil, algorithmDisallowed("message keys require a format 4 context")
 	}
 	return plans, nil
 }
@@ -184,7 +184,7 @@ func (e *Engine) newMessageKey(
 		return issuedKey{}, p.defaultSuiteErr
 	}
 	if !envelope.HasMessageKeys(row.Name) {
-		return issuedKey{}, algorithmDisallowed("message keys are for AES-GCM, alone or in a hybrid algorithm")
+		return issuedKey{}, algorithmDisallowed("message keys require AES-GCM, alone or in a hybrid algorithm")
 	}
 	warnings, err := e.checkMessageKeyPolicies(plans, row, r)
 	if err == nil {
@@ -271,11 +271,12 @@ func (e *Engine) checkClientKeys(record *directory.Context) error {
 	case record.ClientKeySeconds == 0:
 		return nil
 	case !e.store.View().Cluster().Since3():
-		return fault.New(fault.Conflict, "engine.context", field+" needs every node's new program: finalise version 3 first")
+		return fault.New(fault.Conflict, "engine.context", field+" requires cluster protocol version 3; upgrade "+
+			"every node, then run 'cryptoserve cluster finalise 3'")
 	case record.Format != 4:
-		return fault.BadField(field, "needs format 4")
+		return fault.BadField(field, "requires format 4")
 	case record.Consistency == directory.Strict:
-		return fault.BadField(field, "does not go with consistency strict, which checks rights at each message")
+		return fault.BadField(field, "cannot be combined with strict consistency, which authorizes every message")
 	}
 	return nil
 }

@@ -102,10 +102,10 @@ func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error
 	}
 	tenant := e.store.View().Tenant(tenantID)
 	if c := tenant.Context(spec.Context); c == nil {
-		return nil, fault.New(fault.NotFound, "engine.key", "there is no such context")
+		return nil, fault.New(fault.NotFound, "engine.key", "context not found")
 	}
 	if tenant.Object(spec.Name) != nil {
-		return nil, fault.New(fault.Conflict, "engine.key", "a key with this name exists already")
+		return nil, fault.New(fault.Conflict, "engine.key", "a key with this name already exists")
 	}
 	return o, nil
 }
@@ -121,7 +121,7 @@ func (e *Engine) newNamedKeyVersion(o *keys.Object, number uint32) *keys.Version
 func (e *Engine) generateKeyMaterial(ctx context.Context, o *keys.Object, v *keys.Version) error {
 	row, ok := algs.Lookup(o.Algorithm)
 	if !ok {
-		return fault.New(fault.AlgorithmDisallowed, "engine.key", "the key's algorithm is not known to this node")
+		return fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")
 	}
 	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (e *Engine) addKeyVersion(
 			return nil, err
 		}
 		if o.Disabled && c.Subject.Kind != rbac.KindAppliance { // see rotateDue
-			return nil, fault.New(fault.KeyState, "engine.key", "the key is disabled: enable it first")
+			return nil, fault.New(fault.KeyState, "engine.key", "the key is disabled; enable it first")
 		}
 		v = e.newNamedKeyVersion(o, o.Versions+1)
 		used, err := fill(o, v)
@@ -198,7 +198,7 @@ func (e *Engine) namedKey(tenant, name string) (*keys.Object, error) {
 	}
 	o := e.store.View().Tenant(tenant).Object(name)
 	if o == nil {
-		return nil, fault.New(fault.NotFound, "engine.key", "there is no such key")
+		return nil, fault.New(fault.NotFound, "engine.key", "key not found")
 	}
 	return o, nil
 }
@@ -289,7 +289,7 @@ func (e *Engine) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo, 
 		}
 		o := tenant.Object(name)
 		if o == nil || !visible(o) {
-			return KeyInfo{}, fault.New(fault.NotFound, "engine.key", "there is no such key")
+			return KeyInfo{}, fault.New(fault.NotFound, "engine.key", "key not found")
 		}
 		r.Context, r.KeyID = o.Context, o.ActiveKey
 		return e.keyInfo(tenant, name), nil

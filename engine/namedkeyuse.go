@@ -70,12 +70,12 @@ func (e *Engine) keyPlan(
 	}
 	if p.namedKey.Purpose != purpose {
 		return nil, algs.Row{}, fault.New(fault.Conflict, "engine.key",
-			"the key is for "+p.namedKey.Purpose.String()+", not for "+purpose.String())
+			"the key's purpose is "+p.namedKey.Purpose.String()+", but this operation requires a key with purpose "+purpose.String())
 	}
 	row, ok := algs.Lookup(p.namedKey.Algorithm)
 	if !ok {
 		return nil, algs.Row{}, fault.New(fault.AlgorithmDisallowed, "engine.key",
-			"the key's algorithm is not known to this node")
+			"this node does not support the key's algorithm")
 	}
 	return p, row, e.checkFIPS(row, use)
 }
@@ -153,7 +153,7 @@ func (e *Engine) processWithKey(
 
 // errNoVersionMatched means that work did not succeed with any version. Its kind is NotFound so that the operation is
 // retried if the state has changed.
-var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no version of the key did it")
+var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no key version matched")
 
 // candidates returns the usable versions of the plan's named key, newest first. If keyID is set, only that version is
 // considered.
@@ -164,7 +164,7 @@ func (p *plan) candidates(keyID string) ([]*keys.Version, error) {
 	if keyID != "" {
 		v := p.tenant.Version(keyID)
 		if v == nil || v.Object != p.namedKey.Name {
-			return nil, fault.New(fault.NotFound, "engine.key", "the key has no such version")
+			return nil, fault.New(fault.NotFound, "engine.key", "key version not found")
 		}
 		return p.processable([]*keys.Version{v})
 	}
@@ -179,7 +179,8 @@ func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {
 		}
 	}
 	if len(may) == 0 {
-		return nil, fault.New(fault.KeyState, "engine.key", "no such version of the key may process")
+		return nil, fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the "+
+			"version's state and the key's minimum version")
 	}
 	return may, nil
 }
@@ -201,7 +202,8 @@ func (e *Engine) recheckProcess(
 	}
 	if again := now.tenant.Version(v.ID); again == nil || !now.mayProcess(again) {
 		e.evictKey(v.ID)
-		return fault.New(fault.KeyState, "engine.key", "no such version of the key may process")
+		return fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the version's "+
+			"state and the key's minimum version")
 	}
 	return nil
 }

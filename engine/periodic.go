@@ -57,13 +57,13 @@ func (e *Engine) RunDuties(ctx context.Context) error {
 				r.rotateDue(ctx, t)
 			}
 		}
-		r.run("seal stored keys under the active master key", func() error { return e.resealDue(ctx) })
+		r.run("re-encrypt stored keys under the active master key", func() error { return e.resealDue(ctx) })
 		errs = append(r.errs, e.PurgeTenants(ctx))
 		e.sweepKeyCaches()
 	}
 	e.RunBackupSchedule(now, leads)
 	if err := e.store.Compact(ctx); err != nil {
-		errs = append(errs, fmt.Errorf("remove destroyed keys from the disk: %w", err))
+		errs = append(errs, fmt.Errorf("erase destroyed keys from disk: %w", err))
 	}
 	return errors.Join(append(errs, e.dropLegacyObjects(ctx))...)
 }
@@ -147,7 +147,7 @@ func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 		if !due && !replaced(active) {
 			continue
 		}
-		r.run("rotate the context "+c.Name+" of "+tenantID, func() error {
+		r.run("rotate context "+c.Name+" in "+tenantID, func() error {
 			_, err := e.rotateContext(ctx, e.base.PeriodicCall(tenantID), c.Name, active.ID)
 			return err
 		})
@@ -158,7 +158,7 @@ func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 		if !due && !replaced(active) {
 			continue
 		}
-		r.run("rotate the key "+o.Name+" of "+tenantID, func() error {
+		r.run("rotate key "+o.Name+" in "+tenantID, func() error {
 			_, err := e.rotateKey(ctx, e.base.PeriodicCall(tenantID), o.Name, active.ID)
 			return err
 		})

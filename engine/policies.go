@@ -32,7 +32,7 @@ type PolicyInfo struct {
 	Warnings []string
 }
 
-var errNoPolicy = fault.New(fault.NotFound, "engine.policy", "there is no such policy")
+var errNoPolicy = fault.New(fault.NotFound, "engine.policy", "policy not found")
 
 // DefaultPolicies returns the suggested policies for a new tenant, from package rules.
 func DefaultPolicies() []PolicySpec {
@@ -119,10 +119,10 @@ func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 func relaxationWarnings(before, now *directory.Policy) []string {
 	var list []string
 	if strictness(now.Enforcement) < strictness(before.Enforcement) {
-		list = append(list, "the policy is enforced less than before: "+now.Enforcement.String()+" instead of "+before.Enforcement.String())
+		list = append(list, "policy enforcement was relaxed to "+now.Enforcement.String()+" from "+before.Enforcement.String())
 	}
 	if before.Status == directory.Enabled && now.Status != directory.Enabled {
-		list = append(list, "the policy is disabled: nothing has to meet it")
+		list = append(list, "the policy is now disabled and no longer applies to any operation")
 	}
 	return list
 }
@@ -167,17 +167,17 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 	}
 	// Streams return the message in an HTTP header.
 	if !isPrintableLine(spec.Message) {
-		return nil, fault.BadField("message", "is not one line of text")
+		return nil, fault.BadField("message", "must be a single line of printable text")
 	}
 	tenant := e.store.View().Tenant(tenantID)
 	for _, name := range spec.Contexts {
 		if !directory.ValidContextName(name) || tenant.Context(name) == nil {
-			return nil, fault.BadField("contexts", "lists a context that does not exist")
+			return nil, fault.BadField("contexts", "contains a context that does not exist")
 		}
 	}
 	for _, name := range spec.Operations {
 		if name != classProtect && name != classProcess && rbac.ClassOf(rbac.Action(name)) == keys.ClassUnknown {
-			return nil, fault.BadField("operations", "lists what is none of protect, process, "+strings.Join(PolicyOperations(), ", "))
+			return nil, fault.BadField("operations", "each entry must be one of protect, process, "+strings.Join(PolicyOperations(), ", "))
 		}
 	}
 	if err := p.Validate(); err != nil {
@@ -202,7 +202,8 @@ func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Polic
 	}
 	if dynamic > maxDynamicPolicies {
 		return fault.New(fault.Conflict, "engine.policy",
-			"the tenant has 16 policies that ask for data.size or now, which is as many as it can have: disable one, or join some")
+			"the tenant has reached the limit of 16 enabled policies that use data.size or now; disable one or "+
+				"combine several")
 	}
 	return nil
 }

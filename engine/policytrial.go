@@ -67,10 +67,10 @@ func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict
 	action := rbac.Action(in.Operation)
 	class := rbac.ClassOf(action)
 	if class == keys.ClassUnknown {
-		return PolicyVerdict{}, fault.BadField("operation", "is no action that uses a key")
+		return PolicyVerdict{}, fault.BadField("operation", "must be an action that uses a key")
 	}
 	if in.Bytes < 0 {
-		return PolicyVerdict{}, fault.BadField("bytes", "is negative")
+		return PolicyVerdict{}, fault.BadField("bytes", "must not be negative")
 	}
 	if in.Expression != "" {
 		if err := compileRule(in.Expression); err != nil {
@@ -86,7 +86,7 @@ func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict
 	var app *directory.Application
 	if in.Application != "" {
 		if app = tenant.Application(in.Application); app == nil {
-			return PolicyVerdict{}, fault.New(fault.NotFound, "engine.policy", "there is no such application")
+			return PolicyVerdict{}, fault.New(fault.NotFound, "engine.policy", "application not found")
 		}
 	}
 	row, committed, denial, err := e.trialAlgorithm(record, action, in.Algorithm)
@@ -100,7 +100,7 @@ func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict
 	case app != nil && app.Status != directory.Enabled:
 		out.Reason = "the application is disabled"
 	case app != nil && !rbac.ApplicationMay(&rbac.Subject{}, app, action, in.Context):
-		out.Reason = "the application has not been granted this in the context"
+		out.Reason = "the application has no grant for this operation in the context"
 	case denial != nil:
 		out.Reason = denial.Detail
 	}
@@ -148,7 +148,7 @@ func (e *Engine) trialAlgorithm(
 	context *directory.Context, action rbac.Action, name string,
 ) (row algs.Row, warnings []string, denial *fault.Error, err error) {
 	if name == "" && !usesContextKey(action) {
-		return row, nil, nil, fault.BadField("algorithm", "is required: the operation uses a key object")
+		return row, nil, nil, fault.BadField("algorithm", "is required for operations that use a named key")
 	}
 	p := &plan{context: context}
 	p.defaultSuite, p.defaultSuiteErr = e.defaultSuite(context)
@@ -157,7 +157,7 @@ func (e *Engine) trialAlgorithm(
 	case name == "":
 		row, _ = algs.Lookup(context.Algorithm)
 	case !known || usesContextKey(action) && row.Class != algs.ClassAEAD && row.Class != algs.ClassHybrid:
-		return row, nil, nil, fault.BadField("algorithm", "is not one that the operation can have")
+		return row, nil, nil, fault.BadField("algorithm", "is unknown or not supported for this operation")
 	}
 	if rbac.ClassOf(action) == keys.Process {
 		denial, _ = e.checkFIPS(row, algs.Process).(*fault.Error) //nolint:errorlint // it is not wrapped

@@ -44,7 +44,7 @@ func (e *Engine) resealDue(ctx context.Context) error {
 			return command.ResealKeys{Keys: batch, At: e.now().UnixMilli()}, nil
 		})
 		if err == nil {
-			e.log.Info("stored keys were sealed under the active master key", "keys", len(batch), "generation", active)
+			e.log.Info("re-encrypted stored keys under the active master key", "keys", len(batch), "generation", active)
 		}
 		batch, bytes = nil, 0
 		return err
@@ -59,7 +59,7 @@ func (e *Engine) resealDue(ctx context.Context) error {
 			e.tasks.lastResealFailure = storedKeyIDOf(k)
 		}
 		if err != nil && ctx.Err() == nil {
-			errs = append(errs, fmt.Errorf("seal the key %s of %s anew: %w", k.ID, k.Tenant, err))
+			errs = append(errs, fmt.Errorf("re-encrypt key %s in %s: %w", k.ID, k.Tenant, err))
 			if len(errs) == maxResealErrors {
 				break
 			}

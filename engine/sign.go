@@ -79,14 +79,14 @@ func (in *SignRequest) options(v *keys.Version) (signature.Options, error) {
 func (in *SignRequest) hash(v *keys.Version) (algs.Name, error) {
 	asked := algs.Canonical(in.Hash)
 	if v.Hash != "" && asked != "" && asked != v.Hash {
-		return "", fault.BadField("hash", "the key was made for "+string(v.Hash)+" only")
+		return "", fault.BadField("hash", "must be "+string(v.Hash)+", the only hash function that this key allows")
 	}
 	return cmp.Or(asked, v.Hash), nil
 }
 
 func (e *Engine) signJWS(ctx context.Context, v *keys.Version, in *SignRequest) (string, error) {
 	if in.Prehashed || len(in.Context) != 0 {
-		return "", fault.BadField("signature_format", "jws signs a whole message without a context string")
+		return "", fault.BadField("signature_format", "jws cannot be combined with a prehashed message or a context string")
 	}
 	hash, err := in.hash(v)
 	if err != nil {

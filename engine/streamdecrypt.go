@@ -276,7 +276,8 @@ func readUnsegmented(src io.Reader) ([]byte, error) {
 	case err != nil:
 		return nil, classifyStreamError(err)
 	case len(frame) > maxUnsegmentedFrame:
-		return nil, fault.New(fault.TooLarge, "engine.stream", "a frame that is no stream has 17 MiB at most")
+		return nil, fault.New(fault.TooLarge, "engine.stream", "the ciphertext is not in streaming format and "+
+			"exceeds the 17 MiB limit for single messages")
 	}
 	return frame, nil
 }

@@ -134,7 +134,8 @@ func (e *Engine) streamSuite(p *plan) (suite, error) {
 		return suite{}, p.defaultSuiteErr
 	}
 	if p.context.Format != 4 || p.defaultSuite.row.Class != algs.ClassAEAD {
-		return suite{}, algorithmDisallowed("streams need a context of format 4 whose key is derived; this one is of " + string(p.context.Algorithm))
+		return suite{}, algorithmDisallowed("streaming requires a format 4 context with a derived symmetric key, " +
+			"such as AES-256-GCM; this context uses " + string(p.context.Algorithm))
 	}
 	row, _ := algs.Lookup(algs.AES256GCM)
 	if p.context.Algorithm == algs.AES256GCM {
@@ -142,7 +143,8 @@ func (e *Engine) streamSuite(p *plan) (suite, error) {
 	}
 	warning, allowed := rbac.CheckAlgorithm(p.context, row)
 	if !allowed {
-		return suite{}, algorithmDisallowed("streams are encrypted with AES-256-GCM, which the context's policy does not allow")
+		return suite{}, algorithmDisallowed("streaming uses AES-256-GCM, which the context's algorithm policy " +
+			"does not allow")
 	}
 	return suite{row, nonEmpty(warning, "streams are encrypted with AES-256-GCM")}, nil
 }
@@ -241,7 +243,7 @@ func (e *Engine) recheckStream(
 		}
 		if v := now.version(keyID); v == nil || !now.mayProcess(v) {
 			e.evictKey(keyID)
-			return fault.New(fault.KeyState, "engine.stream", "the key version may no longer be used")
+			return fault.New(fault.KeyState, "engine.stream", "the stream's key version is no longer usable")
 		}
 		_, err = e.checkPolicies(now, rbac.ClassOf(action), row, sizeUnknown, r)
 		return err
@@ -268,5 +270,5 @@ func classifyStreamError(err error) error {
 	if err == nil || fault.Of(err) != fault.Internal {
 		return err
 	}
-	return fault.Wrap(fault.Malformed, "engine.stream", "the stream broke off", err)
+	return fault.Wrap(fault.Malformed, "engine.stream", "the stream was interrupted", err)
 }

@@ -39,7 +39,7 @@ var usageSuites = map[string]algs.Name{
 func (e *Engine) defaultSuite(c *directory.Context) (suite, error) {
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
-		return suite{}, fault.New(fault.AlgorithmDisallowed, "engine.suite", "the context's algorithm is not known to this node")
+		return suite{}, fault.New(fault.AlgorithmDisallowed, "engine.suite", "this node does not support the context's algorithm")
 	}
 	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return suite{}, err
@@ -70,12 +70,12 @@ func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 	}
 	if usage == usageDisk {
 		return suite{p.defaultSuite.row, append(slices.Clone(p.defaultSuite.warnings),
-			"the usage disk counts as at_rest: messages are not encrypted as sectors")}, p.defaultSuiteErr
+			"usage disk is treated as at_rest; sector-based encryption is not supported")}, p.defaultSuiteErr
 	}
 	if !slices.Contains(Usages, usage) {
 		return suite{}, &fault.Error{
-			Kind: fault.Malformed, Op: "engine.suite", Detail: "the usage is not known",
-			Fields: []fault.Field{{Name: "usage", Detail: "one of at_rest, in_transit, in_use, streaming"}},
+			Kind: fault.Malformed, Op: "engine.suite", Detail: "unknown usage",
+			Fields: []fault.Field{{Name: "usage", Detail: "must be at_rest, in_transit, in_use or streaming"}},
 		}
 	}
 	if p.defaultSuiteErr != nil || !allowsOtherAlgorithms(p.context) {
@@ -101,13 +101,14 @@ func (e *Engine) namedSuite(p *plan, name string) (suite, error) {
 	case row.Name == p.context.Algorithm:
 		return suite{row, e.fipsWarnings(row)}, nil
 	case row.Class == algs.ClassHybrid:
-		return suite{}, algorithmDisallowed("a key pair is made for one algorithm: use a context of " + name)
+		return suite{}, algorithmDisallowed("a hybrid algorithm requires its own key pair; use a context whose " +
+			"algorithm is " + name)
 	case !allowsOtherAlgorithms(p.context):
-		return suite{}, algorithmDisallowed("the context encrypts with its own algorithm only, " + string(p.context.Algorithm))
+		return suite{}, algorithmDisallowed("this context does not support choosing an algorithm; it always uses " + string(p.context.Algorithm))
 	}
 	warning, allowed := rbac.CheckAlgorithm(p.context, row)
 	if !allowed {
-		return suite{}, algorithmDisallowed("the context's policy does not allow the algorithm")
+		return suite{}, algorithmDisallowed("the context's algorithm policy does not allow the requested algorithm")
 	}
 	return suite{row, nonEmpty(warning, e.fips.Warning(row))}, nil
 }
@@ -119,7 +120,7 @@ func algorithmDisallowed(detail string) error {
 // checkPlaintextSize rejects a message that exceeds the algorithm's limit.
 func checkPlaintextSize(row algs.Row, plaintext uint64) error {
 	if row.MaxPlaintext != 0 && plaintext > row.MaxPlaintext {
-		return fault.New(fault.TooLarge, "engine.suite", "the message is longer than "+string(row.Name)+" takes")
+		return fault.New(fault.TooLarge, "engine.suite", "the message exceeds the "+string(row.Name)+" size limit")
 	}
 	return nil
 }

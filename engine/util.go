@@ -50,7 +50,7 @@ func publicDetail(err error) string {
 	if f, ok := err.(*fault.Error); ok { //nolint:errorlint // it is not wrapped
 		return f.Detail
 	}
-	return "it failed"
+	return "evaluation failed"
 }
 
 func removeNames(names []string, known ...string) []string {

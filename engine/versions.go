@@ -41,7 +41,7 @@ func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, pa
 		}
 		o := tenant.Object(name)
 		if o == nil {
-			return "", "", fault.New(fault.NotFound, "engine.lifecycle", "there is no such key")
+			return "", "", fault.New(fault.NotFound, "engine.lifecycle", "key not found")
 		}
 		r.Context = o.Context
 		return o.Context, name, nil
@@ -123,7 +123,7 @@ func (e *Engine) SetKeyRotation(ctx context.Context, c *usecase.Call, name strin
 	r.Resource = name
 	return e.base.Change(ctx, c, &r, rbac.SetKeyRotation, func() (command.Command, error) {
 		if days < 0 || days > MaxRotationDays {
-			return nil, fault.BadField("days", "is not between 0 and 3650")
+			return nil, fault.BadField("days", "must be between 0 and 3650")
 		}
 		o, err := e.namedKey(c.Subject.Tenant, name)
 		if err != nil {

@@ -13,50 +13,59 @@ import (
 var accessOperations = []Operation{
 	{Action: rbac.DisableApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return append([]Effect{
-			effect("Every call of the program is refused at once, on every node, until somebody enables it again. It may use %s.",
+			effect("Every node immediately denies all requests from the application until it is enabled again. It "+
+				"has access to %s.",
 				countAndList(contextsOf(a), "context", "contexts")),
 		}, f.messageKeyEffects(contextsOf(a)...)...)
 	})},
 	{Action: rbac.DeleteApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return slices.Concat([]Effect{
-			effect("Its tokens end at once, on every node, and what it may do goes with it: it may use %s. What it encrypted stays.",
+			effect("The application's tokens and grants are revoked immediately on every node. It has access to "+
+				"%s. Data that it encrypted is not affected.",
 				countAndList(contextsOf(a), "context", "contexts")),
 		}, f.messageKeyEffects(contextsOf(a)...), f.lastDecrypterEffects(a, a.Grants))
 	})},
 	{Name: "application.revoke-grant", Action: rbac.ChangeApplication, plan: planRevokeGrant},
 	{Action: rbac.RotateTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
-		return append([]Effect{effect("The program needs the new tokens to go on: the ones that it has end at once, on every node.")}, f.refreshTokenEffects(a)...)
+		return append([]Effect{effect("The application's current tokens are revoked immediately on every node. It " +
+			"needs the new tokens to keep working.")}, f.refreshTokenEffects(a)...)
 	})},
 	{Action: rbac.RevokeTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
-		return slices.Concat([]Effect{effect("The program is served nothing until it gets new tokens: the ones that it has end at once, on every node.")},
+		return slices.Concat([]Effect{effect("The application's tokens are revoked immediately on every node. Its " +
+			"requests are denied until it gets new tokens.")},
 			f.messageKeyEffects(contextsOf(a)...), f.refreshTokenEffects(a))
 	})},
 	{Action: rbac.ContainApplication},
 
 	{Action: rbac.DisableUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessionEffect(u), effect("They cannot sign in until somebody enables them again."), f.createdApplicationsEffect(u)}
+		return []Effect{f.sessionEffect(u), effect("The user cannot log in until the account is enabled again."), f.createdApplicationsEffect(u)}
 	})},
 	{Action: rbac.DeleteUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessionEffect(u), effect("They are no user any more, and only an invitation brings them back."), f.createdApplicationsEffect(u)}
+		return []Effect{f.sessionEffect(u), effect("The account is deleted. The user needs a new invitation to " +
+			"regain access."), f.createdApplicationsEffect(u)}
 	})},
 	{Action: rbac.EndUserSessions, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessionEffect(u), effect("Their open invitations, approvals and requests end too. They can sign in again.")}
+		return []Effect{f.sessionEffect(u), effect("The user's pending invitations, approvals and approval " +
+			"requests are also revoked. The user can log in again.")}
 	})},
 	{Action: rbac.ResetPassword, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessionEffect(u), effect("Their former password is good for nothing any more.")}
+		return []Effect{f.sessionEffect(u), effect("The user's current password stops working.")}
 	})},
 	{Action: rbac.RemovePasskeys, plan: onUser(func(_ *Facts, u *directory.User) []Effect {
-		return []Effect{effect("They cannot sign in with %s any more, and sessions that were made so end. They can sign in in another way and add a new one.",
+		return []Effect{effect("The user can no longer log in with %s, and passkey sessions are revoked. The user "+
+			"can log in another way and add a new passkey.",
 			plural(len(u.Passkeys), "passkey", "passkeys"))}
 	})},
 	{Action: rbac.RemovePasskey, plan: func(*Facts, string) (*Plan, error) {
-		return newPlan("the passkey", effect("It does not sign you in any more, and your other sessions that were made with it end. Remove it from your device too.")), nil
+		return newPlan("the passkey", effect("You can no longer log in with this passkey, and your other sessions "+
+			"created with it are revoked. Also remove it from your device.")), nil
 	}},
 	{Action: rbac.ContainUser},
 
 	{Action: rbac.DisableTenant, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
 		return []Effect{
-			effect("All its people and programs lose every right at once, on every node, until somebody enables it again. Nothing is deleted."), tenantContentsEffect(t),
+			effect("All of the tenant's users and applications immediately lose access on every node until the " +
+				"tenant is enabled again. Nothing is deleted."), tenantContentsEffect(t),
 		}
 	})},
 	{Action: rbac.DeleteTenant, approvalRule: directory.ActionDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
@@ -65,9 +74,10 @@ var accessOperations = []Operation{
 			protected += f.usage(t, v.ID).Protected
 		}
 		return []Effect{
-			effect("All its people and programs lose every right at once, on every node."), tenantContentsEffect(t),
-			volatileEffect("lost", "After 30 days, or as many as you say, all its keys are destroyed. Then nobody can ever open what they protected: %s. "+
-				"Until then it can be kept after all.", plural(protected, "message", "messages")),
+			effect("All of the tenant's users and applications immediately lose access on every node."), tenantContentsEffect(t),
+			volatileEffect("lost", "After the waiting period (30 days by default), all of the tenant's keys are "+
+				"destroyed and the data they protect (%s) becomes unrecoverable. You can cancel the deletion "+
+				"until then.", plural(protected, "message", "messages")),
 		}
 	})},
 }
@@ -123,7 +133,8 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 	if !ok {
 		return nil, notFound("grant")
 	}
-	return newPlan(a.Name+" and "+context, slices.Concat([]Effect{effect("Every call of the program in this context is refused at once, on every node.")},
+	return newPlan(a.Name+" and "+context, slices.Concat([]Effect{effect("Every node immediately denies the " +
+		"application's requests in this context.")},
 		f.messageKeyEffects(context), f.lastDecrypterEffects(a, []directory.Grant{g}))...), nil
 }
 
@@ -136,7 +147,7 @@ func (f *Facts) refreshTokenEffects(a *directory.Application) []Effect {
 			open++
 		}
 	}
-	return []Effect{volatileEffect("tokens", "It has %s that could be used.", plural(open, "refresh token", "refresh tokens"))}
+	return []Effect{volatileEffect("tokens", "The application has %s.", plural(open, "unexpired refresh token", "unexpired refresh tokens"))}
 }
 
 func onUser(effects func(*Facts, *directory.User) []Effect) func(*Facts, string) (*Plan, error) {
@@ -156,7 +167,7 @@ func (f *Facts) sessionEffect(u *directory.User) Effect {
 			open++
 		}
 	}
-	return volatileEffect("sessions", "They are signed out everywhere, on every node: %s.", plural(open, "session ends", "sessions end"))
+	return volatileEffect("sessions", "The user is logged out on every node: %s.", plural(open, "session is revoked", "sessions are revoked"))
 }
 
 func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
@@ -166,7 +177,7 @@ func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
 			made = append(made, a.Name)
 		}
 	}
-	return effect("Programs that they made go on working: %s.", countAndList(made, "application", "applications"))
+	return effect("Applications that the user created keep working: %s.", countAndList(made, "application", "applications"))
 }
 
 // onTenant returns a plan function for an operation on a tenant. The plan reports only counts, because operators may
@@ -185,6 +196,6 @@ func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan
 
 func tenantContentsEffect(t Tenant) Effect {
 	kept := slices.DeleteFunc(t.Versions(), func(v *keys.Version) bool { return v.State == keys.Destroyed })
-	return effect("It has %s, %s and %s.", plural(len(t.Users()), "person", "people"), countApplications(t),
+	return effect("The tenant has %s, %s and %s.", plural(len(t.Users()), "person", "people"), countApplications(t),
 		plural(len(kept), "key version", "key versions"))
 }

@@ -15,26 +15,30 @@ import (
 var clusterOperations = []Operation{
 	{Action: rbac.RemoveMember, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
-			effect("It serves nothing from then on and cannot come back: its machine can join as a new node. Its token keeps the keys until it is cleared."),
+			effect("The node stops serving permanently; its host can rejoin only as a new node. Its HSM keeps the " +
+				"keys until it is cleared."),
 			f.quorumWithout(m.ID, true),
 		}
 	})},
 	{Action: rbac.SealNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
-			effect("It logs out of its token, forgets every key and serves nothing until somebody unseals it on its machine."), f.quorumWithout(m.ID, false),
+			effect("The node logs out of its HSM, zeroizes its keys in memory and stops serving until an operator " +
+				"unseals it on its host."), f.quorumWithout(m.ID, false),
 		}
 	})},
 	{Name: "cluster.seal", Action: rbac.SealNode, plan: func(f *Facts, _ string) (*Plan, error) {
-		return newPlan("all nodes", effect("Every node (%d now) logs out of its token and forgets every key. No program is served and nobody can sign in, until somebody "+
-			"runs 'cryptoserve unseal' on the machine of each node.", len(f.Nodes()))), nil
+		return newPlan("all nodes", effect("Every node (currently %d) logs out of its HSM and zeroizes its keys "+
+			"in memory. No application is served and no user can log in until an operator runs 'cryptoserve "+
+			"unseal' on each host.", len(f.Nodes()))), nil
 	}},
 	{Action: rbac.ShutdownCluster, plan: func(f *Facts, _ string) (*Plan, error) {
-		return newPlan("all nodes", effect("Every node (%d now) finishes its requests and exits. No application is served "+
-			"until an operator starts a quorum of nodes on their hosts.", len(f.Nodes()))), nil
+		return newPlan("all nodes", effect("Every node (currently %d) finishes its requests and exits. No "+
+			"application is served until an operator starts a quorum of nodes on their hosts.", len(f.Nodes()))), nil
 	}},
 	{Action: rbac.UpgradeNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
-			effect("It hands over the lead and answers what it has begun. Then it is gone for some seconds, and so is a page that comes from it."), f.quorumWithout(m.ID, false),
+			effect("The node transfers leadership if it is the leader, finishes its requests and restarts. The " +
+				"node and its console are unavailable for a few seconds."), f.quorumWithout(m.ID, false),
 		}
 	})},
 	{Action: rbac.TransferLeadership, NonDestructive: true, plan: func(f *Facts, id string) (*Plan, error) {
@@ -46,7 +50,7 @@ var clusterOperations = []Operation{
 			}
 			name = m.Name
 		}
-		return newPlan(name, effect("Changes wait for a moment while the nodes agree. Encryption and decryption go on.")), nil
+		return newPlan(name, effect("Writes pause briefly during the election. Encryption and decryption continue.")), nil
 	}},
 	{Action: rbac.ConfirmClock, plan: func(f *Facts, _ string) (*Plan, error) {
 		return newPlan("the clock",
@@ -57,27 +61,31 @@ var clusterOperations = []Operation{
 		), nil
 	}},
 	{Action: rbac.FinalizeVersion, plan: func(*Facts, string) (*Plan, error) {
-		return newPlan("the upgrade", effect("The nodes write in the new form from then on. The former program cannot read that: there is no way back.")), nil
+		return newPlan("the upgrade", effect("The nodes start writing the new cluster protocol version. Older "+
+			"releases cannot read it, so you can no longer roll back.")), nil
 	}},
 	{Action: rbac.ContainNode},
 	{Action: rbac.ContainRecovered},
 
 	{Action: rbac.RotateMasterKey, NonDestructive: true, plan: func(*Facts, string) (*Plan, error) {
-		return newPlan("the master key", effect("Every node keeps serving. New key versions use the new master key as soon as all nodes have it; the former one "+
-			"stays for what needs it.")), nil
+		return newPlan("the master key", effect("Every node keeps serving. New key versions use the new master "+
+			"key once all nodes have it. The previous master key is kept for existing data.")), nil
 	}},
 	{Action: rbac.RetireMasterKey, plan: planRetireMasterKey},
 	{Action: rbac.RotateCA, plan: func(*Facts, string) (*Plan, error) {
-		return newPlan("the CA", effect("It takes two steps. The first makes a new CA: give its certificate to every program. The second has the nodes use it: "+
-			"programs that do not trust it by then refuse them.")), nil
+		return newPlan("the CA", effect("Rotation takes two steps. The first creates a new CA; distribute its "+
+			"certificate to every client. The second switches the nodes to the new CA, after which clients that "+
+			"do not trust it cannot connect.")), nil
 	}},
 
 	{Action: rbac.ReleaseAuditHold, plan: func(*Facts, string) (*Plan, error) {
-		return newPlan("the hold", effect("Within a minute each node removes what no other hold keeps and is past audit.keep. Nothing brings it back.")), nil
+		return newPlan("the hold", effect("Within a minute, each node permanently deletes the audit records that "+
+			"are older than audit.keep and not covered by another legal hold.")), nil
 	}},
 	{Action: rbac.RestoreBackup, plan: planRestoreBackup},
 	{Action: rbac.ChangeSettings, approvalRule: directory.ActionChangeSettings, plan: func(f *Facts, _ string) (*Plan, error) {
-		return newPlan(f.Tenant.Record().Name, effect("Every node goes by the new limits and rules at once, for people and %s.", countApplications(f.Tenant))), nil
+		return newPlan(f.Tenant.Record().Name, effect("The new limits and rules take effect immediately on every "+
+			"node, for all users and %s.", countApplications(f.Tenant))), nil
 	}},
 }
 
@@ -111,13 +119,14 @@ func (f *Facts) quorumWithout(id string, removed bool) Effect {
 	spare := healthy - (voters/2 + 1)
 	switch {
 	case healthy == 0:
-		return effect("No other node serves: nobody can encrypt or decrypt then.")
+		return effect("No other node is serving, so encryption and decryption will be unavailable.")
 	case spare < 0:
-		return effect("Then %d of %d nodes are healthy, which is no majority: nothing can be changed, and the others stop serving.", healthy, voters)
+		return effect("Afterward, %d of %d nodes are healthy, which is not a quorum: writes fail and the "+
+			"remaining nodes stop serving.", healthy, voters)
 	case spare == 0:
-		return effect("Then %d of %d nodes are healthy, and none of them may fail.", healthy, voters)
+		return effect("Afterward, %d of %d nodes are healthy, and the cluster cannot tolerate another failure.", healthy, voters)
 	default:
-		return effect("Then %d of %d nodes are healthy, and %d of them may fail.", healthy, voters, spare)
+		return effect("Afterward, %d of %d nodes are healthy, and the cluster can tolerate the failure of %d more.", healthy, voters, spare)
 	}
 }
 
@@ -130,10 +139,12 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 	for _, count := range f.Cluster.MasterNeeds(f.Now.UnixMilli())[uint32(n)] {
 		needed += count
 	}
-	p := newPlan("master key "+target, effect("Every node permanently deletes it from its HSM. Backups that need it can no longer be restored."),
-		effect("If you abandon it instead, nothing is deleted, and the nodes stop waiting for it."))
+	p := newPlan("master key "+target, effect("Every node permanently deletes the master key from its HSM. "+
+		"Backups that need it can no longer be restored."),
+		effect("If you abandon the key instead, nothing is deleted, and the nodes stop waiting for it."))
 	if needed > 0 {
-		p.Effects = append(p.Effects, effect("It is refused for now, unless the key is lost and you abandon it: %s.", plural(needed, "record needs it", "records need it")))
+		p.Effects = append(p.Effects, effect("The request will be rejected unless the key is lost and you abandon "+
+			"it: %s.", plural(needed, "record still depends on it", "records still depend on it")))
 	}
 	return f.requireSecondOperator(p), nil
 }
@@ -141,16 +152,18 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 	runs := f.Cluster.BackupRuns()
 	i := slices.IndexFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && !r.Rehearse && !r.Restore })
-	when := "since the backup was made"
+	when := "since the backup was created"
 	if i >= 0 {
-		when = fmt.Sprintf("since the backup was made, %s", f.ago(time.UnixMilli(runs[i].At)))
+		when = fmt.Sprintf("since the backup was created (%s)", f.ago(time.UnixMilli(runs[i].At)))
 	}
 	rehearsed := slices.ContainsFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && r.Rehearse && r.Succeeded() })
 	p := newPlan(id,
-		volatileEffect("undone", "What people and programs changed %s, is undone, for all tenants. Keys made since then are kept, and so are stricter rights.", when),
-		effect("The present state is backed up first."))
+		volatileEffect("undone", "All changes made %s are reverted, for all tenants. Newer keys and stricter "+
+			"permissions are kept.", when),
+		effect("The current state is backed up first."))
 	if !rehearsed {
-		p.Effects = append(p.Effects, effect("Nobody has rehearsed this backup: do that first, it changes nothing."))
+		p.Effects = append(p.Effects, effect("This backup has not been rehearsed. Run a rehearsal first; it "+
+			"changes nothing."))
 	}
 	return f.requireSecondOperator(p), nil
 }
@@ -159,7 +172,8 @@ func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 func (f *Facts) requireSecondOperator(p *Plan) *Plan {
 	if f.NeedsSecondOperator {
 		p.Approvers = 1
-		p.Effects = append(p.Effects, effect("Nothing happens before another operator has asked for the same, within a day."))
+		p.Effects = append(p.Effects, effect("Nothing happens until a second operator makes the same request "+
+			"within 24 hours."))
 	}
 	return p
 }

@@ -109,7 +109,7 @@ func (f *Facts) messageKeyEffects(contexts ...string) []Effect {
 	if seconds == 0 {
 		return nil
 	}
-	return []Effect{effect("Message keys that programs have by then go on for up to %s.", plural(int(seconds), "second", "seconds"))}
+	return []Effect{effect("Message keys already issued to applications remain usable for up to %s.", plural(int(seconds), "second", "seconds"))}
 }
 
 // maxListedNames is the maximum number of names listed in one sentence.

@@ -14,10 +14,12 @@ import (
 // keyOperations are the operations on contexts, keys and policies.
 var keyOperations = []Operation{
 	{Action: rbac.RotateContext, NonDestructive: true, plan: onContext(func(_ *Facts, c *directory.Context, use string) []Effect {
-		return []Effect{effect("A new key version protects from now on, and older ones still open what they protected. Who may use it: %s.", use)}
+		return []Effect{effect("New data is encrypted with a new key version. Older versions can still decrypt "+
+			"existing data. The context is granted to %s.", use)}
 	})},
 	{Action: rbac.DisableContext, plan: onContext(func(f *Facts, c *directory.Context, use string) []Effect {
-		return slices.Concat([]Effect{effect("Every call in it is refused until somebody enables it again. Nothing is lost. Who may use it: %s.", use)},
+		return slices.Concat([]Effect{effect("All requests in the context are denied until it is enabled again. "+
+			"No data is lost. The context is granted to %s.", use)},
 			f.messageKeyEffects(c.Name), f.lastUseEffects(f.Tenant.ContextVersions(c.Name)))
 	})},
 	{Action: rbac.DeleteContext, plan: onContext(deleteContextEffects)},
@@ -25,26 +27,29 @@ var keyOperations = []Operation{
 		return f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name))
 	})},
 	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
-		return []Effect{effect("A new version protects from now on. Programs that keep the public key need the new one. What older versions protected " +
-			"can still be verified and opened.")}
+		return []Effect{effect("New operations use a new key version. Applications that store the public key need " +
+			"the new one. Older versions can still verify and decrypt existing data.")}
 	})},
 	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
-		return append([]Effect{effect("Every use of the key is refused until somebody enables it again. Nothing is lost. Who may use it: %s.",
+		return append([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
+			"The key is available to %s.",
 			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))}, f.lastUseEffects(f.Tenant.ObjectVersions(k.Name))...)
 	})},
 	{Action: rbac.SetMinimumVersion, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
 		return f.minimumVersionEffects(f.Tenant.ObjectVersions(k.Name))
 	})},
 	{Action: rbac.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
-		return append([]Effect{effect("It neither protects nor opens anything until somebody resumes it. Nothing is lost.")}, f.versionMessageKeyEffects(v)...)
+		return append([]Effect{effect("The version cannot be used until it is resumed. No data is lost.")}, f.versionMessageKeyEffects(v)...)
 	})},
 	{Action: rbac.DeactivateVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
-		return slices.Concat([]Effect{effect("It protects nothing from now on, and still opens what it protected.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
+		return slices.Concat([]Effect{effect("The version stops protecting new data. It can still decrypt or " +
+			"verify existing data.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
 	})},
 	{Action: rbac.CompromiseVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		exempt := f.grantedApplications(v.Context, func(g directory.Grant) bool { return g.Decrypt && g.Compromised })
 		return slices.Concat([]Effect{
-			effect("What it protected opens only for applications that may use compromised versions: %s. This cannot be taken back.",
+			effect("Only applications that may use compromised versions can still decrypt or verify its data: %s. "+
+				"This cannot be undone.",
 				countAndList(exempt, "application", "applications")),
 		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
 	})},
@@ -92,9 +97,9 @@ func onVersion(effects func(*Facts, *keys.Version) []Effect) func(*Facts, string
 func (f *Facts) usageEffects(v *keys.Version) []Effect {
 	u := f.usage(f.Tenant, v.ID)
 	if u.Protected+u.Processed == 0 {
-		return []Effect{effect("Nobody has used this version yet.")}
+		return []Effect{effect("This version has never been used.")}
 	}
-	text := fmt.Sprintf("It has protected %s and opened %s.", plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
+	text := fmt.Sprintf("This version has protected %s and decrypted or verified %s.", plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
 	list := []Effect{volatileEffect("used "+f.recency(u.LastProcess), "%s%s", text, f.lastDecryptText(u.LastProcess))}
 	if f.Callers == nil {
 		return list
@@ -107,7 +112,7 @@ func (f *Facts) usageEffects(v *keys.Version) []Effect {
 		if c.More {
 			calls += " or more"
 		}
-		list = append(list, volatileEffect("", "%s used it in the last 30 days: %s, the last one %s.", c.Name, calls, f.ago(c.Last)))
+		list = append(list, volatileEffect("", "%s used it in the last 30 days: %s, most recently %s.", c.Name, calls, f.ago(c.Last)))
 	}
 	return list
 }
@@ -117,7 +122,7 @@ func (f *Facts) lastDecryptText(at int64) string {
 	if at == 0 {
 		return ""
 	}
-	return " The last time that it opened something was " + f.ago(time.UnixMilli(at)) + "."
+	return " The last decryption or verification was " + f.ago(time.UnixMilli(at)) + "."
 }
 
 // recency maps a timestamp to a coarse bucket for the plan digest, so that the plan changes if an idle key comes into
@@ -145,17 +150,18 @@ func (f *Facts) lastUseEffects(versions []*keys.Version) []Effect {
 		last = max(last, u.LastProtect, u.LastProcess)
 	}
 	if last == 0 {
-		return []Effect{effect("Nobody has used it yet.")}
+		return []Effect{effect("It has never been used.")}
 	}
-	return []Effect{volatileEffect("used "+f.recency(last), "The last time that somebody used it was %s.", f.ago(time.UnixMilli(last)))}
+	return []Effect{volatileEffect("used "+f.recency(last), "It was last used %s.", f.ago(time.UnixMilli(last)))}
 }
 
 // minimumVersionEffects lists the older versions that were used in the last 30 days.
 func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
-	list := []Effect{effect("Versions below the one that you give open nothing until you give a lower one. Nothing is lost.")}
+	list := []Effect{effect("Versions below the new minimum cannot decrypt or verify until you lower the minimum " +
+		"again. No data is lost.")}
 	for i, v := range versions {
 		if u := f.usage(f.Tenant, v.ID); i > 0 && u.LastProcess != 0 && f.Now.Sub(time.UnixMilli(u.LastProcess)) < month {
-			list = append(list, volatileEffect(fmt.Sprint("version ", v.Number, " is used"), "Version %d opened something %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
+			list = append(list, volatileEffect(fmt.Sprint("version ", v.Number, " is used"), "Version %d was last used to decrypt or verify %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
 		}
 	}
 	return list
@@ -183,15 +189,16 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 	if active != v.ID {
 		return nil
 	}
-	return []Effect{effect("The %s protects with it: nothing is protected there until somebody rotates it.", of)}
+	return []Effect{effect("This is the active version of %s, which cannot protect new data until it is rotated.", of)}
 }
 
 // destructionEffects describes the data loss from destroying a key version.
 func (f *Facts) destructionEffects(protected uint64) []Effect {
 	return []Effect{
-		effect("It opens nothing from now on, so that whoever still needs it notices. It is destroyed after %s, and can be kept after all until then.",
+		effect("The version is blocked immediately, so that any remaining use is noticed. It is destroyed after "+
+			"%s; you can cancel until then.",
 			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
-		volatileEffect("lost", "After that nobody can ever open what it protected and nobody has rewrapped: %s at most.", plural(protected, "message", "messages")),
+		volatileEffect("lost", "After that, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages")),
 	}
 }
 
@@ -209,10 +216,10 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 		}
 	}
 	return newPlan("master key "+target,
-		effect("Its keys decrypt nothing from now on. It is destroyed after %s; until then you can cancel that.",
+		effect("Its keys stop decrypting immediately. It is destroyed after %s; you can cancel until then.",
 			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
-		effect("After that nobody can ever open again what its keys protected and nobody has rewrapped, in %s.", countAndList(contexts, "context", "contexts")),
-		volatileEffect("used "+f.recency(use.LastProcess), "Since the import it opened %s.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
+		effect("After that, data that has not been rewrapped is unrecoverable in %s.", countAndList(contexts, "context", "contexts")),
+		volatileEffect("used "+f.recency(use.LastProcess), "Its keys have decrypted %s since the import.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
 	), nil
 }
 
@@ -224,9 +231,11 @@ func deleteContextEffects(f *Facts, c *directory.Context, use string) []Effect {
 		}
 	}
 	if kept > 0 {
-		return []Effect{effect("It is refused for now: %s of its keys must be destroyed first. Who may use it: %s.", plural(kept, "version", "versions"), use)}
+		return []Effect{effect("The request will be rejected: %s of the context's keys must be destroyed first. "+
+			"The context is granted to %s.", plural(kept, "version", "versions"), use)}
 	}
-	return []Effect{effect("The context goes, with the records of its destroyed keys. Who may use it: %s.", use)}
+	return []Effect{effect("The context and the records of its destroyed keys are deleted. The context is granted "+
+		"to %s.", use)}
 }
 
 func planDeletePolicy(f *Facts, name string) (*Plan, error) {
@@ -239,7 +248,9 @@ func planDeletePolicy(f *Facts, name string) (*Plan, error) {
 		where = countAndList(slices.Clone(p.Contexts), "context", "contexts")
 	}
 	if p.Status != directory.Enabled {
-		return newPlan(p.Name, effect("It is not in force, so nothing changes for programs. Its rule is gone for good.")), nil
+		return newPlan(p.Name, effect("The policy is disabled, so applications are not affected. It is deleted "+
+			"permanently.")), nil
 	}
-	return newPlan(p.Name, effect("Nothing has to meet its rule any more, in %s. To try that out first, put it out of force: it can be put back.", where)), nil
+	return newPlan(p.Name, effect("The policy stops applying in %s. To test the effect first, disable the policy "+
+		"instead, which can be undone.", where)), nil
 }

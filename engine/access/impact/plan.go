@@ -43,7 +43,8 @@ func volatileEffect(fact, format string, args ...any) Effect {
 // Plan returns the plan of the operation for a target.
 func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 	if a.plan == nil {
-		return nil, fault.New(fault.Malformed, op, "the act "+a.Name+" has a plan of its own: its route returns it when it is asked without one")
+		return nil, fault.New(fault.Malformed, op, "the plan for "+a.Name+" is returned by its own endpoint; call that "+
+			"endpoint without a plan digest")
 	}
 	p, err := a.plan(f, target)
 	if err != nil {
@@ -55,7 +56,7 @@ func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 			p.owner = f.Tenant
 		}
 		if p.Approvers = p.owner.Record().EffectiveSettings().Approvers(a.approvalRule); p.Approvers > 0 {
-			p.Effects = append(p.Effects, effect("Nothing happens before %s.", plural(p.Approvers, "other person agrees", "other people agree")))
+			p.Effects = append(p.Effects, effect("Nothing happens until %s.", plural(p.Approvers, "other user approves", "other users approve")))
 		}
 	}
 	return p, nil
@@ -86,7 +87,7 @@ func ParseDigest(digest string) (a *Operation, target string, err error) {
 		}
 	}
 	if a == nil || err != nil {
-		return nil, "", fault.New(fault.Malformed, op, "this is not the digest of a plan")
+		return nil, "", fault.New(fault.Malformed, op, "invalid plan digest")
 	}
 	return a, target, nil
 }
@@ -94,7 +95,8 @@ func ParseDigest(digest string) (a *Operation, target string, err error) {
 // PlanChangedError is returned if an operation's plan has changed since the caller confirmed it.
 type PlanChangedError struct{ Plan *Plan }
 
-var errChanged = fault.New(fault.Conflict, op, "nothing was done: what the act would do is not what you have seen; look at the new plan")
+var errChanged = fault.New(fault.Conflict, op, "the plan has changed since you reviewed it, so nothing was done; "+
+	"review the new plan and confirm again")
 
 func (e *PlanChangedError) Error() string { return errChanged.Error() }
 

@@ -12,33 +12,36 @@ func Application(tenant Tenant, a *directory.Application, disable bool, now int6
 	families := namesWhere(tenant.RefreshFamilies(a.ID), func(f *directory.RefreshFamily) bool { return !f.Revoked && f.ExpiresAt > now },
 		func(f *directory.RefreshFamily) string { return f.ID })
 	p.Revoked = slices.Concat(
-		textItem("every access token that was issued up to now, whoever signed it", ""),
-		listItem("refresh tokens, each with all that came from it", families, ""),
+		textItem("all access tokens issued so far, including self-signed ones", ""),
+		listItem("refresh tokens, and all tokens obtained with them", families, ""),
 	)
 	rotate, enable := "cryptoserve app rotate "+a.ID, "cryptoserve app enable "+a.ID
 	if disable {
-		p.Revoked = append(p.Revoked, textItem("everything else that the application may do, until it is enabled", "")...)
-		p.FollowUps = textItem("enable the application when its program is clean", enable)
+		p.Revoked = append(p.Revoked, textItem("all other access by the application, until it is enabled again", "")...)
+		p.FollowUps = textItem("enable the application once it is no longer compromised", enable)
 	} else {
-		p.Unchanged = textItem("the application is enabled, with its grants", "cryptoserve app disable "+a.ID)
+		p.Unchanged = textItem("the application remains enabled and keeps its grants", "cryptoserve app disable "+a.ID)
 	}
 	if len(a.SealedKey) > 0 {
-		p.FollowUps = append(p.FollowUps, textItem("give the program new tokens: without them it cannot go on", rotate)...)
+		p.FollowUps = append(p.FollowUps, textItem("issue new tokens so that the application can resume", rotate)...)
 	} else if len(a.PublicKey) > 0 {
-		p.Unchanged = append(p.Unchanged, textItem("the application's own key, which signs new tokens", "")...)
-		p.FollowUps = append(p.FollowUps, textItem("if the key was stolen too, register the next one", rotate+" --public-key FILE")...)
+		p.Unchanged = append(p.Unchanged, textItem("the application's self-managed key, which can sign new tokens", "")...)
+		p.FollowUps = append(p.FollowUps, textItem("if the key was also stolen, register a new one", rotate+" --public-key FILE")...)
 	}
 	if len(a.Certificate) > 0 {
-		p.Unchanged = append(p.Unchanged, textItem("its client certificate, which needs no token", "")...)
-		p.FollowUps = append(p.FollowUps, textItem("if the certificate's key was stolen too, register the next one", rotate+" --certificate FILE")...)
+		p.Unchanged = append(p.Unchanged, textItem("the application's client certificate, which works without a token", "")...)
+		p.FollowUps = append(p.FollowUps, textItem("if the certificate's private key was also stolen, register a "+
+			"new certificate", rotate+" --certificate FILE")...)
 	}
 	messageKeyContexts := namesWhere(pointers(a.Grants), func(g *directory.Grant) bool {
 		c := tenant.Context(g.Context)
 		return c != nil && c.ClientKeySeconds > 0
 	}, func(g *directory.Grant) string { return g.Context })
-	p.Unchanged = append(p.Unchanged, listItem("message keys that it got in these contexts, until their seconds are over: the audit log does not have what they open", messageKeyContexts, "")...)
+	p.Unchanged = append(p.Unchanged, listItem("message keys already issued in these contexts, until they expire "+
+		"(their use is not audited)", messageKeyContexts, "")...)
 	read := namesWhere(pointers(a.Grants), func(g *directory.Grant) bool { return g.Decrypt }, func(g *directory.Grant) string { return g.Context })
-	p.FollowUps = append(p.FollowUps, listItem("look in the audit log for what was decrypted with the token, in these contexts", read, "")...)
+	p.FollowUps = append(p.FollowUps, listItem("search the audit log for data decrypted with the stolen token in "+
+		"these contexts", read, "")...)
 	return p
 }
 
