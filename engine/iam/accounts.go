@@ -20,7 +20,7 @@ type UserSpec struct {
 	Name     string
 	Email    string
 	Roles    []directory.Role
-	Password []byte // empty: none until an administrator sets one
+	Password []byte // if empty, an administrator can set one later
 }
 
 // RoleInfo is a role with the actions that it allows.
@@ -43,7 +43,7 @@ func (p *Manager) Roles(_ context.Context, c *usecase.Call) ([]RoleInfo, error) 
 	return list, nil
 }
 
-// Users lists the users of the subject's tenant, in order of name.
+// Users lists the users of the subject's tenant, sorted by name.
 func (p *Manager) Users(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.User], error) {
 	return usecase.ListRecords(p.base, c, rbac.ListUsers, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.User] {
 		return usecase.ListOf(tenant.UsersIn(part), func(u *directory.User) string { return u.Name })
@@ -66,18 +66,19 @@ func (p *Manager) userByID(c *usecase.Call, id string) (*directory.User, error) 
 	return u, nil
 }
 
-// validName reports whether a name is readable: no control or invisible characters, no blanks at the ends.
+// validName reports whether name is non-empty, at most maxValue bytes long, and free of control characters, invisible
+// characters and surrounding spaces.
 func validName(name string, maxValue int) bool {
 	return name != "" && len(name) <= maxValue && utf8.ValidString(name) && name == strings.TrimSpace(name) &&
 		strings.IndexFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) || r == utf8.RuneError }) < 0
 }
 
-// ValidUserName reports whether a user can have a name.
+// ValidUserName reports whether name is acceptable for a new user.
 func ValidUserName(name string) bool {
 	return validName(name, directory.UserNameMax) && !directory.LooksLikeID(name)
 }
 
-// userNamed finds a user by name. Names are stored in Unicode form C, except for some older ones.
+// userNamed looks up a user by name. Names are stored in Unicode NFC, except in some older records.
 func userNamed(tenant usecase.TenantView, name string) *directory.User {
 	if u := tenant.UserNamed(name); u != nil {
 		return u
@@ -85,7 +86,8 @@ func userNamed(tenant usecase.TenantView, name string) *directory.User {
 	return tenant.UserNamed(norm.NFC.String(name))
 }
 
-// validEmail reports whether a text can be an address; empty is valid. Addresses decide nothing.
+// validEmail reports whether email is empty or looks like an address. The check is loose, because addresses play no
+// part in access decisions.
 func validEmail(email string) bool {
 	local, domain, found := strings.Cut(email, "@")
 	return email == "" || found && local != "" && domain != "" && validName(email, directory.EmailMax) && !strings.Contains(domain, "@")
@@ -107,8 +109,8 @@ func checkUser(name, email string, roles []directory.Role) error {
 	}
 }
 
-// checkAssignable checks that a user may assign each of these roles. So an administrator cannot change an owner, and
-// users cannot raise their own rights. A nil user is the appliance.
+// checkAssignable checks that actor may assign each of the roles. This prevents privilege escalation, and keeps
+// administrators from modifying owners. A nil actor is the appliance, which may assign any role.
 func checkAssignable(actor *directory.User, roles ...directory.Role) error {
 	if actor == nil {
 		return nil
@@ -154,8 +156,8 @@ func (p *Manager) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec
 	return u, nil
 }
 
-// changeUser changes another user whom the caller may manage, and returns the record afterwards, or nil if it was deleted.
-// Users cannot lock themselves out, nor can a stolen session take over an account.
+// changeUser updates a user whose roles the caller may assign. It returns the updated record, or nil if the user was
+// deleted.
 func (p *Manager) changeUser(
 	ctx context.Context, c *usecase.Call, action rbac.Action, id string,
 	build func(actor, u *directory.User) (command.Command, error),
@@ -178,7 +180,8 @@ func (p *Manager) changeUser(
 	return p.store.View().Tenant(c.Tenant()).User(id), nil
 }
 
-// denySelf refuses an action on the caller's own account.
+// denySelf rejects an action on the caller's own account, so that users cannot lock themselves out and a stolen session
+// cannot take over the account.
 func denySelf(actor, u *directory.User, detail string) error {
 	if actor != nil && actor.ID == u.ID {
 		return fault.New(fault.Forbidden, "engine.user", detail)
@@ -186,8 +189,8 @@ func denySelf(actor, u *directory.User, detail string) error {
 	return nil
 }
 
-// SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. The last owner of a tenant
-// stays an owner.
+// SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. A tenant's last
+// owner cannot lose that role.
 func (p *Manager) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []directory.Role) (*directory.User, error) {
 	return p.changeUser(ctx, c, rbac.ChangeRoles, id, func(actor, u *directory.User) (command.Command, error) {
 		if !directory.ValidRoles(roles) {
@@ -200,7 +203,7 @@ func (p *Manager) SetUserRoles(ctx context.Context, c *usecase.Call, id string, 
 	})
 }
 
-// SetUserDisabled disables a user, which ends their sessions, or enables them.
+// SetUserDisabled disables or enables a user. Disabling revokes the user's sessions.
 func (p *Manager) SetUserDisabled(ctx context.Context, c *usecase.Call, id string, disabled bool) (*directory.User, error) {
 	action, status := rbac.EnableUser, directory.Enabled
 	if disabled {
@@ -225,7 +228,7 @@ func (p *Manager) DeleteUser(ctx context.Context, c *usecase.Call, id string) er
 	return err
 }
 
-// ResetPassword sets another user's password and ends their sessions.
+// ResetPassword sets another user's password and revokes their sessions.
 func (p *Manager) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
 	_, err := p.changeUser(ctx, c, rbac.ResetPassword, id, func(actor, u *directory.User) (command.Command, error) {
 		if err := denySelf(actor, u, "you cannot reset your own password: change it with the current one"); err != nil {
@@ -243,7 +246,7 @@ func (p *Manager) ResetPassword(ctx context.Context, c *usecase.Call, id string,
 	return err
 }
 
-// EndUserSessions ends all sessions of a user.
+// EndUserSessions revokes all sessions of a user.
 func (p *Manager) EndUserSessions(ctx context.Context, c *usecase.Call, id string) error {
 	_, err := p.changeUser(ctx, c, rbac.EndUserSessions, id, func(_, u *directory.User) (command.Command, error) {
 		return command.EndSessions{Tenant: u.Tenant, User: u.ID}, nil

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ApprovalDetails describes what a request would do, beyond its act and resource.
+// ApprovalDetails describes the parameters of an approval request, beyond its operation and resource.
 func ApprovalDetails(a *directory.Approval) []string {
 	wait := func(milliseconds int64) string {
 		return "waits " + (time.Duration(milliseconds) * time.Millisecond).String() + " after the last approval"
@@ -59,7 +59,7 @@ func ApprovalDetails(a *directory.Approval) []string {
 	}
 }
 
-// Approvals lists the requests that the subject's tenant decides, in order of id.
+// Approvals lists the approval requests of the subject's tenant, sorted by ID.
 func (p *Manager) Approvals(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Approval], error) {
 	return usecase.ListRecords(p.base, c, rbac.ListApprovals, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Approval] {
 		return usecase.ListOf(tenant.ApprovalsIn(part), func(a *directory.Approval) string { return a.ID })
@@ -68,7 +68,7 @@ func (p *Manager) Approvals(_ context.Context, c *usecase.Call, part usecase.Ran
 
 var errNoApproval = fault.New(fault.NotFound, "engine.approval", "there is no such request for approval")
 
-// Approval returns one request that the subject's tenant decides.
+// Approval returns an approval request of the subject's tenant.
 func (p *Manager) Approval(_ context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
 	return usecase.Read(p.base, c, rbac.ReadApproval, id, func() (*directory.Approval, error) {
 		if found := p.store.View().Tenant(c.Subject.Tenant).Approval(id); found != nil {
@@ -78,8 +78,8 @@ func (p *Manager) Approval(_ context.Context, c *usecase.Call, id string) (*dire
 	})
 }
 
-// DecideApproval approves or rejects a request. The last approval needed carries out the act; the returned request has its
-// result.
+// DecideApproval approves or rejects a request. The final required approval performs the operation, and the returned
+// request holds its result.
 func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string, approve bool, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.DecideApproval)
 	r.Resource = id
@@ -100,7 +100,7 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 			}
 		}
 		if r.Cause = string(found.Act); !approve {
-			r.Cause += ", rejected" // requests are forgotten before their records are
+			r.Cause += ", rejected" // the audit record outlives the request
 		}
 		return command.DecideApproval{Tenant: c.Subject.Tenant, ID: id, Decision: directory.Decision{
 			// The last approval starts the waiting period.
@@ -110,7 +110,7 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 	if err != nil {
 		return nil, err
 	}
-	// If the act deleted the tenant, the request is gone too.
+	// If the operation deleted the tenant, the request no longer exists.
 	return p.store.View().Tenant(c.Subject.Tenant).Approval(id), nil
 }
 

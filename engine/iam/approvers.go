@@ -10,8 +10,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// conflictingApprover returns a requester or earlier approver who may be the same person as this approver, and the id of the
-// user who could have acted as both, or nil. The state machine applies the same rule.
+// conflictingApprover returns a requester or earlier approver who might be the same person as approver, and the ID of
+// the user who could control both accounts. It returns nil if there is no conflict. The state machine applies the same
+// rule.
 func conflictingApprover(view usecase.View, a *directory.Approval, approver *directory.User) (other *directory.User, both string) {
 	tenant := view.Tenant(approver.Tenant)
 	first := tenant.Record().FirstUserID(tenant.Users())
@@ -31,7 +32,8 @@ func conflictingApprover(view usecase.View, a *directory.Approval, approver *dir
 	return nil, ""
 }
 
-// requireOtherApprover refuses an approval by a person who is already involved, and names the users who can approve.
+// requireOtherApprover enforces dual control: it rejects an approver who is not independent of the requester and
+// earlier approvers. The error lists the eligible approvers.
 func requireOtherApprover(view usecase.View, a *directory.Approval, approver *directory.User) error {
 	if !view.Cluster().Since3() {
 		return nil // the state machine does not check this before version 3
@@ -82,7 +84,7 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 	return fault.New(fault.Forbidden, "engine.approval", strings.TrimSpace(detail))
 }
 
-// approversOf returns the enabled users who may decide a request, in order of name.
+// approversOf returns the enabled users who may decide a request, sorted by name.
 func approversOf(view usecase.View, a *directory.Approval) []*directory.User {
 	return slices.DeleteFunc(view.Tenant(a.Tenant).Users(), func(u *directory.User) bool {
 		return u.Status != directory.Enabled || !rbac.UserMay(u.Roles, rbac.DecideApproval)

@@ -14,16 +14,16 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// How long a sign-in without a browser may take, and how often its program may ask (RFC 8628 section 3.2).
+// Lifetime and polling interval of a device login (RFC 8628 section 3.2).
 const (
 	DeviceLifetime = 10 * time.Minute
 	DeviceInterval = 5 * time.Second
 )
 
-// DeviceClientMax is the longest name that a program may call itself, in bytes.
+// DeviceClientMax is the maximum length of a device login's client name, in bytes.
 const DeviceClientMax = 64
 
-// Answers to a program that polls for its sign-in (RFC 8628 section 3.5).
+// Errors for a client that polls a device login (RFC 8628 section 3.5).
 var (
 	ErrDevicePending  = fault.New(fault.Conflict, "engine.device", "nobody has decided about the sign-in yet")
 	ErrDeviceSlowDown = &fault.Error{
@@ -33,23 +33,23 @@ var (
 	ErrDeviceDenied  = fault.New(fault.Forbidden, "engine.device", "the sign-in was denied")
 )
 
-// pollRate allows the first poll at once, and later ones a second early.
+// pollRate allows the first poll immediately, and later polls up to one second early.
 var pollRate = limit.Rate{PerSecond: 1 / (DeviceInterval - time.Second).Seconds(), Burst: 2}
 
-// userCodeLetters are those that RFC 8628 section 6.1 advises: no vowels, so no words, and none that look like digits. Eight of
-// them are 34 bits.
+// userCodeLetters is the alphabet recommended by RFC 8628 section 6.1. It has no vowels, so codes cannot spell words,
+// and no letters that resemble digits. Eight letters give 34 bits of entropy.
 const (
 	userCodeLetters = "BCDFGHJKLMNPQRSTVWXZ"
 	userCodeLength  = 8
 )
 
-// newUserCode returns a code as people read it: XXXX-XXXX.
+// newUserCode returns a random user code in the form XXXX-XXXX.
 func newUserCode() string {
 	code := make([]byte, 0, userCodeLength)
 	var b [1]byte
 	for len(code) < userCodeLength {
 		rand.Read(b[:])
-		if n := int(b[0]); n < 256/len(userCodeLetters)*len(userCodeLetters) { // each letter is equally likely
+		if n := int(b[0]); n < 256/len(userCodeLetters)*len(userCodeLetters) { // rejection sampling avoids modulo bias
 			code = append(code, userCodeLetters[n%len(userCodeLetters)])
 		}
 	}
@@ -58,8 +58,8 @@ func newUserCode() string {
 
 func hyphenated(code string) string { return code[:userCodeLength/2] + "-" + code[userCodeLength/2:] }
 
-// parseUserCode reads a code as people type it: in any case, with or without the hyphen. It reports false for what is
-// none.
+// parseUserCode normalizes a typed user code, ignoring case, hyphens and spaces. It returns false if the code is
+// malformed.
 func parseUserCode(text string) (string, bool) {
 	code := strings.ToUpper(strings.NewReplacer("-", "", " ", "").Replace(text))
 	if len(code) != userCodeLength || strings.Trim(code, userCodeLetters) != "" {
@@ -68,7 +68,7 @@ func parseUserCode(text string) (string, bool) {
 	return hyphenated(code), true
 }
 
-// CreateDevice begins a sign-in of a program without a browser. Hash is the SHA-256 of its device code.
+// CreateDevice starts a device login. hash is the SHA-256 hash of its device code.
 func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byte, client string) (*directory.Device, error) {
 	now := p.now()
 	d := &directory.Device{
@@ -84,7 +84,7 @@ func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]by
 		return nil, p.base.Finish(c, &r, fault.BadField("client", "1 to 64 bytes of text, without control characters"))
 	}
 	err := p.base.CommitRecorded(ctx, c, &r, command.CreateDevice{Device: *d})
-	if fault.Of(err) == fault.Conflict { // the code of another sign-in, once in many millions
+	if fault.Of(err) == fault.Conflict { // a rare user code collision
 		err = fault.Wrap(fault.Unavailable, "engine.device", "try again", err)
 	}
 	if err != nil {
@@ -93,7 +93,7 @@ func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]by
 	return d, nil
 }
 
-// Device returns the sign-in waiting under a user code, for the user to decide about.
+// Device returns the pending device login for a user code, so that the user can review it.
 func (p *Manager) Device(_ context.Context, c *usecase.Call, code string) (*directory.Device, error) {
 	r := c.Begin(rbac.DecideDevice)
 	u, err := p.callingUser(c, rbac.DecideDevice)
@@ -110,8 +110,8 @@ func (p *Manager) Device(_ context.Context, c *usecase.Call, code string) (*dire
 	return d, nil
 }
 
-// pendingDevice returns the sign-in that waits under a user code. Codes are short enough to be guessed, so tries are
-// bounded.
+// pendingDevice returns the pending device login for a user code. Attempts are rate limited, because codes are short
+// enough to guess.
 func (p *Manager) pendingDevice(
 	c *usecase.Call, u *directory.User, kind usecase.AttemptKind, code string,
 ) (*directory.Device, error) {
@@ -132,7 +132,8 @@ func (p *Manager) pendingDevice(
 	return d, nil
 }
 
-// DecideDevice approves or denies the sign-in that waits under a user code. Approved, it becomes a session of the user.
+// DecideDevice approves or denies a pending device login. If it is approved, the client gets a session as the calling
+// user.
 func (p *Manager) DecideDevice(ctx context.Context, c *usecase.Call, code string, approve bool) (*directory.Device, error) {
 	r := c.Begin(rbac.DecideDevice)
 	var d *directory.Device
@@ -161,7 +162,7 @@ func (p *Manager) DecideDevice(ctx context.Context, c *usecase.Call, code string
 	return d, nil
 }
 
-// RedeemDevice creates the session for a device code once its sign-in has been approved.
+// RedeemDevice exchanges the device code of an approved login for a session.
 func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, session [32]byte) (SessionInfo, error) {
 	r := c.Begin(rbac.RedeemDevice)
 	r.Resource = SessionID(hash)
@@ -215,7 +216,8 @@ func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
 	return min(ends, p.now().Add(usecase.SessionLifetime).UnixMilli())
 }
 
-// checkRedeemable checks whether a sign-in can become a session now. An unknown device code is charged to the address.
+// checkRedeemable checks whether a device login can be exchanged for a session. An unknown device code is charged to
+// the address's rate limit.
 func (p *Manager) checkRedeemable(c *usecase.Call, d *directory.Device) error {
 	if d == nil || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		if err := p.base.ChargeAnonymous(c); err != nil {

@@ -11,32 +11,32 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ProviderRules are what an identity provider may decide here.
+// ProviderRules controls which roles an identity provider manages.
 type ProviderRules struct {
-	// ManagesRoles says that the provider has a role mapping, which alone decides the roles of its people, at each sign-in.
+	// ManagesRoles is set if the provider has a role mapping, which then determines its users' roles at every login.
 	ManagesRoles bool
-	// ApplianceRoles lets the mapping give and take roles of the appliance too (operator, auditor, backup).
+	// ApplianceRoles lets the mapping also assign and remove appliance roles (operator, auditor, backup).
 	ApplianceRoles bool
 }
 
-// Identity is a person as authenticated by an identity provider.
+// Identity is a user as authenticated by an identity provider.
 type Identity struct {
 	Provider string
-	Tenant   string // name of the tenant that the provider's people belong to
+	Tenant   string // name of the tenant configured for the provider
 	Issuer   string
 	Subject  string
-	Email    string // as the provider verified it, or empty
+	Email    string // empty unless the provider verified it
 	Name     string
 	Roles    []directory.Role
-	// Invitation is the hash of the code that the sign-in began with; nil for none.
+	// Invitation is the hash of the invitation code that started the login, if any.
 	Invitation *[32]byte
 	Rules      ProviderRules
 }
 
-// applianceRoles are not those of a tenant.
+// applianceRoles are the roles that apply to the whole appliance rather than one tenant.
 var applianceRoles = []directory.Role{directory.Operator, directory.Auditor, directory.Backup}
 
-// roles returns the roles that the provider gives and may give, each once.
+// roles returns the mapped roles that the provider is allowed to assign, without duplicates.
 func (i *Identity) roles() []directory.Role {
 	var list []directory.Role
 	for _, r := range directory.Roles {
@@ -47,9 +47,9 @@ func (i *Identity) roles() []directory.Role {
 	return list
 }
 
-// SignIn creates a session for a person whom an identity provider has authenticated. Users are identified by issuer and
-// subject, never by address. An unknown person becomes a user if the provider gives them roles, or by an invitation; if the
-// provider manages the roles, only by its roles.
+// SignIn creates a session for an identity that a provider has authenticated. Users are matched by issuer and subject,
+// never by email address. An unknown identity becomes a user if it has mapped roles or, unless the provider manages
+// roles, an invitation.
 func (p *Manager) SignIn(
 	ctx context.Context, c *usecase.Call, principal *Identity, session [32]byte,
 ) (SessionInfo, error) {
@@ -107,8 +107,8 @@ func (p *Manager) SignIn(
 	return info, nil
 }
 
-// newUserCommand returns the command that creates a user for an unknown person, or the reason why they do not become
-// one.
+// newUserCommand returns the command that creates a user for an unknown identity, or an error if the identity is not
+// admitted.
 func (p *Manager) newUserCommand(
 	view usecase.View, tenant *directory.Tenant, principal *Identity,
 ) (command.Command, error) {
@@ -126,7 +126,7 @@ func (p *Manager) newUserCommand(
 		if err != nil {
 			return nil, err
 		}
-		// Its people are looked up in the provider's tenant only.
+		// The invitation must be for the provider's tenant, the only one in which its users are looked up.
 		if i.Tenant != tenant.ID {
 			return nil, errNoInvitation
 		}
@@ -138,7 +138,8 @@ func (p *Manager) newUserCommand(
 	return command.CreateUser{User: u}, nil
 }
 
-// unusedName finds an unused name in the tenant. A user who already has the person's name is somebody else.
+// unusedName chooses an unused user name for a new identity. An existing user with the same name is treated as a
+// different person.
 func (p *Manager) unusedName(tenant usecase.TenantView, principal *Identity) string {
 	for _, name := range []string{principal.Email, principal.Name} {
 		if ValidUserName(name) && tenant.UserNamed(name) == nil {
@@ -148,7 +149,7 @@ func (p *Manager) unusedName(tenant usecase.TenantView, principal *Identity) str
 	return principal.Provider + "-" + usecase.RandomID()
 }
 
-// soleHeldRoles returns the roles of a user that nobody else has: the last owner of the tenant, or the last operator.
+// soleHeldRoles returns the roles that u must keep as the tenant's last owner or the appliance's last operator.
 func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role) {
 	if u.IsLastWithRole(directory.Owner, view.Tenant(u.Tenant).Users()) {
 		roles = append(roles, directory.Owner)
@@ -168,8 +169,8 @@ func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role
 	return roles
 }
 
-// mapRoles replaces a user's roles by those that the provider gives, if they differ, and returns the new record. Roles of the
-// appliance stay if the provider may not give them. The last owner stays an owner, and the last operator an operator.
+// mapRoles replaces a user's roles with the provider's mapped roles and returns the updated record. The user keeps any
+// appliance roles that the provider may not manage, and the roles from soleHeldRoles.
 func (p *Manager) mapRoles(
 	ctx context.Context, c *usecase.Call, u *directory.User, principal *Identity,
 ) (*directory.User, error) {
@@ -193,8 +194,8 @@ func (p *Manager) mapRoles(
 	return p.store.View().Tenant(u.Tenant).User(u.ID), nil
 }
 
-// endSessions ends the sessions of a user whose provider gives them no role any more. A session that cannot be ended now
-// expires later.
+// endSessions revokes the sessions of a user who no longer has any mapped role. A failure is only logged, and the
+// sessions then run until they expire.
 func (p *Manager) endSessions(ctx context.Context, c *usecase.Call, u *directory.User) {
 	r := c.Begin(rbac.EndUserSessions)
 	r.Tenant, r.Subject, r.Kind, r.Resource, r.Cause = u.Tenant, u.ID, rbac.KindUser.String(), u.ID, "role-mapping"

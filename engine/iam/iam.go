@@ -1,5 +1,5 @@
-// Package iam has the use cases with people and their programs: users, sessions and sign-in, invitations, applications and their
-// tokens, tenants with their settings, and approvals.
+// Package iam implements identity and access management: users, logins and sessions, invitations, applications and
+// their tokens, tenants and their settings, and approvals.
 package iam
 
 import (
@@ -13,10 +13,10 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPollers is how many sessions and sign-ins without a browser the limits remember.
+// maxPollers is the number of sessions and device logins that the rate limiters track.
 const maxPollers = 100_000
 
-// Manager carries out these use cases. Goroutines may share it.
+// Manager implements the package's use cases. It is safe for concurrent use.
 type Manager struct {
 	base  *usecase.Base
 	store usecase.Store
@@ -24,19 +24,18 @@ type Manager struct {
 	now   func() time.Time
 	hsm   derive.HSM
 	fips  algs.Mode
-	// deletionMinimum is the least waiting period before a tenant is deleted; negative is none.
+	// deletionMinimum is the minimum waiting period before a tenant is deleted. A negative value removes the minimum.
 	deletionMinimum time.Duration
-	// registrations bounds how often a user registers applications, touches how often the use of a session is recorded,
-	// devicePolls how often a program asks for its sign-in.
+	// Rate limiters for application registrations, session activity updates and device login polls.
 	registrations *limit.Buckets[string]
 	touches       *limit.Buckets[[32]byte]
 	devicePolls   *limit.Buckets[[32]byte]
 	verify        VerifyPassword
-	// decoy is compared instead of a missing password, at the same cost.
+	// decoy is a password hash that is verified when no real one is available, so that timing reveals nothing.
 	decoy string
 }
 
-// New returns People whose keys are derived by a token. verify compares passwords; nil is password.Verify.
+// New returns a Manager that derives its keys in hsm. If verify is nil, password.Verify is used.
 func New(
 	base *usecase.Base, hsm derive.HSM, fips algs.Mode, deletionMinimum time.Duration, verify VerifyPassword,
 ) *Manager {

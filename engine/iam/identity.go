@@ -20,14 +20,14 @@ func (p *Manager) Application(id string) *directory.Application {
 	return p.store.View().Application(id)
 }
 
-// ApplicationByCertificate returns the newest record of the application that authenticates with a client certificate, by the
-// SHA-256 of its SubjectPublicKeyInfo, or nil.
+// ApplicationByCertificate returns the application for a client certificate, given the SHA-256 hash of its
+// SubjectPublicKeyInfo, or nil.
 func (p *Manager) ApplicationByCertificate(hash [32]byte) *directory.Application {
 	return p.store.View().ApplicationByCertificate(hash)
 }
 
-// SessionSubject returns the user of the session whose token has this SHA-256, or nil if the session is unknown or expired, or
-// its user or tenant disabled.
+// SessionSubject returns the subject for the SHA-256 hash of a session token. It returns nil if the session is unknown
+// or expired, or its user or tenant is disabled.
 func (p *Manager) SessionSubject(hash [32]byte) *rbac.Subject {
 	view := p.store.View()
 	session := view.Session(hash)
@@ -46,13 +46,13 @@ func (p *Manager) SessionSubject(hash [32]byte) *rbac.Subject {
 	return s
 }
 
-// RefreshKey returns the key that signs refresh tokens: 32 bytes, derived in the token.
+// RefreshKey derives the 32-byte key that signs refresh tokens.
 func (p *Manager) RefreshKey(ctx context.Context) (secret.Bytes, error) {
 	return derive.Key(ctx, p.hsm, 1, derive.RefreshToken)
 }
 
-// AccessSigner returns the Ed25519 key that signs an application's access tokens, and its kid. The application must be
-// enabled and its key kept here.
+// AccessSigner returns the Ed25519 key that signs an application's access tokens, and its key ID. The application must
+// be enabled and have an appliance-managed key.
 func (p *Manager) AccessSigner(ctx context.Context, applicationID string) (crypto.Signer, string, error) {
 	app := p.store.View().Application(applicationID)
 	if app == nil || app.Status != directory.Enabled {
@@ -69,12 +69,12 @@ func (p *Manager) AccessSigner(ctx context.Context, applicationID string) (crypt
 	return ed25519.NewKeyFromSeed(seed.Reveal()), app.KeyID, nil
 }
 
-// KeyOwner returns what the sealed key of an application belongs to.
+// KeyOwner returns the derive.Owner of an application's sealed key.
 func KeyOwner(a *directory.Application) derive.Owner {
 	return derive.Owner{Tenant: a.Tenant, KeyID: a.KeyID, Version: applicationKeyVersion, Algorithm: applicationKeyAlgorithm}
 }
 
-// An application's key has one version: a new key has a new id.
+// Application keys are not versioned; a new key gets a new ID.
 const (
 	applicationKeyVersion   = 1
 	applicationKeyAlgorithm = "Ed25519"

@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContainApplication ends the tokens of an application after one was stolen. seen is the digest of the plan that the caller has
-// seen; without it the call only returns the plan.
+// ContainApplication revokes an application's tokens after a compromise. seen is the digest of the plan that the caller
+// confirmed; if it is empty, the call only returns the plan.
 func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainApplication, id, seen, func(user *directory.User) (*incident.Plan, command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.ContainApplication, id)
@@ -27,15 +27,15 @@ func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id st
 	})
 }
 
-// UserIncident describes an incident with a person. Heir is the id of the user who takes over their applications; empty
-// leaves them.
+// UserIncident holds the options for ContainPerson. NewOwner, if set, is the ID of the user who takes over the
+// applications.
 type UserIncident struct {
 	Offboard, Revoke bool
 	NewOwner         string
 }
 
-// ContainPerson ends everything that a person can sign in with and has left open, as ContainApplication does for an
-// application.
+// ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. seen is as for
+// ContainApplication.
 func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
 		func(actor *directory.User) (*incident.Plan, command.Command, error) {
@@ -71,8 +71,9 @@ func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string,
 		})
 }
 
-// ContainRecovered ends what came of a recovery of access that nobody knows of: a user, or an invitation that is not used yet, in any tenant,
-// so that an operator can stop an intruder where nobody else is left. who is an id, a name, or "NAME in TENANT", as the notice has them.
+// ContainRecovered disables a user, or withdraws an unused invitation, created by an unauthorized access recovery. It
+// works across tenants, so that an operator can stop an intruder in a tenant with no other administrator. principal is
+// an ID, a name, or "NAME in TENANT", as shown in the recovery notice.
 func (p *Manager) ContainRecovered(
 	ctx context.Context, c *usecase.Call, principal, seen string,
 ) (*incident.Plan, error) {
@@ -99,7 +100,7 @@ func (p *Manager) ContainRecovered(
 		})
 }
 
-// findRecovered finds a user whom a recovery of access let in less than a week ago, or an invitation of one.
+// findRecovered finds a user added by an access recovery in the last week, or an unused recovery invitation.
 func findRecovered(
 	view usecase.View, principal string, now int64,
 ) (u *directory.User, i *directory.Invitation, err error) {
@@ -130,7 +131,7 @@ func findRecovered(
 	}
 }
 
-// newApplicationOwner returns a user who can take over applications.
+// newApplicationOwner returns the user with this ID if they are eligible to take over applications.
 func (p *Manager) newApplicationOwner(c *usecase.Call, id string) (*directory.User, error) {
 	u := p.store.View().Tenant(c.Tenant()).User(id)
 	if u == nil || u.Status != directory.Enabled || !rbac.UserMay(u.Roles, rbac.CreateApplication) {

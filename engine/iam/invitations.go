@@ -20,7 +20,7 @@ const InvitationLifetime = 7 * 24 * time.Hour
 var errNoInvitation = fault.Wrap(
 	fault.Unauthenticated, "engine.invitation", "the invitation is unknown, used or over", causeInvitation)
 
-// InvitationSpec is what a new invitation is to be. Hash is the SHA-256 of its code.
+// InvitationSpec describes a new invitation. Hash is the SHA-256 hash of its code.
 type InvitationSpec struct {
 	Email string
 	Roles []directory.Role
@@ -35,7 +35,7 @@ func (p *Manager) Invitations(_ context.Context, c *usecase.Call, part usecase.R
 	})
 }
 
-// CreateInvitation invites somebody to become a user of the caller's tenant.
+// CreateInvitation creates an invitation for a new user in the caller's tenant.
 func (p *Manager) CreateInvitation(ctx context.Context, c *usecase.Call, spec InvitationSpec) (*directory.Invitation, error) {
 	now := p.now()
 	i := &directory.Invitation{
@@ -80,8 +80,8 @@ func (p *Manager) DropInvitation(ctx context.Context, c *usecase.Call, id string
 	})
 }
 
-// invitation returns the invitation for a code. Its author must still be allowed to assign its roles: otherwise an owner who is
-// about to lose their role could keep a way back.
+// invitation returns the valid invitation for a code's hash. The inviter must still be allowed to assign its roles, or
+// an owner about to be demoted could keep an invitation to regain access.
 func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invitation, error) {
 	i := view.Invitation(hash)
 	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, p.now().UnixMilli()) {
@@ -92,11 +92,11 @@ func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invit
 		return nil, errNoInvitation
 	}
 	if i.CreatedBy == "" {
-		return i, nil // by the appliance: RecoverAccess
+		return i, nil // created by RecoverAccess
 	}
 	actor := tenant.User(i.CreatedBy)
 	if actor == nil && !hasOwner(tenant) {
-		return i, nil // by an operator for the first owner: the ledger checks the operator's record
+		return i, nil // an operator's invitation for the first owner; checked at apply time
 	}
 	if actor == nil || actor.Status != directory.Enabled || !rbac.UserMay(actor.Roles, rbac.CreateInvitation) ||
 		checkAssignable(actor, i.Roles...) != nil {

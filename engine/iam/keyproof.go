@@ -12,19 +12,19 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// KeyProof is a statement signed by a key: this key belongs to this application of this tenant. A proof is useless to anybody
-// else who reads it.
+// KeyProof is a proof of possession: a statement, signed by a key, that names an application and its tenant. It cannot
+// be reused for another application.
 type KeyProof struct {
 	Key         [32]byte // SHA-256 of its SubjectPublicKeyInfo
 	Tenant      string   // name or id
-	Application string   // name or id, cut at proofNameMax characters
+	Application string   // name or ID, truncated to proofNameMax characters
 }
 
-// proofNameMax is the longest common name of a certificate: RFC 5280, ub-common-name.
+// proofNameMax is the maximum length of a certificate common name (RFC 5280, ub-common-name).
 const proofNameMax = 64
 
-// checkProofs refuses an application's key unless it has signed a proof for the application. Public keys and certificates are
-// public: another tenant could register them first. An appliance with one tenant needs no proof, but checks one that is given.
+// checkProofs requires proof of possession for a self-managed key, because another tenant could otherwise register a
+// public key or certificate first. With only one tenant the proof is optional, but is verified if present.
 func (p *Manager) checkProofs(c *usecase.Call, user *directory.User, key *ApplicationKey, names ...string) error {
 	tenants := p.store.View().Tenants()
 	if user == nil || !key.selfManaged() || len(key.Proofs) == 0 && len(tenants) < 2 {

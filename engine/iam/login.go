@@ -15,13 +15,13 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// The length of a user's password, in bytes.
+// Minimum and maximum length of a user's password, in bytes.
 const (
 	PasswordMin = 12
 	PasswordMax = 1024
 )
 
-// DefaultTenant is the name of the tenant that a login is for when it names none.
+// DefaultTenant is the tenant used when a login does not specify one.
 const DefaultTenant = "default"
 
 // Values of Session.Provider without an identity provider.
@@ -32,22 +32,23 @@ const (
 	providerPasskey    = "passkey"
 )
 
-// unknownName replaces an unknown name in the audit record of a login: it may be a password in the wrong field.
+// unknownName replaces an unknown user name in the audit record of a login, because the name may be a password typed in
+// the wrong field.
 const unknownName = "unknown"
 
-// VerifyPassword is password.Verify.
+// VerifyPassword has the signature of password.Verify.
 type VerifyPassword func(ctx context.Context, encoded string, pass []byte) (password.Result, error)
 
-// LoginRequest is a name and password, and the hash of the new session's token.
+// LoginRequest holds a user's credentials and the hash of the new session token.
 type LoginRequest struct {
-	Tenant   string // its name; empty means DefaultTenant
+	Tenant   string // tenant name; empty means DefaultTenant
 	Name     string
 	Password []byte
 	Session  [32]byte
 }
 
-// Login creates a session for a user with their password. An unknown name, a wrong password, a user without one and a disabled
-// user cost the same work and get the same error.
+// Login verifies a password and creates a session. An unknown name, a wrong password, a user without a password and a
+// disabled user all take the same amount of work and return the same error.
 func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (SessionInfo, error) {
 	r := c.Begin(rbac.Login)
 	r.Resource = unknownName
@@ -98,7 +99,7 @@ func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
 	p.base.AttemptSucceeded(principal)
-	// An authenticated user may use the audit log's reserve, to repair a full disk.
+	// An authenticated user may use the audit disk reserve, so that an administrator can log in to fix a full disk.
 	r.Tenant, r.Subject, r.Kind, r.Administrative = user.Tenant, user.ID, rbac.KindUser.String(), true
 	var info SessionInfo
 	err = p.base.AuditBeforeAndAfter(c, &r, func() (err error) {
@@ -114,14 +115,14 @@ func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 	return info, nil
 }
 
-// passwordCheck is the result of comparing a password. The cause is empty if it matches.
+// passwordCheck is the result of checkPassword. cause is empty if the password matches.
 type passwordCheck struct {
 	cause  fault.Cause
 	rehash bool
 }
 
-// checkPassword compares a password with the user's. Without a user, or a stored password that this node may compare, it
-// compares with a decoy at the same cost.
+// checkPassword verifies a user's password. If there is no user, or no hash that this node may verify, it verifies a
+// decoy hash at the same cost.
 func (p *Manager) checkPassword(ctx context.Context, u *directory.User, pass []byte) (passwordCheck, error) {
 	stored, cause := p.decoy, causeUser
 	switch {
@@ -156,7 +157,8 @@ func (p *Manager) checkPassword(ctx context.Context, u *directory.User, pass []b
 		(got.NeedsRehash || p.fips.Choose(got.Algorithm) != got.Algorithm)}, nil
 }
 
-// rehash stores a password again with today's algorithm and cost. Errors are only logged: the next login tries again.
+// rehash stores a new hash of the password with the current algorithm and cost. Errors are only logged, because the
+// next login retries.
 func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
 	encoded, err := p.hashPassword(ctx, pass)
 	if err == nil {
@@ -169,7 +171,7 @@ func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
 }
 
 func (p *Manager) hashPassword(ctx context.Context, pass []byte) (string, error) {
-	// Nodes that know commands only up to version 2 compare passwords without preparation.
+	// Nodes on cluster protocol version 2 compare passwords without Unicode normalization.
 	if prepared, err := password.Prepare(pass); err == nil && p.base.Since3() {
 		defer clear(prepared)
 		pass = prepared
@@ -188,8 +190,8 @@ func (p *Manager) newPassword(ctx context.Context, field string, pass []byte) (s
 	return p.hashPassword(ctx, pass)
 }
 
-// ChangePassword replaces the user's password and ends their other sessions. It requires the current password, so a stolen
-// session is not enough.
+// ChangePassword replaces the user's password and revokes their other sessions. It requires the current password, so a
+// stolen session is not enough.
 func (p *Manager) ChangePassword(ctx context.Context, c *usecase.Call, current, next []byte) error {
 	r := c.Begin(rbac.ChangePassword)
 	return p.base.ChangeAs(ctx, c, &r, rbac.ChangePassword, func(u *directory.User) (command.Command, error) {
@@ -210,7 +212,7 @@ func (p *Manager) ChangePassword(ctx context.Context, c *usecase.Call, current, 
 	})
 }
 
-// verifyCurrentPassword checks the password of a user who is signed in. Tries are bounded.
+// verifyCurrentPassword checks the password of a logged-in user. Attempts are rate limited.
 func (p *Manager) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *directory.User, current []byte) error {
 	principal := usecase.UserAttempter(usecase.AttemptPassword, c.Source, u.ID)
 	if err := p.base.ReserveAttempt(principal); err != nil {

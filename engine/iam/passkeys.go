@@ -16,18 +16,19 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// freshSessionAge is how old a session may be in which somebody without a password adds a passkey: a stolen session
-// must not be enough.
+// freshSessionAge is how recently a user must have logged in to add a passkey without a password. It keeps a stolen
+// session from being enough.
 const freshSessionAge = 10 * time.Minute
 
-// passkeyAlgorithms are those that every authenticator has one of, in the order in which they are asked for.
+// passkeyAlgorithms lists the accepted passkey algorithms in order of preference. Every authenticator supports at least
+// one.
 var passkeyAlgorithms = []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048, algs.RSAPKCS13072, algs.RSAPKCS14096}
 
-// ErrNoPasskeys is for a node without a relying party.
+// ErrNoPasskeys is returned if the node has no WebAuthn relying party ID.
 var ErrNoPasskeys = fault.New(fault.Conflict, "engine.passkey", "there are no passkeys here: they need a DNS name that all nodes share and a "+
 	"certificate that browsers trust. Name it in sign_in.base_url of each node's configuration")
 
-// requirePasskeySupport refuses where passkeys cannot be used.
+// requirePasskeySupport returns an error if this node or cluster cannot use passkeys.
 func (p *Manager) requirePasskeySupport() error {
 	switch {
 	case p.base.RelyingParty == "":
@@ -39,7 +40,7 @@ func (p *Manager) requirePasskeySupport() error {
 	}
 }
 
-// sessionPasskey returns the id of the passkey that was shown for a session.
+// sessionPasskey returns the ID of the passkey that authenticated a session, or "".
 func (p *Manager) sessionPasskey(session [32]byte) string {
 	if s := p.store.View().Session(session); s != nil {
 		return s.Passkey
@@ -47,7 +48,7 @@ func (p *Manager) sessionPasskey(session [32]byte) string {
 	return ""
 }
 
-// Passkeys lists the user's own passkeys, the newest first.
+// Passkeys lists the calling user's passkeys, newest first.
 func (p *Manager) Passkeys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Passkey], error) {
 	r := c.Begin(rbac.ListPasskeys)
 	u, err := p.callingUser(c, rbac.ListPasskeys)
@@ -62,14 +63,14 @@ func (p *Manager) Passkeys(_ context.Context, c *usecase.Call, part usecase.Rang
 		func(k *directory.Passkey) string { return newestFirstCursor(k.CreatedAt, k.ID) }), nil
 }
 
-// PasskeyOwner is whom a passkey is to be made for, and with which algorithms.
+// PasskeyOwner holds the user and the allowed algorithms for a passkey registration.
 type PasskeyOwner struct {
 	User       *directory.User
 	Algorithms []algs.Name
 }
 
-// BeginPasskey lets a user make a passkey. They prove who they are: with their password, or by having signed in a moment ago with a passkey
-// or at an identity provider.
+// BeginPasskey starts a passkey registration. The user must supply their password, or have recently logged in with a
+// passkey or through an identity provider.
 func (p *Manager) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte) (PasskeyOwner, error) {
 	r := c.Begin(rbac.AddPasskey)
 	u, err := p.callingUser(c, rbac.AddPasskey)
@@ -77,7 +78,7 @@ func (p *Manager) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte
 		err = p.checkAddPasskey(ctx, c, u, pass)
 	}
 	if err == nil {
-		u, err = p.base.ReauthorizeUser(c, rbac.AddPasskey) // the comparison of a password takes a while
+		u, err = p.base.ReauthorizeUser(c, rbac.AddPasskey) // password verification may have outlasted the lease
 	}
 	if err := p.base.Finish(c, &r, err); err != nil {
 		return PasskeyOwner{}, err
@@ -99,7 +100,7 @@ func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *direc
 	case len(u.Passkeys) >= directory.PasskeysMax:
 		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you have %d passkeys, as many as one can have: remove one first", directory.PasskeysMax))
 	}
-	// Any session can approve a program, which then has a new one.
+	// A device login never counts as fresh, because any session can approve one.
 	fresh := s.Provider != providerDevice && p.now().Sub(time.UnixMilli(s.CreatedAt)) < freshSessionAge
 	switch {
 	case fresh && (s.Passkey != "" || u.Password == ""):
@@ -119,8 +120,8 @@ func (p *Manager) allowsPasskey(a algs.Name) bool {
 	return known && slices.Contains(passkeyAlgorithms, a) && p.fips.Allows(row, algs.Process)
 }
 
-// AddPasskey gives the user a passkey that their authenticator has made after BeginPasskey. made checks its answer, for who may add one. What
-// is not the authenticator's is set here.
+// AddPasskey completes a registration started by BeginPasskey. Once the caller is authorized, it calls verify to check
+// the authenticator's response, and then fills in the passkey's ID, name, relying party and creation time.
 func (p *Manager) AddPasskey(
 	ctx context.Context, c *usecase.Call, name string, verify func() (directory.Passkey, error),
 ) (*directory.Passkey, error) {
@@ -164,7 +165,7 @@ func (p *Manager) AddPasskey(
 	return &k, nil
 }
 
-// RemovePasskey removes one of the user's own passkeys and ends the other sessions that were made with it.
+// RemovePasskey removes one of the calling user's passkeys and revokes the other sessions created with it.
 func (p *Manager) RemovePasskey(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.RemovePasskey)
 	r.Resource = id
@@ -176,7 +177,8 @@ func (p *Manager) RemovePasskey(ctx context.Context, c *usecase.Call, id string)
 	})
 }
 
-// RemovePasskeys removes all passkeys of another user, who has lost them, and ends the sessions that were made with them.
+// RemovePasskeys removes all passkeys of another user, for example after a device is lost, and revokes the sessions
+// created with them.
 func (p *Manager) RemovePasskeys(ctx context.Context, c *usecase.Call, id string) error {
 	_, err := p.changeUser(ctx, c, rbac.RemovePasskeys, id, func(actor, u *directory.User) (command.Command, error) {
 		if err := denySelf(actor, u, "remove your own passkeys one by one"); err != nil {
@@ -190,21 +192,22 @@ func (p *Manager) RemovePasskeys(ctx context.Context, c *usecase.Call, id string
 	return err
 }
 
-// PasskeyProof is what an authenticator has said to a challenge of the API.
+// PasskeyProof is an authenticator's response to a login challenge.
 type PasskeyProof struct {
-	User       string // id of the user whom the passkey names
+	User       string // the user ID stored in the passkey
 	Credential []byte
 	Challenge  [32]byte // SHA-256
-	// RequiredUser is the id of the user who was asked for their passkey; empty is anybody.
+	// RequiredUser, if set, is the ID of the only user whose passkey is accepted.
 	RequiredUser string
-	// Verify checks the answer against the passkey's record, and returns the authenticator's counter.
+	// Verify checks the response against the stored passkey and returns the authenticator's signature counter.
 	Verify func(*directory.Passkey) (counter uint32, err error)
 }
 
-// BeginPasskeyLogin lets anybody sign in with a passkey. It returns the user when the caller has a session: they show theirs for a new one.
+// BeginPasskeyLogin starts a passkey login, and requires no credential. If the caller already has a session and is
+// upgrading it with a passkey, it returns that user.
 func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*directory.User, error) {
 	r := c.Begin(rbac.BeginPasskeyLogin)
-	if err := p.base.ChargeAnonymous(c); err != nil { // the API admits strangers here, so no other limit holds
+	if err := p.base.ChargeAnonymous(c); err != nil { // the endpoint is unauthenticated, so no other limit applies
 		return nil, p.base.FinishCoalesced(c, &r, err)
 	}
 	err := p.base.RequireUpToDate(ctx, c, nil)
@@ -223,7 +226,7 @@ func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*dire
 	return u, nil
 }
 
-// FinishPasskeyLogin creates a session for a user who has shown a passkey. It replaces the caller's session, if they have one.
+// FinishPasskeyLogin verifies a passkey and creates a session, which replaces the user's current session, if any.
 func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *PasskeyProof, session [32]byte) (SessionInfo, error) {
 	r := c.Begin(rbac.FinishPasskeyLogin)
 	if err := p.base.ChargeAnonymous(c); err != nil {
@@ -277,9 +280,9 @@ func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 	return info, nil
 }
 
-// passkeySessionExpiry returns when the session of somebody who has shown a passkey ends. People of an identity
-// provider show theirs after they have signed in there, and again when that session is over: who was removed there must
-// not stay here.
+// passkeySessionExpiry returns when a session created with a passkey expires. Federated users must log in through their
+// identity provider first, and the new session expires with that one, so that a user removed at the provider loses
+// access.
 func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64, error) {
 	ends := p.now().Add(usecase.SessionLifetime).UnixMilli()
 	if u.Issuer == "" {
@@ -294,7 +297,8 @@ func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int6
 		"asked for it afterwards", causeNoPassword)
 }
 
-// checkPasskey returns the passkey that a proof is of. Whatever is wrong, the caller gets one answer.
+// checkPasskey verifies a proof and returns its passkey and signature counter. Every verification failure returns the
+// same error.
 func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.Passkey, uint32, error) {
 	if err := p.requirePasskeySupport(); err != nil {
 		return nil, 0, err
@@ -310,7 +314,7 @@ func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.
 		return nil, 0, signInDenied(causeAlgorithm)
 	}
 	counter, err := in.Verify(k)
-	switch { // the log looks again: another node may have been faster
+	switch { // rechecked at apply time, in case of a race with another node
 	case err != nil:
 		return nil, 0, signInDenied(fault.CauseOf(err))
 	case k.HasSigned(in.Challenge):

@@ -14,15 +14,16 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// recoveryLifetime is how long the invitation of a recovery can be accepted.
+// recoveryLifetime is how long an access recovery invitation is valid.
 const recoveryLifetime = 24 * time.Hour
 
-// RecoveryRoles are the roles that RecoverAccess gives.
+// RecoveryRoles are the roles that RecoverAccess can assign.
 var RecoveryRoles = []directory.Role{directory.Operator, directory.Owner}
 
-// RecoverAccess invites a new operator of the appliance, or owner of a tenant, when nobody is left who could. The caller is the
-// appliance: it is asked for on the machine of a node. The state machine marks the user, which shows it to everybody for a week. Since it
-// does so from version 3 of the commands on, that version is finalised here if it was not: no operator is left who could.
+// RecoverAccess invites a new operator or tenant owner when no existing user can. It is requested on a node's host, so
+// the caller is the appliance. The state machine marks the new user, and all users are notified of the recovery for a
+// week. That requires cluster protocol version 3, so RecoverAccess finalizes it if necessary, since no operator is
+// available to do so.
 func (p *Manager) RecoverAccess(
 	ctx context.Context, c *usecase.Call, tenant string, roles []directory.Role, hash [32]byte,
 ) (*directory.Invitation, error) {
@@ -55,7 +56,7 @@ func (p *Manager) RecoverAccess(
 			return nil, fault.New(fault.Conflict, "engine.recovery", "these nodes have not run a program yet that tells of a recovery: "+
 				strings.Join(old, ", ")+"; install this one there, start it once with 'cryptoserved serve', and try again")
 		}
-		return append(list, command.FinaliseVersion{Version: 3}), nil // behind the invitation, which tells it the time
+		return append(list, command.FinaliseVersion{Version: 3}), nil // must follow the invitation, which supplies its timestamp
 	})
 	if err != nil {
 		return nil, err
@@ -63,7 +64,7 @@ func (p *Manager) RecoverAccess(
 	return i, nil
 }
 
-// membersBeforeVersion3 names the active members whose program does not know version 3 of the commands.
+// membersBeforeVersion3 returns the names of active members that do not support cluster protocol version 3.
 func membersBeforeVersion3(view usecase.View) (names []string) {
 	for _, m := range view.Members() {
 		if m.Status == directory.MemberActive && m.CommandVersion < 3 {

@@ -15,26 +15,27 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// RegisterSpec is a program's request for its application: appliance/docs/operate/access.md.
+// RegisterSpec describes an application that registers itself on behalf of a user; see appliance/docs/operate/access.md.
 type RegisterSpec struct {
 	Name        string
 	Team        string   // empty means "default"
 	Environment string   // empty means "development"
-	Contexts    []string // empty means "default" alone
+	Contexts    []string // empty means only "default"
 	Description string
 }
 
-// Registration is a program's application. Missing lists the requested contexts that it has no grant for: only a new
-// application gets grants.
+// Registration is the result of RegisterApplication. Missing lists the requested contexts for which an existing
+// application has no grant, since registration grants access only to new applications.
 type Registration struct {
 	Application *directory.Application
 	New         bool
 	Missing     []string
-	Nodes       []string // addresses of the API of each node, host:port; none when there is only one node
+	Nodes       []string // API address (host:port) of each node; empty for a single node
 }
 
-// RegisterApplication finds the application that the user created under a name in an environment, or creates it. The user must
-// be allowed to grant every context of a new one. Each user's registrations are limited: fault.RateLimited.
+// RegisterApplication returns the calling user's application with the given name and environment, creating it if
+// necessary. To create it, the user must be allowed to grant every requested context. Registrations are rate limited
+// per user.
 func (p *Manager) RegisterApplication(ctx context.Context, c *usecase.Call, spec RegisterSpec) (Registration, error) {
 	r := c.Begin(rbac.RegisterApplication)
 	user, err := p.base.AuthorizeUser(c, rbac.RegisterApplication)
@@ -107,7 +108,7 @@ func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *dire
 	return tenant.ApplicationOf(user.ID, norm.NFC.String(spec.Name), spec.Environment)
 }
 
-// existingRegistration answers for an existing application, whose grants do not change.
+// existingRegistration returns the Registration for an existing application, without changing its grants.
 func existingRegistration(r *audit.Record, app *directory.Application, spec *RegisterSpec) (Registration, error) {
 	r.Resource = app.ID
 	if app.Status != directory.Enabled {
@@ -136,7 +137,7 @@ func (p *Manager) registerNew(
 	out := Registration{Application: app, New: true}
 	err = p.base.Commit(ctx, c, cmd)
 	if fault.Of(err) == fault.Conflict {
-		// Another instance of the program has registered it meanwhile.
+		// Another instance of the application may have registered concurrently.
 		if app := p.findRegistered(user, spec); app != nil {
 			out, err = existingRegistration(r, app, spec)
 		}
@@ -148,7 +149,8 @@ func (p *Manager) registerNew(
 	return out, nil
 }
 
-// apiAddresses returns where programs reach the nodes of a cluster. A node that listens on all addresses is reached by its name in the cluster.
+// apiAddresses returns the API addresses of a cluster's nodes, or nil for a single node. For a node that listens on all
+// interfaces, it uses the host of the node's cluster address.
 func (p *Manager) apiAddresses() []string {
 	var list []string
 	for _, m := range p.store.View().Members() {
@@ -169,7 +171,7 @@ func (p *Manager) apiAddresses() []string {
 	return list
 }
 
-// buildRegistration returns a new application and the command that makes it.
+// buildRegistration returns a new application and the command that creates it.
 func (p *Manager) buildRegistration(
 	ctx context.Context, s *rbac.Subject, user *directory.User, spec *RegisterSpec,
 ) (*directory.Application, command.Command, error) {

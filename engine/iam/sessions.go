@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// StartSession records a session of a user of the caller's tenant.
+// StartSession stores a session for a user in the caller's tenant.
 func (p *Manager) StartSession(ctx context.Context, c *usecase.Call, session directory.Session) error {
 	return p.base.ChangeResource(ctx, c, rbac.IssueToken, session.User, func() (command.Command, error) {
 		if session.Tenant != c.Subject.Tenant {
@@ -27,7 +27,7 @@ func (p *Manager) StartSession(ctx context.Context, c *usecase.Call, session dir
 	})
 }
 
-// maxSessions bounds the sessions of a user. A new one ends the least recently used.
+// maxSessions is the maximum number of sessions per user. A new session evicts the least recently used one.
 const maxSessions = 100
 
 // SessionInfo is a session with its user and tenant.
@@ -35,25 +35,26 @@ type SessionInfo struct {
 	Record *directory.Session
 	User   *directory.User
 	Tenant *directory.Tenant
-	Needs  usecase.PasskeyNeed // before they may act
+	Needs  usecase.PasskeyNeed // passkey step required before the session is fully usable
 }
 
-// Self is what a user may see of their own account.
+// Self describes the calling user's account and session.
 type Self struct {
 	SessionInfo
-	Actions []rbac.Action // what the user's roles allow, sorted
+	Actions []rbac.Action // actions allowed by the user's roles, sorted
 }
 
-// SessionID is the public id of a session. It gives no access.
+// SessionID returns a session's public ID, which cannot be used as a credential.
 func SessionID(hash [32]byte) string { return hex.EncodeToString(hash[:8]) }
 
-// signInDenied is the same error for every failed sign-in. Only the audit record has the cause.
+// signInDenied returns the error for a failed login. The caller always sees the same message; only the audit record has
+// the cause.
 func signInDenied(cause fault.Cause) error {
 	return fault.Wrap(fault.Unauthenticated, "engine.sign-in", "the sign-in failed", cause)
 }
 
-// startSession creates a session for a user who has just proved their identity. It rechecks the user afterwards, because the
-// password, a role or the status may have changed meanwhile. The token is not returned before that.
+// startSession creates a session for a user who has just authenticated. It rechecks the user before returning, because
+// the password, roles or status may have changed concurrently.
 func (p *Manager) startSession(
 	ctx context.Context, c *usecase.Call, r *audit.Record, u *directory.User, provider string, hash [32]byte,
 ) (SessionInfo, error) {
@@ -72,8 +73,8 @@ func (p *Manager) startSession(
 	return p.recheckSession(ctx, c, u, hash)
 }
 
-// recheckSession returns a new session if the user's record is unchanged, and ends it otherwise. This node has applied
-// everything that precedes the session in the log, so it needs no lease.
+// recheckSession returns a new session if the user's record is unchanged, and revokes the session otherwise. It needs
+// no lease, because this node has applied every log entry before the session's.
 func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *directory.User, hash [32]byte) (SessionInfo, error) {
 	view := p.store.View()
 	tenant := view.Tenant(before.Tenant)
@@ -89,7 +90,7 @@ func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *d
 	return SessionInfo{}, signInDenied(causeChanged)
 }
 
-// evictSessions ends the least recently used sessions above maxSessions.
+// evictSessions revokes a user's least recently used sessions to make room for a new one.
 func (p *Manager) evictSessions(ctx context.Context, c *usecase.Call, u *directory.User) error {
 	list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 	if len(list) < maxSessions {
@@ -113,7 +114,7 @@ func (p *Manager) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
 		view := p.store.View()
 		out.SessionInfo = SessionInfo{Record: view.Session(c.Subject.Session), User: u, Tenant: view.Tenant(u.Tenant).Record()}
 		if out.Record == nil || out.Tenant == nil {
-			err = usecase.ErrNotAuthenticated // ended since
+			err = usecase.ErrNotAuthenticated // revoked concurrently
 		} else {
 			out.Needs = p.base.NeedsPasskey(out.Tenant, u, out.Record)
 		}
@@ -129,7 +130,7 @@ func (p *Manager) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
 	return out, nil
 }
 
-// callingUser returns the calling user, and refuses the appliance.
+// callingUser authorizes an action and returns the calling user. It rejects calls by the appliance.
 func (p *Manager) callingUser(c *usecase.Call, action rbac.Action) (*directory.User, error) {
 	u, err := p.base.AuthorizeUser(c, action)
 	if err == nil && u == nil {
@@ -155,7 +156,7 @@ func (p *Manager) Sessions(_ context.Context, c *usecase.Call, part usecase.Rang
 		func(s *directory.Session) string { return newestFirstCursor(s.CreatedAt, SessionID(s.Hash)) }), nil
 }
 
-// newestFirstCursor is where a record stands in a list whose newest come first.
+// newestFirstCursor returns a cursor that sorts newer records first.
 func newestFirstCursor(createdAt int64, id string) string {
 	return fmt.Sprintf("%016x-%s", math.MaxInt64-createdAt, id)
 }
@@ -165,7 +166,7 @@ func sessionExpired(s *directory.Session, now int64) bool {
 	return s.ExpiresAt <= now || s.LastSeen()+usecase.SessionIdle.Milliseconds() <= now
 }
 
-// EndSession ends one of the user's own sessions.
+// EndSession revokes one of the calling user's sessions.
 func (p *Manager) EndSession(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.EndSession)
 	r.Resource = id
@@ -179,7 +180,7 @@ func (p *Manager) EndSession(ctx context.Context, c *usecase.Call, id string) er
 	})
 }
 
-// Logout ends the session that the call was made with.
+// Logout revokes the calling session.
 func (p *Manager) Logout(ctx context.Context, c *usecase.Call) error {
 	r := c.Begin(rbac.Logout)
 	return p.base.ChangeAs(ctx, c, &r, rbac.Logout, func(*directory.User) (command.Command, error) {
@@ -187,8 +188,8 @@ func (p *Manager) Logout(ctx context.Context, c *usecase.Call) error {
 	})
 }
 
-// touchInterval is how often the use of a session is recorded; it must be far less than SessionIdle. touchTimeout
-// bounds the write.
+// touchInterval is how often a session's last use is recorded. It must be much shorter than usecase.SessionIdle.
+// touchTimeout bounds the write.
 const (
 	touchInterval = 15 * time.Minute
 	touchTimeout  = 5 * time.Second

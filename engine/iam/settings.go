@@ -18,9 +18,9 @@ func (p *Manager) Settings(_ context.Context, c *usecase.Call) (*directory.Setti
 	})
 }
 
-// ChangeSettings replaces the settings of the subject's tenant. The revision must be that of the settings the change is based
-// on. Without PasskeyRoles, which older programs do not know, those stay as they are. Where settings need approval, it returns the request
-// for it, and nothing has changed yet.
+// ChangeSettings replaces the settings of the subject's tenant. s.Revision must match the current revision. A nil
+// PasskeyRoles, as sent by older clients, keeps the current value. If the update requires approval, it changes nothing
+// and returns the approval request.
 func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directory.Settings, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.ChangeSettings)
 	r.Resource = c.Tenant()
@@ -45,8 +45,8 @@ func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directo
 	})
 }
 
-// checkPasskeyRoles refuses to ask more people for a passkey unless whoever does it has shown one in their session.
-// Nobody can know better that they work here: with the DNS name, and with a certificate that browsers trust.
+// checkPasskeyRoles allows requiring passkeys for more roles only from a session that used a passkey. That shows that
+// the DNS name and certificate work with passkeys, so users will not be locked out.
 func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settings) error {
 	if next.PasskeyRoles == nil {
 		next.PasskeyRoles = now.PasskeyRoles
@@ -63,7 +63,7 @@ func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settin
 	return nil
 }
 
-// checkRates refuses a burst without a rate: the bucket would never refill, although a rate of 0 means no limit.
+// checkRates rejects a burst without a rate: the bucket would never refill, although a rate of 0 means no limit.
 func checkRates(s *directory.Settings) error {
 	for _, r := range []struct {
 		field string
@@ -76,8 +76,8 @@ func checkRates(s *directory.Settings) error {
 	return nil
 }
 
-// checkApproverCount refuses settings under which an act could never be approved because the tenant has too few
-// approvers, and settings that let one user avoid an approval.
+// checkApproverCount rejects settings that require more approvers than the tenant has, or that could be weakened with
+// fewer approvers than they require.
 func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error {
 	maxValue := 0
 	for _, rule := range s.Approvals {

@@ -1,5 +1,6 @@
-// Package incident plans the response to an incident: what the act will end, what stays, and what is left for a person to do. Each
-// incident has a file with a function that reads the records and returns a Plan. Nothing here changes records or checks rights.
+// Package incident plans the response to a security incident: what will be revoked, what remains valid, and which steps
+// are left to an operator. Each incident type has a file with a function that returns its Plan. This package neither
+// modifies state nor checks permissions.
 package incident
 
 import (
@@ -14,7 +15,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Plan is the response to an incident.
+// Plan describes the response to an incident.
 type Plan struct {
 	Incident  string // application, person, node or recovery
 	ID        string // of the application, user or node
@@ -24,16 +25,18 @@ type Plan struct {
 	FollowUps []Item
 }
 
-// Item is one kind of thing in a plan.
+// Item is one entry in a plan.
 type Item struct {
 	Description string
-	// Names lists the things concerned by id or name; nil if they are not listed.
+	// Names lists the IDs or names of the affected objects, if any.
 	Names []string
-	// Command is the command for the next step, or empty.
+	// Command is a suggested CLI command, if any.
 	Command string
 }
 
-// Digest identifies the plan, so that an act can require the plan that its caller has seen.
+// Digest identifies the plan, so that an operation can verify that the caller reviewed it. The digest covers the
+// wording of items, so releases may compute different digests for the same incident; a mismatch only makes the caller
+// confirm the new plan.
 func (p *Plan) Digest() string {
 	b := lp.Append(lp.Append(lp.Append(lp.Append(nil, "cryptoserve/incident/1"), p.Incident), p.ID), p.Name)
 	for _, list := range [][]Item{p.Revoked, p.Unchanged, p.FollowUps} {
@@ -49,7 +52,7 @@ func (p *Plan) Digest() string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// Tenant is what a plan reads of a tenant.
+// Tenant is the part of a tenant's state that plans read.
 type Tenant interface {
 	Context(name string) *directory.Context
 	Applications() []*directory.Application
@@ -61,16 +64,16 @@ type Tenant interface {
 	Versions() []*keys.Version
 }
 
-// Cluster is what a plan reads of the cluster.
+// Cluster is the part of the cluster state that plans read.
 type Cluster interface {
 	Members() []*directory.Member
 	JoinInvitations() []*directory.JoinInvitation
 	Joins() []*directory.Join
 	Tenants() []*directory.Tenant
-	MasterKeys() []*directory.MasterKey // from the second generation on
+	MasterKeys() []*directory.MasterKey // generations after the first
 }
 
-// listItem returns an item that lists things, or none if there are no things.
+// listItem returns an item with a sorted list of names, or nil if the list is empty.
 func listItem(what string, things []string, next string) []Item {
 	if len(things) == 0 {
 		return nil

@@ -6,12 +6,12 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// recoveryFollowUp is what is left to do after any recovery of access that nobody knows of.
+// recoveryFollowUp is the follow-up for every unauthorized access recovery.
 var recoveryFollowUp = textItem("somebody had the machine of a node, its token and the PIN: find out who can use it, change the PIN, and treat the node "+
 	"as one in the wrong hands", "cryptoserve incident node NODE-ID")
 
-// Recovered is the plan for a user who came in by a recovery of access that nobody knows of. It is for operators, who may belong to another
-// tenant: it lists nothing of the tenant but what came from this user.
+// Recovered returns the plan for a user added by an unauthorized access recovery. The operator who reads it may belong
+// to another tenant, so it lists only objects related to this user.
 func Recovered(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, now int64) *Plan {
 	p := &Plan{Incident: "recovery", ID: u.ID, Name: u.Name}
 	createdByUser := namesWhere(tenant.Applications(), func(a *directory.Application) bool { return a.CreatedBy == u.ID }, applicationLabel)
@@ -29,7 +29,7 @@ func Recovered(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.Us
 	return p
 }
 
-// RecoveryInvitation is the plan for the invitation of a recovery of access that nobody knows of and nobody has used yet.
+// RecoveryInvitation returns the plan for an unused invitation from an unauthorized access recovery.
 func RecoveryInvitation(i *directory.Invitation) *Plan {
 	return &Plan{Incident: "recovery", ID: i.ID, Name: "an invitation that nobody has used yet", Revoked: textItem("the invitation", ""), FollowUps: recoveryFollowUp}
 }

@@ -8,14 +8,14 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// UserOptions says what happens to a person and the applications that they created.
+// UserOptions controls what happens to a user and the applications that they created.
 type UserOptions struct {
-	Offboard bool            // they have left: disable the user
+	Offboard bool            // disable the user, who has left the organization
 	Revoke   bool            // revoke the tokens of their applications
-	NewOwner *directory.User // takes over their applications; nil is nobody
+	NewOwner *directory.User // if set, takes over their applications
 }
 
-// User is the plan for a person whose device was lost, or who has left.
+// User returns the plan for a user who lost a device or left the organization.
 func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c UserOptions, now int64) *Plan {
 	p := &Plan{Incident: "person", ID: u.ID, Name: u.Name}
 	if c.Offboard {
@@ -71,14 +71,14 @@ func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c
 	return p
 }
 
-// approvedNodeItems lists the nodes that an operator approved lately.
+// approvedNodeItems lists the recently joined nodes that u approved.
 func approvedNodeItems(cluster Cluster, u *directory.User) []Item {
 	recent := func(j *directory.Join) bool { return j.State == directory.JoinDone && j.DecidedBy == u.ID }
 	return listItem("this user approved these nodes, which joined in the last day: check that they are yours", namesWhere(cluster.Joins(), recent,
 		func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" }), "cryptoserve incident node NODE-ID")
 }
 
-// credentialItems are what a user signs in with.
+// credentialItems lists a user's credentials and sessions.
 func credentialItems(tenant Tenant, u *directory.User, now int64) []Item {
 	var list []Item
 	if u.Password != "" {
@@ -90,7 +90,7 @@ func credentialItems(tenant Tenant, u *directory.User, now int64) []Item {
 	return slices.Concat(list, listItem("passkeys", passkeys, ""), listItem("sessions", sessions, ""), textItem("sign-ins of programs that they approved and that have no session yet", ""))
 }
 
-// pendingItems lists what would give a right later.
+// pendingItems lists a user's pending invitations, approvals and join codes, which could grant access later.
 func pendingItems(cluster Cluster, tenants []Tenant, u *directory.User, now int64) []Item {
 	var invitations, asked, given []string
 	for _, t := range tenants {
@@ -119,7 +119,8 @@ func pendingItems(cluster Cluster, tenants []Tenant, u *directory.User, now int6
 	)
 }
 
-// adminFollowUps lists what an administrator may have started that takes effect later. Only the audit log says who did it.
+// adminFollowUps lists changes with delayed effects that an administrator may have made. Only the audit log records who
+// made them.
 func adminFollowUps(tenant Tenant) []Item {
 	id := func(v *keys.Version) string { return v.ID }
 	due := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)

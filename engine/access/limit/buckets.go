@@ -7,36 +7,37 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Never is the wait of a call that will not pass however long it waits: it asks for more than the whole limit, for less than
-// nothing, or the limit is not valid.
+// Never is the retry delay for a request that can never be allowed, because its amount is negative or exceeds the whole
+// limit, or because the limit is invalid.
 const Never = time.Duration(math.MaxInt64)
 
-// Rate is the size of a token bucket: it holds Burst tokens when full and gains PerSecond of them a second. In any time of d
-// seconds at most Burst + d*PerSecond tokens are taken, d rounded up to a nanosecond. The zero Rate is no limit.
+// Rate configures a token bucket that holds up to Burst tokens and gains PerSecond tokens per second. Any interval of d
+// seconds (rounded up to a nanosecond) allows at most Burst + d*PerSecond tokens. The zero Rate means no limit.
 type Rate struct {
 	PerSecond float64
 	Burst     int
 }
 
-// valid reports whether both numbers are above zero and finite. It is false for NaN.
+// valid reports whether both values are positive and finite. It is false for NaN.
 func (r Rate) valid() bool {
 	return r.PerSecond > 0 && r.PerSecond <= math.MaxFloat64/2 && r.Burst > 0
 }
 
-// Buckets are token buckets by key. Make them with NewBuckets. Goroutines may share them.
+// Buckets is a set of token buckets indexed by key. Create it with NewBuckets. It is safe for concurrent use.
 type Buckets[K comparable] struct {
 	table table[K, bucket, *bucket]
 }
 
-// NewBuckets returns buckets that remember at most maxKeys keys, at least one.
+// NewBuckets returns a Buckets that tracks up to maxKeys keys, with a minimum of one.
 func NewBuckets[K comparable](maxKeys int) *Buckets[K] {
 	return &Buckets[K]{table: newTable[K, bucket](maxKeys)}
 }
 
-// Allow takes n tokens from the bucket of a key, or none. If it returns false, retry is when there will be n. A bucket begins
-// full. When the rate changes, the bucket keeps its tokens, as far as they fit, and gains at the new rate from now on: a larger
-// burst is filled, not given. A call without a limit, or for no tokens, passes and leaves no trace. An invalid
-// rate and a negative n are refused with Never.
+// Allow takes n tokens from a key's bucket, or none. If ok is false, retry is the time until n tokens are available.
+//
+// A new bucket is full. When the rate changes, the bucket keeps its tokens up to the new burst and refills at the new
+// rate; a larger burst does not add tokens. A zero rate or zero n is always allowed and is not recorded. An invalid
+// rate or negative n is rejected with Never.
 func (b *Buckets[K]) Allow(key K, r Rate, n int, now time.Time) (retry time.Duration, ok bool) {
 	if n < 0 {
 		return Never, false
@@ -57,23 +58,23 @@ func (b *Buckets[K]) Allow(key K, r Rate, n int, now time.Time) (retry time.Dura
 	return adjustWait(wait, behind), false
 }
 
-// Return puts back n tokens that Allow has taken, as far as the bucket holds them.
+// Return refunds n tokens taken by Allow, up to the bucket's capacity.
 func (b *Buckets[K]) Return(key K, n int, now time.Time) {
 	s := b.table.lock(key)
 	defer s.mu.Unlock()
 	t, _ := s.clock.at(now)
 	if r := s.findOrInsert(key, t); r.limiter != nil {
-		r.limiter.AllowN(instant(t), -n) // the limiter adds them, and cuts what is above the burst when it is next asked
+		r.limiter.AllowN(instant(t), -n) // the limiter clamps to the burst on its next use
 	}
 }
 
-// bucket is a limiter and the rate that it was last set to.
+// bucket is a limiter with its current rate.
 type bucket struct {
 	limiter *rate.Limiter
 	rate    Rate
 }
 
-// instant is a time of the shard's clock as the limiter takes it.
+// instant converts a shard clock reading to a time.Time for the limiter.
 func instant(t int64) time.Time { return time.Unix(0, t) }
 
 func (b *bucket) take(r Rate, n int, t int64) (time.Duration, bool) {
@@ -92,7 +93,7 @@ func (b *bucket) take(r Rate, n int, t int64) (time.Duration, bool) {
 	return b.until(n, now), false
 }
 
-// until returns how long it takes until there are n tokens, rounded up.
+// until returns the time until n tokens are available, rounded up.
 func (b *bucket) until(n int, now time.Time) time.Duration {
 	missing := float64(n) - b.limiter.TokensAt(now)
 	if missing <= 0 {
@@ -119,7 +120,7 @@ func (b *bucket) inherit(from *bucket, t int64) {
 	now := instant(t)
 	b.rate = from.rate
 	b.limiter = rate.NewLimiter(rate.Limit(b.rate.PerSecond), b.rate.Burst)
-	// Down to whole tokens: a limiter takes nothing else.
+	// Round down, because AllowN takes only whole tokens.
 	left := min(max(int(math.Floor(from.limiter.TokensAt(now))), 0), b.rate.Burst)
 	b.limiter.AllowN(now, b.rate.Burst-left)
 }

@@ -5,47 +5,47 @@ import (
 )
 
 const (
-	// windowSlices is how many parts a window has: what was spent within one becomes free together.
+	// windowSlices is the number of slices per window. Usage within one slice expires together.
 	windowSlices = 16
-	// maxSpends is how many groups of spends are kept. It takes windows that grew to reach it.
+	// maxSpends bounds the slices kept per key. It is reached only if the window has been lengthened.
 	maxSpends = 2 * windowSlices
 )
 
-// Allowance is how much may be spent in a window. Zero Records or Bytes means that one is not bounded; the zero Allowance is
-// no limit.
+// Allowance is the amount that may be spent per window. Zero Records or Bytes leaves that dimension unlimited, and the
+// zero Allowance means no limit.
 type Allowance struct {
 	Records int64
 	Bytes   int64
 	Window  time.Duration
 }
 
-// valid is false for a negative number and for a bound without a window.
+// valid reports whether no value is negative and every limit has a window.
 func (a Allowance) valid() bool {
 	return a.Records >= 0 && a.Bytes >= 0 && a.Window >= 0 && (a.Window > 0 || !a.limited())
 }
 
 func (a Allowance) limited() bool { return a.Records > 0 || a.Bytes > 0 }
 
-// Budget bounds records and bytes by key in a sliding window. Make it with NewBudget. Goroutines may share it.
+// Budget limits records and bytes per key in a sliding window. Create it with NewBudget. It is safe for concurrent use.
 //
-// In any time as long as the window no more passes than the allowance, wherever that time begins: there is no edge. What was
-// spent becomes free a window later, or up to a sixteenth of a window after that, because spends within a sixteenth are kept as
-// one, with the time of the last.
+// No interval of the window's length, wherever it starts, allows more than the allowance. Usage expires one window
+// after it was spent, or up to a sixteenth of a window later, because usage within one slice is merged under its latest
+// timestamp.
 type Budget[K comparable] struct {
 	table table[K, spending, *spending]
 }
 
-// NewBudget returns a budget that remembers at most maxKeys keys, at least one; each takes up to about 1 KiB.
+// NewBudget returns a Budget that tracks up to maxKeys keys, with a minimum of one. Each key uses up to about 1 KiB.
 func NewBudget[K comparable](maxKeys int) *Budget[K] {
 	return &Budget[K]{table: newTable[K, spending](maxKeys)}
 }
 
-// Spend takes records and bytes from the allowance of a key: both or, when one of them does not fit, neither. If it returns
-// false, retry is when both will fit: at most a window, or Never if they exceed the allowance by themselves.
+// Spend charges records and bytes to a key if both fit in the allowance, and otherwise charges nothing. If ok is false,
+// retry is the time until both fit: at most one window, or Never if they exceed the whole allowance.
 //
-// A changed allowance applies to what was spent before it, too. A longer window cannot count what a shorter one has already
-// let go, and nothing is counted while there is no limit. What is not bounded is counted along with what is. An invalid
-// allowance and negative amounts are refused with Never. Spending nothing passes and leaves no trace.
+// A changed allowance also applies to earlier usage, except usage that expired under a shorter window or occurred while
+// there was no limit. If either dimension is limited, both are recorded. An invalid allowance or negative amount is
+// rejected with Never. A zero amount is always allowed and is not recorded.
 func (b *Budget[K]) Spend(key K, a Allowance, records, bytes int64, now time.Time) (retry time.Duration, ok bool) {
 	if !a.valid() || records < 0 || bytes < 0 {
 		return Never, false
@@ -69,8 +69,8 @@ func (b *Budget[K]) Spend(key K, a Allowance, records, bytes int64, now time.Tim
 	return 0, true
 }
 
-// Charge counts what was spent where this budget was not asked. It is never refused: what is too much holds up the next Spend. An amount
-// that is negative, or has no window, counts nothing.
+// Charge records usage that was allowed elsewhere, such as on another node. It never fails; any excess delays the next
+// Spend. Negative amounts and a zero window are ignored.
 func (b *Budget[K]) Charge(key K, window time.Duration, records, bytes int64, now time.Time) {
 	if window <= 0 || records < 0 || bytes < 0 || records == 0 && bytes == 0 {
 		return
@@ -83,8 +83,8 @@ func (b *Budget[K]) Charge(key K, window time.Duration, records, bytes int64, no
 	r.add(records, bytes, t)
 }
 
-// MaxUtilization returns how much of its allowance the key has used that is nearest to it; 1 is all. Keys without a
-// place of their own count as one, and a key that nothing was asked for here, but only charged, does not count.
+// MaxUtilization returns the highest fraction of its allowance that any key has used. Keys that share an overflow
+// record count as one. Keys seen only by Charge are ignored, because their allowance is unknown.
 func (b *Budget[K]) MaxUtilization(now time.Time) float64 {
 	most := 0.0
 	for i := range b.table.shards {
@@ -102,23 +102,23 @@ func (b *Budget[K]) MaxUtilization(now time.Time) float64 {
 	return most
 }
 
-// fits reports whether an amount fits into a bound beside what is used. A bound of zero is none.
+// fits reports whether used plus amount is within bound. A zero bound means no limit.
 func fits(bound, used, amount int64) bool { return bound == 0 || amount <= bound-used }
 
-// spending is what a key has spent, oldest first, and the window and allowance that it was last held against.
+// spending holds a key's usage, oldest first, with its most recent window and allowance.
 type spending struct {
 	spends     []spend
-	sliceStart int64 // when the last of spends began
+	sliceStart int64 // start time of the newest slice
 	window     time.Duration
 	allowance  Allowance
 }
 
-// spend is what was spent within a part of a window; last is the time of the last of it.
+// spend is the usage within one slice. last is the time of its latest charge.
 type spend struct {
 	last, records, bytes int64
 }
 
-// utilization returns which part of the allowance is used.
+// utilization returns the fraction of the allowance that is used.
 func (r *spending) utilization(t int64) float64 {
 	var records, bytes int64
 	for _, p := range r.spends {
@@ -136,7 +136,7 @@ func (r *spending) utilization(t int64) float64 {
 	return part
 }
 
-// slide forgets what the window has left behind.
+// slide discards usage that has left the window.
 func (r *spending) slide(window time.Duration, t int64) {
 	r.window = window
 	expired := 0
@@ -148,10 +148,10 @@ func (r *spending) slide(window time.Duration, t int64) {
 	}
 }
 
-// wait returns how long it takes until the amounts fit, each of which fits into an empty window. Zero if they do now.
+// wait returns the time until the amounts fit, or zero if they fit now. They must not exceed the whole allowance.
 func (r *spending) wait(a Allowance, records, bytes, t int64) time.Duration {
 	var usedRecords, usedBytes int64
-	// From the newest back: the first that does not fit beside those after it must have gone.
+	// Scan from newest to oldest. The first slice that does not fit is the last one that must expire.
 	for i := len(r.spends) - 1; i >= 0; i-- {
 		p := &r.spends[i]
 		usedRecords, usedBytes = saturatingAdd(usedRecords, p.records), saturatingAdd(usedBytes, p.bytes)
@@ -169,7 +169,7 @@ func (r *spending) add(records, bytes, t int64) {
 		return
 	}
 	if len(r.spends) == maxSpends {
-		// The two oldest become one that goes when the later of them would have gone.
+		// Merge the two oldest slices under the later timestamp.
 		p := &r.spends[1]
 		p.records, p.bytes = saturatingAdd(p.records, r.spends[0].records), saturatingAdd(p.bytes, r.spends[0].bytes)
 		r.spends = append(r.spends[:0], r.spends[1:]...)

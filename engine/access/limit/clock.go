@@ -3,21 +3,21 @@ package limit
 import "time"
 
 const (
-	// raceTolerance is how far behind a call may be and still be taken for one that raced with another.
+	// raceTolerance is the largest backward step attributed to racing goroutines rather than a clock change.
 	raceTolerance = time.Second
-	// maxStep is what one step forward counts at most, so that a clock that is set to some far year does not use up the
-	// 292 years that fit into nanoseconds.
+	// maxStep caps one forward step, so that a clock set far into the future cannot overflow the 292-year range of
+	// int64 nanoseconds.
 	maxStep = 365 * 24 * time.Hour
 )
 
-// clock turns the callers' times into nanoseconds that never go back. The zero clock begins at its first call.
+// clock converts callers' timestamps to monotonic nanoseconds. The zero clock starts at its first use.
 type clock struct {
 	last    time.Time
 	t       int64
 	started bool
 }
 
-// at returns the time of a call, and how far behind the clock the call is: at most raceTolerance.
+// at returns the monotonic time for now, and how far now lags behind it (at most raceTolerance).
 func (c *clock) at(now time.Time) (t int64, behind time.Duration) {
 	if !c.started {
 		c.started, c.last = true, now

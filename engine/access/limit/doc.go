@@ -1,39 +1,37 @@
-// Package limit bounds how often somebody may do something: on one node, in memory of bounded size, by a clock that the
-// caller reads.
+// Package limit implements in-memory rate limiters with bounded memory use. The caller supplies the current time.
 //
-//	Buckets   so many calls a second, with bursts    per address, subject, tenant and context
-//	Failures  a wait that grows with each failure    per address and user, for signing in
-//	Budget    so many records and bytes in a window  per subject and context, for decrypting
+//	Buckets   token bucket                  per address, subject and context
+//	Failures  exponential backoff           per address and user, for logins
+//	Budget    records and bytes per window  per subject and context, for decryption
 //
-// Rates and allowances come with each call, because they are replicated settings that change: a change applies to the next
-// call. A limit is a node's own. A cluster of n nodes lets pass up to n times as much, and a node that restarts remembers
-// nothing.
+// Rates and allowances are passed with each call, so a settings change applies to the next call. State is local to a
+// node and is lost on restart. A cluster of n nodes allows up to n times the limit, unless the nodes exchange usage
+// through Budget.Charge.
 //
-// A refusal comes with the time after which the same call would pass if nobody else asked meanwhile, or with Never.
+// A rejection includes the delay after which the same call would succeed in the absence of other calls, or Never.
 //
-// # Many keys
+// # Capacity
 //
-// Each of the three remembers at most as many keys as it was made for, whole: long ones should be hashed. Keys are spread
-// over shards by a hash with a random seed, each with a lock and an equal part of the places, so that calls for different
-// keys seldom meet. A shard can be full when the whole has some places left: with 128 places a shard, the least there is
-// when there are several, the first is full at about three quarters.
+// Each limiter tracks a fixed maximum number of keys. Keys are stored in full, so long ones should be hashed. To reduce
+// lock contention, a randomly seeded hash spreads keys over shards of equal capacity. A shard can fill up before the
+// limiter does: at the minimum shard size of 128, the first shard fills at about three quarters of the total capacity.
 //
-// A key loses its place only to another key, and only when it is as good as new: its bucket is full again, its failures are
-// forgotten, its window is empty. So flooding with new keys gives nobody what waiting would not have given. When a shard
-// has no such key, all keys that it does not know share one record, as if they were one key: they may be refused because of
-// each other, and a flood can bring that about. That is meant: a limit that fails lets less pass, not more. A key that gets
-// its own place afterwards begins with what the shared record holds then, and does not gain by the change either. Who can
-// make up keys freely (user names, say) should be bounded first by something they cannot make up.
+// A key is evicted only to make room for another, and only when its state equals that of a new key: a full bucket, no
+// recent failures or an empty window. Flooding a limiter with new keys therefore cannot reset a limit. If a shard has
+// no evictable key, all untracked keys share one overflow record and may throttle each other. This fails closed by
+// design. A key that later gets its own entry inherits the overflow record's state. If callers can choose keys freely,
+// as with user names, limit them first by something they cannot choose.
 //
-// # The clock
+// # Clock
 //
-// Times may be wall-clock times or carry a monotonic reading (time.Now), which is better and is used when it is there. Each
-// shard keeps a time of its own that never goes back:
+// A timestamp's monotonic reading, as from time.Now, is used if present. Each shard keeps its own time, which never
+// goes backward:
 //
-//   - A call up to a second behind another one, as happens to goroutines that race, counts as made at the same time as that.
-//   - A clock set back further gives nothing: the time since the call before the jump is lost, and time goes on from there.
-//   - A clock set forward counts as time that passed, at most a year in one step, since that looks the same as silence.
+//   - A timestamp up to one second behind the previous one, as from racing goroutines, is treated as simultaneous
+//     with it.
+//   - A larger backward step counts as no elapsed time, and the clock continues from the new value.
+//   - A forward step counts as elapsed time, up to one year, because it is indistinguishable from inactivity.
 //
-// So a clock that jumps back and forth gives at most what its forward steps add up to, and a jump back makes nobody wait until
-// the clock has caught up.
+// An unstable clock therefore grants at most the sum of its forward steps, and a backward step never makes callers wait
+// for the clock to catch up.
 package limit

@@ -2,38 +2,38 @@ package limit
 
 import "time"
 
-// How Failures counts.
+// Backoff parameters of Failures.
 const (
-	// MinAttemptInterval is the least time between two tries of a key.
+	// MinAttemptInterval is the minimum time between two attempts for a key.
 	MinAttemptInterval = time.Second
-	// FreeFailures is how many failures in a row change nothing. The wait after the next one, and after each that follows,
-	// is twice the one before: 2 s after failure 5, 4 s after 6, and so on to MaxWait after 13 and more.
+	// FreeFailures is the number of consecutive failures allowed before backoff starts. The delay then doubles with
+	// each failure: 2 s after the fifth, 4 s after the sixth, and MaxWait from the thirteenth on.
 	FreeFailures = 4
-	// MaxWait is the longest wait. It keeps a stranger who fails on purpose from shutting somebody out for longer.
+	// MaxWait caps the delay, and with it how long an attacker can lock out a user by failing on purpose.
 	MaxWait = 5 * time.Minute
-	// FailureTTL is how long after a key's last try its failures are forgotten. It must be longer than MaxWait:
-	// otherwise waiting would be the way round.
+	// FailureTTL is the time after a key's last attempt at which its failures expire. It must exceed MaxWait, or
+	// waiting out the delay would reset the count.
 	FailureTTL = 15 * time.Minute
 )
 
-// Failures delays those who fail, such as to sign in. Make them with NewFailures. Goroutines may share them.
+// Failures applies exponential backoff to failed attempts, such as logins. Create it with NewFailures. It is safe for
+// concurrent use.
 //
-// A caller who always fails gets 14 tries in the first 14 minutes and 12 an hour from then on; the most they can get in the long
-// run, by stopping before the waits grow and waiting to be forgotten, is about 42 an hour. Waits hit everybody who uses the
-// same key, so a key should hold the address too and not the user's name alone.
+// A caller who always fails gets 14 attempts in the first 14 minutes and 12 per hour after that. The best sustained
+// strategy, pausing until failures expire, yields about 42 per hour. Delays affect everyone who shares a key, so keys
+// should include the address as well as the user name.
 type Failures[K comparable] struct {
 	table table[K, attempts, *attempts]
 }
 
-// NewFailures returns a Failures that remembers at most maxKeys keys, at least one.
+// NewFailures returns a Failures that tracks up to maxKeys keys, with a minimum of one.
 func NewFailures[K comparable](maxKeys int) *Failures[K] {
 	return &Failures[K]{table: newTable[K, attempts](maxKeys)}
 }
 
-// Check reports whether a key may try now, and if so reserves the try: of any number of calls at once one passes, and the next
-// passes after the wait. If it returns false, retry is how long that is. The caller reports the result with Failed or
-// Succeeded; a try that ends in neither way, because something else broke, has cost its reservation and no more. A refused call
-// does not lengthen the wait.
+// Check reports whether a key may make an attempt now, and if so reserves it, so that only one of several concurrent
+// calls succeeds. If ok is false, retry is the remaining delay, which a rejected call does not extend. The caller
+// reports the outcome with Failed or Succeeded; an attempt with no reported outcome costs only its reservation.
 func (f *Failures[K]) Check(key K, now time.Time) (retry time.Duration, ok bool) {
 	s := f.table.lock(key)
 	defer s.mu.Unlock()
@@ -47,7 +47,7 @@ func (f *Failures[K]) Check(key K, now time.Time) (retry time.Duration, ok bool)
 	return 0, true
 }
 
-// Failed counts a failure. The wait starts again, since the try may have taken long.
+// Failed records a failure. The delay is measured from now, since the attempt may have been slow.
 func (f *Failures[K]) Failed(key K, now time.Time) {
 	s := f.table.lock(key)
 	defer s.mu.Unlock()
@@ -58,8 +58,8 @@ func (f *Failures[K]) Failed(key K, now time.Time) {
 	r.failures = min(r.failures+1, maxFailures)
 }
 
-// Succeeded forgets the failures of a key; MinAttemptInterval holds on. Keys that share a record for want of a place do
-// not share success: somebody who can sign in would clear the failures of all the others.
+// Succeeded clears a key's failures; MinAttemptInterval still applies. It does not clear the shared overflow record, or
+// one valid login would reset the failures of all keys that share it.
 func (f *Failures[K]) Succeeded(key K) {
 	s := f.table.lock(key)
 	defer s.mu.Unlock()
@@ -69,17 +69,17 @@ func (f *Failures[K]) Succeeded(key K) {
 	}
 }
 
-// maxFailures is as far as is counted: by then the wait is MaxWait.
+// maxFailures caps the failure count at the value where the delay reaches MaxWait.
 const maxFailures = FreeFailures + 9
 
-// attempts is what is known of a key: failures in a row, and when it last tried or failed.
+// attempts holds a key's consecutive failures and the time of its last attempt or failure.
 type attempts struct {
 	failures int
 	last     int64
 	started  bool
 }
 
-// next returns the time of the next try.
+// next returns the earliest time of the next attempt.
 func (r *attempts) next() int64 {
 	if !r.started {
 		return r.last
@@ -87,7 +87,7 @@ func (r *attempts) next() int64 {
 	return saturatingAdd(r.last, int64(waitAfter(r.failures)))
 }
 
-// waitAfter returns the wait after so many failures in a row.
+// waitAfter returns the delay after a number of consecutive failures.
 func waitAfter(failures int) time.Duration {
 	return min(MinAttemptInterval<<min(max(failures-FreeFailures, 0), 9), MaxWait)
 }

@@ -11,39 +11,40 @@ import (
 
 const (
 	maxShards    = 256
-	minShardSize = 128 // of a shard, when there is more than one
+	minShardSize = 128 // applies if there is more than one shard
 )
 
-// record is what is kept for a key. The zero record is that of a key never seen.
+// record is the per-key state of a limiter. Its zero value represents a new key.
 type record[V any] interface {
 	*V
-	// due returns the time from which the record says what a zero one would, if it is not used again. Not before t.
+	// due returns the time, no earlier than t, at which the record becomes equivalent to a zero record if it is not
+	// used again.
 	due(t int64) int64
-	// inherit makes a zero record hold at t what another holds.
+	// inherit initializes a zero record with the state of from at time t.
 	inherit(from *V, t int64)
 }
 
-// table holds records by key, at most so many. Goroutines may share it.
+// table is a sharded map of records with a fixed capacity. It is safe for concurrent use.
 type table[K comparable, V any, P record[V]] struct {
 	seed   maphash.Seed
 	shards []shard[K, V, P]
 }
 
-// shard is a part of the table with its own lock, which its users hold.
+// shard is one partition of a table. Callers must hold mu.
 type shard[K comparable, V any, P record[V]] struct {
 	mu       sync.Mutex
 	clock    clock
 	capacity int
 	entries  map[K]*entry[K, V]
-	queue    queue[K, V] // a heap: the entry that is due first comes first
-	// overflow is the record shared by all keys that have no entry. It is zero when it is as good as new.
+	queue    queue[K, V] // min-heap by due time
+	// overflow is the record shared by all keys without an entry. It is reset once it is due.
 	overflow    V
 	overflowing bool
-	_           [64]byte // keeps the locks of neighbours off one cache line
+	_           [64]byte // padding against false sharing between shards
 }
 
-// entry is a key with its record. Its due is no later than the record's: use of a record moves the true time on, and the
-// entry learns of it when it comes to the head of the queue. So the queue costs nothing as long as there are places.
+// entry is a key with its record. due is a lower bound on the record's due time and is refreshed lazily when the entry
+// reaches the head of the queue, so the queue costs nothing until the shard is full.
 type entry[K comparable, V any] struct {
 	key   K
 	due   int64
@@ -51,7 +52,7 @@ type entry[K comparable, V any] struct {
 	value V
 }
 
-// newTable returns a table of maxKeys places, one if maxKeys is below 1.
+// newTable returns a table with capacity for maxKeys keys, with a minimum of one.
 func newTable[K comparable, V any, P record[V]](maxKeys int) table[K, V, P] {
 	maxKeys = max(maxKeys, 1)
 	n := 1 << (bits.Len(uint(min(max(maxKeys/minShardSize, 1), maxShards))) - 1) // a power of two
@@ -63,7 +64,7 @@ func newTable[K comparable, V any, P record[V]](maxKeys int) table[K, V, P] {
 	return t
 }
 
-// lock returns the shard of a key, locked.
+// lock locks and returns the shard for a key.
 func (t *table[K, V, P]) lock(key K) *shard[K, V, P] {
 	s := &t.shards[0]
 	if n := uint64(len(t.shards)); n > 1 {
@@ -73,7 +74,7 @@ func (t *table[K, V, P]) lock(key K) *shard[K, V, P] {
 	return s
 }
 
-// findOrInsert returns the record of a key: its own, or the shared one when there is no place for it.
+// findOrInsert returns a key's record, or the overflow record if the shard is full.
 func (s *shard[K, V, P]) findOrInsert(key K, t int64) *V {
 	if e, ok := s.entries[key]; ok {
 		return &e.value
@@ -95,7 +96,7 @@ func (s *shard[K, V, P]) findOrInsert(key K, t int64) *V {
 	return &e.value
 }
 
-// evict removes the entry of a key that is as good as new. It returns false if there is none.
+// evict removes one entry whose record is due. It returns false if there is none.
 func (s *shard[K, V, P]) evict(t int64) bool {
 	for {
 		first := s.queue[0]
@@ -111,13 +112,13 @@ func (s *shard[K, V, P]) evict(t int64) bool {
 	}
 }
 
-// reschedule tells the queue that an entry's record became due sooner, which it would not notice.
+// reschedule updates the queue after an entry's due time has moved earlier.
 func (s *shard[K, V, P]) reschedule(e *entry[K, V], t int64) {
 	e.due = P(&e.value).due(t)
 	heap.Fix(&s.queue, e.index)
 }
 
-// queue is a heap.Interface.
+// queue implements heap.Interface.
 type queue[K comparable, V any] []*entry[K, V]
 
 func (q queue[K, V]) Len() int           { return len(q) }
@@ -142,7 +143,7 @@ func (q *queue[K, V]) Pop() any {
 	return e
 }
 
-// saturatingAdd returns a + b, both not negative, or the largest number if that is too large.
+// saturatingAdd returns a + b for non-negative operands, capped at math.MaxInt64.
 func saturatingAdd(a, b int64) int64 {
 	if a > math.MaxInt64-b {
 		return math.MaxInt64
@@ -150,7 +151,7 @@ func saturatingAdd(a, b int64) int64 {
 	return a + b
 }
 
-// adjustWait returns the wait of a caller who is behind the clock.
+// adjustWait extends a delay by the amount that the caller's timestamp lags behind the shard clock.
 func adjustWait(wait, behind time.Duration) time.Duration {
 	return time.Duration(saturatingAdd(int64(wait), int64(behind)))
 }

@@ -2,14 +2,14 @@ package quota
 
 import "net/netip"
 
-// Caller identifies the accounts that a resource is charged to. Empty names do not count.
+// Caller identifies the accounts that a resource is charged to. Empty fields are ignored.
 type Caller struct {
 	// Network is the network of an unauthenticated caller (NetworkOf). The other fields are then empty.
 	Network string
-	Subject string // id of an application or user
-	Creator string // id of the user who created the application: they share one account
+	Subject string // application or user ID
+	Creator string // ID of the user who created the application; they share an account
 	Tenant  string
-	// Privileged gives access to the reserve: for administrators and operators.
+	// Privileged allows use of the capacity reserved for administrators and operators.
 	Privileged bool
 }
 
@@ -24,11 +24,11 @@ const (
 	levels
 )
 
-// levelNames names the account that is over its share, in a refusal.
+// levelNames describes each account level in quota errors.
 var levelNames = [levels]string{network: "this network address", subject: "this subject",
 	creator: "the user who made this application", tenant: "this tenant"}
 
-// accounts returns the accounts of a caller, the narrowest first. Users are their own makers.
+// accounts returns a caller's accounts, narrowest first. A user counts as their own creator.
 func (c *Caller) accounts() (list [levels - 1]account, n int) {
 	add := func(l level, name string) {
 		if name != "" {
@@ -50,8 +50,8 @@ func (c *Caller) accounts() (list [levels - 1]account, n int) {
 	return list, n
 }
 
-// NetworkOf returns what of an address, with or without a port, counts as one caller: of IPv6 the first 64 bits, for a host has all
-// the others.
+// NetworkOf returns the part of an address, with or without a port, that identifies one caller: the whole IPv4 address,
+// or the /64 prefix of an IPv6 address, because a single host can use its entire /64.
 func NetworkOf(address string) string {
 	ip, err := netip.ParseAddr(address)
 	if err != nil {

@@ -1,19 +1,20 @@
-// Package quota counts what callers hold at once: connections, requests and their memory, streams, places in a queue. (How often
-// somebody may do something is package limit's.)
+// Package quota limits the resources that callers hold concurrently, such as connections, request memory, streams and
+// queue slots. Package limit handles request rates.
 //
-// Each limited thing is a Resource, and all of them are in the table of this package (resources.go). A resource has
+// Each Resource is defined in resources.go and has
 //
-//   - a sum: what all callers hold together;
-//   - a share for each caller. Caller has the accounts: the network of an unauthenticated caller; otherwise the subject,
-//     the user who created it and the tenant, all of which must have room;
-//   - a reserve for administrators and operators, who can repair things.
+//   - a total capacity;
+//   - a share for each account. An unauthenticated caller is charged to its network. Other callers are charged to the
+//     subject, the subject's creator and the tenant, all of which must have room;
+//   - a reserve for administrators and operators, so that they can respond to overload.
 //
-// A share is a part of what the others leave, so a single caller may have much and still leaves room for the next:
-// with a share of a half the first holds at most 1/2 of the sum, two greedy ones 1/3 each, and a newcomer finds 1/3 free (the
-// dynamic thresholds of Choudhury and Hahne, IEEE/ACM Transactions on Networking 6(2), 1998).
+// A share is a fraction of the capacity that other accounts leave free, so one caller can use a lot and still leave
+// room for the next. With a share of 50%, a single caller holds at most 1/2 of the capacity, and two greedy callers
+// hold 1/3 each, leaving 1/3 free. These are the dynamic thresholds of Choudhury and Hahne, IEEE/ACM Transactions on
+// Networking 6(2), 1998.
 //
-// When there is no room, the oldest idle hold of the greediest caller ends, and the newcomer takes its place. Idle is what waits
-// for a client that sends or takes next to nothing. No caller loses a place while working or moving data.
+// When there is no room, the largest consumer's longest-idle hold is evicted. A hold is idle while it waits for a
+// client that transfers almost no data. Active holds are evicted only from a preemptive resource.
 //
-// A node counts for itself and in memory only.
+// Quotas are per node and kept in memory.
 package quota

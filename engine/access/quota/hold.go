@@ -7,16 +7,17 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// A client that sends or takes less than minBytesPerSecond for longer than idleAfter counts as idle.
+// A client that transfers less than minBytesPerSecond for longer than idleAfter counts as idle.
 const (
 	idleAfter         = time.Second
 	minBytesPerSecond = 4 << 10
 )
 
-// Hold is something that a caller holds, such as a connection. Its zero value is ready, also again after Give. Whoever holds it
-// says what it does, so that an idle one can make room.
+// Hold is one caller's claim on a resource, such as a connection. The zero value is ready to use, and a Hold can be
+// reused after Release. Its owner reports activity, so that the pool can evict idle holds.
 type Hold struct {
-	// Evict ends what is held, at once. The pool may call it when the hold is idle, even a moment after Give. Nil has it never end early.
+	// Evict immediately aborts the use of the resource, for example by closing the connection. The pool calls it on
+	// eviction, possibly just after Release. It may be nil.
 	Evict func()
 
 	pool       *Pool
@@ -28,35 +29,34 @@ type Hold struct {
 
 	index int // in balances[0].holds
 
-	// waitingSince is 0 while the node works for it; else since when it waits for its client, negative with nothing
-	// under way.
+	// waitingSince is 0 while the node is working. Otherwise it is the time at which the node started waiting for the
+	// client, negated if no request is in progress.
 	waitingSince atomic.Int64
-	// activeUntil is the time up to which the client has sent or taken enough. A burst pays for one more second at
-	// most.
+	// activeUntil is the time until which the client's transfers keep it active. A burst extends it to at most one
+	// second from now.
 	activeUntil atomic.Int64
 }
 
-// nowNanos returns the time in nanoseconds. A step of the system clock disturbs the order of idle holds for a moment
-// and nothing else.
+// nowNanos returns the wall-clock time in nanoseconds. A clock step only briefly disturbs the eviction order.
 func nowNanos() int64 { return time.Now().UnixNano() }
 
-// Working says that the node works for the caller.
+// Working marks the hold as active because the node is working on its request.
 func (h *Hold) Working() { h.waitingSince.Store(0) }
 
-// Waiting says that the client has to send or take something; Moved reports progress.
+// Waiting marks the hold as waiting for the client to send or receive data. Report progress with Transferred.
 func (h *Hold) Waiting() {
 	now := nowNanos()
 	h.activeUntil.Store(now)
 	h.waitingSince.Store(now)
 }
 
-// Idle says that nothing is under way.
+// Idle marks the hold as having no request in progress.
 func (h *Hold) Idle() { h.waitingSince.Store(-nowNanos()) }
 
-// Transferred counts bytes that the client sent or took.
+// Transferred records n bytes sent or received by the client.
 func (h *Hold) Transferred(n int) {
 	if n > 0 && h.waitingSince.Load() > 0 {
-		// Two who tell at once may lose one of both, which the next makes up for.
+		// Concurrent calls may lose an update, which is harmless.
 		h.activeUntil.Store(min(h.activeUntil.Load()+int64(n)*int64(time.Second)/minBytesPerSecond,
 			nowNanos()+int64(idleAfter)))
 	}
@@ -67,7 +67,7 @@ var errEvicted = &fault.Error{
 	Detail: "the call stood still while others needed its place; try again, and send and read without pauses",
 }
 
-// Resize has the hold be of n from now on. Errors are those of Take; then it stays as it was.
+// Resize changes the hold's amount to n. It fails like Pool.Acquire, leaving the amount unchanged.
 func (h *Hold) Resize(n int64) error {
 	p := h.pool
 	p.mu.Lock()
@@ -81,10 +81,10 @@ func (h *Hold) Resize(n int64) error {
 	return err
 }
 
-// Acquired reports whether the hold counts something, or did until it was ended.
+// Acquired reports whether the hold was acquired and not yet released. It stays true after an eviction.
 func (h *Hold) Acquired() bool { return h.pool != nil }
 
-// Err reports whether the hold was ended because it was idle: fault.Unavailable for its caller.
+// Err returns a fault.Unavailable error if the hold was evicted, and nil otherwise.
 func (h *Hold) Err() error {
 	if h.pool == nil {
 		return nil
@@ -97,7 +97,7 @@ func (h *Hold) Err() error {
 	return nil
 }
 
-// Release gives everything back. It does nothing the second time.
+// Release returns the hold's amount to the pool. Further calls do nothing.
 func (h *Hold) Release() {
 	if h.pool == nil {
 		return
@@ -108,7 +108,7 @@ func (h *Hold) Release() {
 	h.pool = nil
 }
 
-// idleAt returns since when the hold is idle, and whether it is so now.
+// idleAt reports whether the hold is idle at now, and since when it has been waiting.
 func (h *Hold) idleAt(now int64) (since int64, idle bool) {
 	since = h.waitingSince.Load()
 	if since <= 0 {

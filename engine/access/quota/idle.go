@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// idleQueue holds the idle holds of an account as they were found at one moment, the oldest first. What became idle later is behind
-// all of them, so one search serves for many that have to go.
+// idleQueue caches the result of a scan for an account's idle holds, oldest first. Holds that become idle later sort
+// after all of them, so one scan serves many evictions.
 type idleQueue struct {
 	found []idleHold
-	// lastEmptySearch is when nothing was found. Soon after there is nothing either.
+	// lastEmptySearch is the time of the last scan that found nothing.
 	lastEmptySearch int64
 }
 
@@ -19,7 +19,7 @@ type idleHold struct {
 	since int64
 }
 
-// idleSearchInterval is how long a search that found nothing is good for.
+// idleSearchInterval is how long an empty scan result is reused.
 const idleSearchInterval = int64(20 * time.Millisecond)
 
 func (b *balance) add(h *Hold) {
@@ -35,7 +35,7 @@ func (b *balance) remove(h *Hold) {
 	b.holds = b.holds[:last]
 }
 
-// oldestIdle returns the hold of an account that has been idle for the longest time, other than one; nil if there is none.
+// oldestIdle returns the account's longest-idle hold other than except, or nil.
 func (b *balance) oldestIdle(except *Hold) *Hold {
 	now := nowNanos()
 	if h := b.nextIdle(except, now); h != nil {
@@ -58,7 +58,7 @@ func (b *balance) oldestIdle(except *Hold) *Hold {
 	return h
 }
 
-// nextIdle takes the next of those that were found, and are idle since then.
+// nextIdle pops the next cached hold that has stayed idle since the scan.
 func (b *balance) nextIdle(except *Hold, now int64) *Hold {
 	for len(b.idle.found) > 0 {
 		f := b.idle.found[0]

@@ -10,21 +10,22 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Resource is a limited thing.
+// Resource describes a limited resource.
 type Resource struct {
-	Name     string // in refusals and documents: "streams"
-	Unit     string // of its numbers, when they do not count the thing itself: "bytes"
-	Capacity int64  // of all callers
-	Reserved int64  // of the sum, for administrators and operators
-	// Shares is how much of what the others leave each caller may hold, in percent; 0 is all of it.
+	Name     string // used in errors and documentation, such as "streams"
+	Unit     string // such as "bytes"; empty for a plain count
+	Capacity int64  // total for all callers
+	Reserved int64  // part of Capacity kept for administrators and operators
+	// Shares limits each account to a fraction of the capacity that others leave free.
 	Shares Shares
-	// Preemptive has even a busy hold end for a newcomer who holds less than its owner.
+	// Preemptive allows even an active hold to be evicted for a caller that holds less than its owner.
 	Preemptive bool
-	// Unbounded has a share hold for a single hold too: nothing else bounds what one may ask for.
+	// Unbounded applies the share even to a caller's only hold, for resources where nothing else limits the size of one
+	// request.
 	Unbounded bool
 }
 
-// Shares are parts in percent.
+// Shares holds a percentage for each account level. Zero means 100.
 type Shares struct{ Network, Subject, Creator, Tenant int64 }
 
 func (s Shares) of(l level) int64 {
@@ -35,39 +36,39 @@ func (s Shares) of(l level) int64 {
 	return share
 }
 
-// Pool counts what is held of a resource. Goroutines share it.
+// Pool tracks the use of a resource. It is safe for concurrent use.
 type Pool struct {
 	Resource
 
 	mu       sync.Mutex
 	held     int64
 	accounts map[account]*balance
-	unused   int // accounts of which nothing is held; a few are remembered, as the next call comes soon
+	unused   int // empty accounts, kept for reuse
 }
 
-// maxUnusedAccounts is how many unused accounts are remembered.
+// maxUnusedAccounts is the maximum number of empty accounts kept for reuse.
 const maxUnusedAccounts = 1024
 
-// account names who holds something.
+// account identifies a network, subject, creator or tenant.
 type account struct {
 	level level
 	name  string
 }
 
-// balance is what an account holds.
+// balance is an account's current usage.
 type balance struct {
 	account
 	held      int64
-	holdCount int // holds that count here
+	holdCount int // number of holds charged to the account
 	// holds are those for which this is the narrowest account.
 	holds []*Hold
 	idle  idleQueue
 }
 
-// NewPool returns a pool of which nothing is held.
+// NewPool returns an empty pool for r.
 func NewPool(r Resource) *Pool { return &Pool{Resource: r, accounts: map[account]*balance{}} }
 
-// EvictIdle ends the longest idle hold of the subject that has the most, and reports whether there was one.
+// EvictIdle evicts the largest consumer's longest-idle hold, and reports whether there was one.
 func (p *Pool) EvictIdle() bool {
 	p.mu.Lock()
 	var largest *balance
@@ -91,15 +92,16 @@ func (p *Pool) EvictIdle() bool {
 	return true
 }
 
-// Held returns what all callers hold together.
+// Held returns the total amount held by all callers.
 func (p *Pool) Held() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.held
 }
 
-// Acquire counts n for a caller in h. It never waits. It returns fault.RateLimited when the caller's share is used up, and
-// fault.Unavailable when the whole sum is; both say what to do. h must not be in use, and the caller calls h.Give after success.
+// Acquire charges n to a caller and records it in h, which must not be in use. It never blocks. It returns
+// fault.RateLimited if the caller's share is exhausted, and fault.Unavailable if the pool is. On success, the caller
+// must call h.Release.
 func (p *Pool) Acquire(h *Hold, caller *Caller, n int64) error {
 	names, count := caller.accounts()
 	h.Working()
@@ -129,15 +131,15 @@ func (p *Pool) Acquire(h *Hold, caller *Caller, n int64) error {
 	return err
 }
 
-// runEvictions calls the End functions of evicted holds. Call it without the lock, since they may give back other
-// holds.
+// runEvictions calls the Evict functions of evicted holds. Call it without the pool's lock, since they may release
+// other holds.
 func runEvictions(list []func()) {
 	for _, f := range list {
 		f()
 	}
 }
 
-// grow adds n to a hold and returns the End functions of the holds that were evicted for it. The caller holds p.mu.
+// grow adds n to a hold and returns the Evict functions of the holds that it displaced. The caller holds p.mu.
 func (p *Pool) grow(h *Hold, n int64) (ended []func(), err error) {
 	for {
 		full, fits := p.fits(h, n)
@@ -160,20 +162,21 @@ func (p *Pool) grow(h *Hold, n int64) (ended []func(), err error) {
 	}
 }
 
-// fits reports whether a hold may have n more, and if not, whose share is in the way; nil is everybody's.
+// fits reports whether a hold can grow by n. If not, full is the account whose share is exhausted, or nil if the pool
+// is.
 func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	if n <= 0 {
-		return nil, true // to give back is never refused
+		return nil, true // shrinking always succeeds
 	}
 	sum := p.Capacity
 	if !h.privileged {
 		sum -= p.Reserved
 	}
-	// Each account has a share of what the next wider one may hold and its other members leave.
+	// Each account's limit is its share of the parent account's limit, less what its siblings hold.
 	room, held := sum, p.held
 	for _, b := range slices.Backward(h.balances[:h.count]) {
 		limit := (room - held + b.held) * p.Shares.of(b.level) / 100
-		// A hold that is alone may have all that is left where requests have bounds of their own.
+		// An account's only hold may exceed the share if request sizes are bounded elsewhere.
 		if b.held+n > limit && (b.held > h.n || p.Unbounded) {
 			return b, false
 		}
@@ -182,8 +185,8 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	return nil, p.held+n <= sum
 }
 
-// findVictim returns a hold that has to make room for another one, or nil: the greediest caller's, of those who share
-// the full account.
+// findVictim selects a hold to evict in favor of h, or returns nil. It chooses from the largest consumer within the
+// full account.
 func (p *Pool) findVictim(h *Hold, full *balance) *Hold {
 	if h.count == 0 {
 		return nil
@@ -204,7 +207,7 @@ func (p *Pool) findVictim(h *Hold, full *balance) *Hold {
 	return victim
 }
 
-// countsIn reports whether a hold counts in an account. The caller holds the pool's lock.
+// countsIn reports whether h is charged to b. The caller holds the pool's lock.
 func (h *Hold) countsIn(b *balance) bool { return slices.Contains(h.balances[:h.count], b) }
 
 // drop removes a hold from all accounts. The caller holds p.mu.
@@ -231,7 +234,7 @@ func (p *Pool) drop(h *Hold) {
 	}
 }
 
-// limitError says which limit is in the way and what to do.
+// limitError returns the error for an exhausted account, or for an exhausted pool if full is nil.
 func (p *Pool) limitError(full *balance) error {
 	what := p.Name
 	if p.Unit != "" {

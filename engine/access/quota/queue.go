@@ -6,17 +6,17 @@ import (
 	"sync"
 )
 
-// Queue gives turns at work that takes memory and processors. Of those who wait, the tenant and then the person who had no turn for the
-// longest time goes first, so that it does not matter how many calls one of them has waiting. Make it with NewQueue.
+// Queue schedules memory- and CPU-intensive work fairly. It serves the least recently served tenant first, and within
+// it the least recently served user, so queuing many calls gives no advantage. Create it with NewQueue.
 type Queue struct {
 	slots *Pool
 
 	mu            sync.Mutex
-	memory, calls int64 // free
+	memory, calls int64 // currently available
 	waiting       []*waiter
-	grants        uint64             // given
-	lastGrant     map[account]uint64 // the last turn of each who has work running or waiting
-	active        map[account]int    // how much that is
+	grants        uint64             // sequence number of the latest grant
+	lastGrant     map[account]uint64 // latest grant of each account with running or queued work
+	active        map[account]int    // number of running or queued calls per account
 }
 
 // waiter is a call that waits in a Queue.
@@ -26,13 +26,15 @@ type waiter struct {
 	granted      chan struct{}
 }
 
-// NewQueue returns a queue for so much memory and so many calls at once. A place in it is one of r.
+// NewQueue returns a queue with the given limits on memory and concurrent calls. Each queued or running call holds one
+// unit of r.
 func NewQueue(r Resource, memory, calls int64) *Queue {
 	return &Queue{slots: NewPool(r), memory: memory, calls: calls, lastGrant: map[account]uint64{},
 		active: map[account]int{}}
 }
 
-// Wait waits for a turn with so much memory, and returns what ends it. Errors are those of Pool.Take and of the context.
+// Wait blocks until the call can run with the given amount of memory, and returns a function to call when it is done.
+// Errors come from Pool.Acquire or ctx.
 func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end func(), err error) {
 	place := new(Hold)
 	if err := q.slots.Acquire(place, caller, 1); err != nil {
@@ -56,12 +58,12 @@ func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end fun
 		if i := slices.Index(q.waiting, t); i >= 0 {
 			q.waiting = slices.Delete(q.waiting, i, i+1)
 			q.untrack(t)
-			q.dispatch() // others may have waited behind it for memory
+			q.dispatch() // it may have been blocking calls that need less memory
 			q.mu.Unlock()
 			place.Release()
 			return nil, ctx.Err()
 		}
-		q.mu.Unlock() // it was given at the same moment
+		q.mu.Unlock() // granted concurrently with the cancellation
 	}
 	return func() {
 		q.mu.Lock()
@@ -74,8 +76,8 @@ func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end fun
 	}, nil
 }
 
-// dispatch gives turns while there is room. Whoever waits for memory keeps others that need memory from overtaking, and
-// nobody else.
+// dispatch starts queued calls while capacity remains. If the next call is waiting for memory, only calls that need no
+// memory may overtake it.
 func (q *Queue) dispatch() {
 	for q.calls > 0 {
 		var next *waiter
@@ -104,7 +106,7 @@ func (q *Queue) dispatch() {
 	}
 }
 
-// before reports whether one that waits goes before another one, which came earlier.
+// before reports whether t takes priority over other, which arrived earlier.
 func (q *Queue) before(t, other *waiter) bool {
 	if a, b := q.lastGrant[t.tenant], q.lastGrant[other.tenant]; t.tenant != other.tenant && a != b {
 		return a < b
@@ -123,12 +125,12 @@ func (q *Queue) untrack(t *waiter) {
 
 type callerKey struct{}
 
-// WithCaller returns a context that says for whom work is done.
+// WithCaller returns a context that carries the caller to be charged.
 func WithCaller(ctx context.Context, caller Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, &caller)
 }
 
-// CallerOf returns for whom work is done; nobody in particular when the context does not say.
+// CallerOf returns the caller in ctx, or an empty Caller if there is none.
 func CallerOf(ctx context.Context) *Caller {
 	if caller, ok := ctx.Value(callerKey{}).(*Caller); ok {
 		return caller

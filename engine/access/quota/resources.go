@@ -1,54 +1,54 @@
 package quota
 
-// The limited things of a node, with the numbers that it has unless its configuration says otherwise. appliance/docs/reference/limits.md lists
-// them for operators.
+// This file defines a node's limited resources and their default capacities. appliance/docs/reference/limits.md
+// documents them.
 
-// fairShares gives one network a half of what the others leave, and a tenant four fifths; of these the user who made an
-// application has four fifths, and the application a half of that: a third of everything when it is alone.
+// fairShares gives a network 50% of the free capacity and a tenant 80%. Within a tenant, a creator gets 80% and an
+// application 50% of that, so a lone application can use about a third of the total.
 var fairShares = Shares{Network: 50, Subject: 50, Creator: 80, Tenant: 80}
 
-// Connections are open connections to the API, with TLS handshakes, idle ones and slow ones.
+// Connections limits open API connections, including idle ones and those in a TLS handshake.
 func Connections() Resource { return Resource{Name: "connections", Capacity: 4096, Preemptive: true} }
 
-// RequestMemory is what requests hold, HTTP/2 streams and their goroutines with it: RequestBytes each, what has come of the body, and
-// what the client has not taken of the answer.
+// RequestMemory limits the memory held by requests: RequestBytes each, plus the body received so far and the response
+// not yet read by the client.
 func RequestMemory() Resource {
 	return Resource{Name: "memory for requests", Unit: "bytes", Capacity: 192 << 20, Reserved: 16 << 20, Shares: fairShares}
 }
 
-// Rejections are the small answers that tell callers why they got no memory, while they are written.
+// Rejections limits the error responses being written to callers that were denied request memory.
 func Rejections() Resource { return Resource{Name: "refusals", Capacity: 512, Shares: fairShares} }
 
-// RequestBytes is what a request holds besides its body: a goroutine, its headers and small buffers.
+// RequestBytes is the fixed cost of a request: its goroutine, headers and small buffers.
 const RequestBytes = 32 << 10
 
-// Streams are uploads and downloads that run. Each holds about 200 KiB.
+// Streams limits concurrent streaming requests. Each uses about 200 KiB.
 func Streams() Resource { return Resource{Name: "streams", Capacity: 256, Shares: fairShares} }
 
-// PasswordWork is the computations on passwords that applications have waiting or running.
+// PasswordWork limits queued and running password hashing operations for applications.
 func PasswordWork() Resource {
 	return Resource{Name: "places in the queue of password computations", Capacity: 1024, Shares: fairShares}
 }
 
-// SignIns is the same for people who sign in to the appliance.
+// SignIns limits queued and running password checks for user logins.
 func SignIns() Resource { return Resource{Name: "sign-ins at once", Capacity: 256, Shares: fairShares} }
 
-// HSMWork is the HSM calls made for callers, waiting or running.
+// HSMWork limits queued and running HSM calls on behalf of clients.
 func HSMWork() Resource {
 	return Resource{Name: "places in the queue for the token", Capacity: 1024, Shares: fairShares}
 }
 
-// SlowWork is the signatures that take a processor for long.
+// SlowWork limits queued and running CPU-intensive signatures.
 func SlowWork() Resource {
 	return Resource{Name: "places in the queue of slow signatures", Capacity: 256, Shares: fairShares}
 }
 
-// Spool is the disk for what clients send of streams while they do not take the answer yet.
+// Spool limits the disk space that buffers stream input while the client is not yet reading the response.
 func Spool() Resource {
 	return Resource{Name: "disk for streams", Unit: "bytes", Capacity: 16 << 30, Shares: fairShares, Unbounded: true}
 }
 
-// WithCapacity returns the resource with another sum, and as large a part of it kept.
+// WithCapacity returns r with a new capacity and a proportionally scaled reserve.
 func (r Resource) WithCapacity(sum int64) Resource {
 	if sum != r.Capacity {
 		r.Reserved = int64(float64(r.Reserved) / float64(r.Capacity) * float64(sum))

@@ -2,11 +2,11 @@ package rbac
 
 // This file is the action table. To add an action, add one row:
 //
-//	define(name in the audit log, who may perform it, traits, confirmation level, SIEM event)
+//	define(audit log name, allowed principals, traits, confirmation level, SIEM event)
 //
-// table.go explains the columns. Whatever a row does not allow is denied. GET /api/v1/roles lists actions in row order,
-// so do not reorder rows. After a change, run the tests of this package with -update and those of package appliance
-// with -update-reference.
+// table.go explains the columns. Anything that a row does not allow is denied. GET /api/v1/roles lists actions in row
+// order, so do not reorder rows. After a change, run the tests of this package with -update and those of package
+// appliance with -update-reference.
 
 // Operations that use a key.
 var (
@@ -219,7 +219,8 @@ var (
 // The audit logs of all nodes.
 var (
 	SearchAudit = define("audit.search", admins|operator|auditor, 0, NoConfirm, EventRead)
-	// ReplayPolicy evaluates a policy against past calls. Its roles may both test policies and search the logs.
+	// ReplayPolicy evaluates a policy against past calls, so it is limited to roles that may both test policies and
+	// search the audit logs.
 	ReplayPolicy = define("policy.replay", admins|auditor, 0, NoConfirm, EventRead)
 )
 
@@ -243,7 +244,7 @@ var (
 	RevokeToken  = define("token.revoke", noRole, mutating, NoConfirm, EventDelete)
 )
 
-// Sign-in. The caller has no session yet.
+// Login actions, for callers without a session.
 var (
 	Login              = define("session.login", noRole, signIn, NoConfirm, EventLogon)
 	BeginSignIn        = define("session.begin-sign-in", noRole, 0, NoConfirm, EventPreauth)
@@ -267,7 +268,7 @@ var (
 var (
 	// ForceNewCluster creates a single-node cluster after a permanent quorum loss.
 	ForceNewCluster = define("cluster.force-new", noRole, mutating, NoConfirm, EventUpdate)
-	// ResumeCluster unblocks a quorum that cannot rule out a rollback.
+	// ResumeCluster resumes a cluster that stopped because it could not rule out a rollback.
 	ResumeCluster = define("cluster.resume", noRole, mutating, NoConfirm, EventResume)
 	RecoverAccess = define("access.recover", appliance, mutating, NoConfirm, EventUpdate)
 	// SetCustodians is also part of the initial setup.

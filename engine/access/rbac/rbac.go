@@ -1,5 +1,5 @@
-// Package rbac decides who may do what. A decision is a pure function of an authenticated subject, an action and the
-// records it touches; nothing a ciphertext or a request says about itself takes part.
+// Package rbac implements role-based access control. A decision is a pure function of the authenticated subject, the
+// action and the stored records involved. Claims made by a ciphertext or request play no part.
 package rbac
 
 import (
@@ -10,16 +10,16 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// SubjectKind says what a subject is. The zero kind is unknown and may do nothing.
+// SubjectKind is the type of a subject. The zero value has no permissions.
 type SubjectKind uint8
 
-// The kinds of subject.
+// Subject kinds.
 const (
 	KindUnknown SubjectKind = iota
 	KindApplication
 	KindUser
-	// KindAppliance is the appliance itself: while it makes a new cluster, and for duties such as rotation by count. No
-	// credential leads to it.
+	// KindAppliance is the appliance itself, during initial setup and in internal tasks such as usage-based rotation.
+	// No credential authenticates as it.
 	KindAppliance
 )
 
@@ -36,33 +36,35 @@ func (k SubjectKind) String() string {
 	}
 }
 
-// Subject is who makes a call, authenticated. It is immutable and shared by all calls made with one credential.
+// Subject is an authenticated caller. It is immutable and shared by all calls that use the same credential.
 type Subject struct {
 	Kind   SubjectKind
 	ID     string
 	Tenant string
-	// Creator is the id of the user who made an application, with whom it shares what callers may hold at once.
-	// Privileged means that a user has a role that may repair things, for which room is kept.
+	// Creator is the ID of the user who created an application; the two share a resource quota. Privileged is set for
+	// users who may use the quota reserved for administrators and operators.
 	Creator    string
 	Privileged bool
-	// Credential is the key id (applications) the token was signed with: the record must still carry it.
+	// Credential is the ID of the key that signed an application's token. It must still be the application's current
+	// key.
 	Credential string
-	// Session is the hash of the session token (users).
+	// Session is the hash of a user's session token.
 	Session [32]byte
-	// IssuedAt is when the token of an application was issued, in Unix seconds. Certified tells that a client certificate
-	// proved it instead, which is proved again on each connection.
+	// IssuedAt is when an application's token was issued, in Unix seconds. ByCertificate is set if the application used
+	// a client certificate instead, which is verified on every connection.
 	IssuedAt      int64
 	ByCertificate bool
-	// Token is the SHA-256 of the access token, and Family the family of refresh tokens that it came from: both can be revoked.
+	// Token is the SHA-256 hash of the access token, and Family is the refresh token family that issued it. Either can
+	// be revoked.
 	Token  [32]byte
 	Family string
-	// AllowedContexts limits an application to these contexts whatever its record grants. Nil means not narrowed.
+	// AllowedContexts, if not nil, restricts an application to these contexts, regardless of its grants.
 	AllowedContexts []string
 	Expires         time.Time
 }
 
-// ApplicationMay reports whether an application may do an action on a context of its tenant: its record must grant the
-// use and its token must not exclude the context. The context is empty for an action that has none.
+// ApplicationMay reports whether an application may perform an action in a context of its tenant. It must have the
+// required grant, and its token must not exclude the context. context is empty for actions that have none.
 func ApplicationMay(s *Subject, app *directory.Application, a Action, context string) bool {
 	need := rows[a].allowed & applications
 	if need == anyApp {
@@ -89,8 +91,8 @@ func ApplicationMay(s *Subject, app *directory.Application, a Action, context st
 	}
 }
 
-// CheckAlgorithm reports whether a context's algorithm policy lets a request take another algorithm than the context's
-// own, and what the caller reads about it.
+// CheckAlgorithm reports whether a context's algorithm policy allows an algorithm. If the policy is violated but only
+// warns, it also returns the warning.
 func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed bool) {
 	var violation string
 	switch {
@@ -117,8 +119,7 @@ func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed
 	}
 }
 
-// policyListsAlgorithm reports whether a policy names an algorithm, or names none and is content with ciphers and
-// modes.
+// policyListsAlgorithm reports whether the policy lists an algorithm, or restricts only ciphers and modes.
 func policyListsAlgorithm(c *directory.Context, name algs.Name) bool {
 	if len(c.Allowed) == 0 {
 		return len(c.Ciphers)+len(c.Modes) != 0

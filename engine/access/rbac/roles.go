@@ -34,7 +34,7 @@ func UserMay(roles []directory.Role, a Action) bool {
 	return rows[a].allowed&principalsOf(roles...) != 0
 }
 
-// Privileged reports whether one of the roles may repair the tenant or the appliance.
+// Privileged reports whether the roles include administrator, owner or operator.
 func Privileged(roles []directory.Role) bool {
 	return slices.ContainsFunc(roles, func(r directory.Role) bool {
 		return r == directory.Admin || r == directory.Owner || r == directory.Operator
@@ -46,21 +46,21 @@ func OnlyOwnApplications(roles []directory.Role, a Action) bool {
 	return rows[a].allowed&principalsOf(roles...) == creator
 }
 
-// MayGrant reports whether a user with these roles may grant a context to an application: administrators any, developers
-// those that are open to them.
+// MayGrant reports whether a user with these roles may grant an application access to a context. Administrators may
+// grant any context, and developers only self-service contexts.
 func MayGrant(roles []directory.Role, c *directory.Context) bool {
 	return slices.Contains(roles, directory.Admin) || slices.Contains(roles, directory.Owner) ||
 		slices.Contains(roles, directory.Developer) && c.SelfService
 }
 
-// MayExempt reports whether a user with these roles may exempt an application from a safeguard of its tenant: by a grant to
-// process with compromised keys, or by a budget of its own.
+// MayExempt reports whether a user with these roles may exempt an application from a tenant safeguard, by allowing
+// compromised key versions or setting a custom decryption budget.
 func MayExempt(roles []directory.Role) bool {
 	return slices.Contains(roles, directory.Admin) || slices.Contains(roles, directory.Owner)
 }
 
-// MayAssign reports whether a user with these roles may assign or remove a role. Users cannot raise their own rights:
-// administrators assign viewer and developer, owners all roles of a tenant, and only operators those of the appliance.
+// MayAssign reports whether a user with these roles may assign or remove role r. To prevent privilege escalation,
+// administrators may assign only viewer and developer, owners any tenant role, and only operators the appliance roles.
 func MayAssign(roles []directory.Role, r directory.Role) bool {
 	has := func(r directory.Role) bool { return slices.Contains(roles, r) }
 	switch r {
@@ -75,7 +75,7 @@ func MayAssign(roles []directory.Role, r directory.Role) bool {
 	}
 }
 
-// listedLast holds the exceptions to table order that the released GET /api/v1/roles has.
+// listedLast preserves the order of the released GET /api/v1/roles where it differs from table order.
 var listedLast = map[directory.Role][]Action{
 	directory.Auditor: {ReadCluster, ListJoins, ReadDigest, ReadMasterKeys},
 	directory.Backup:  {CreateBackup, ReadBackup},
@@ -88,5 +88,5 @@ func Actions(r directory.Role) []Action {
 	return slices.DeleteFunc(append(list, last...), func(a Action) bool { return rows[a].allowed&principalsOf(r) == 0 })
 }
 
-// ApplianceMay reports whether the appliance itself may do the action.
+// ApplianceMay reports whether the appliance itself may perform the action.
 func ApplianceMay(a Action) bool { return rows[a].allowed&appliance != 0 }

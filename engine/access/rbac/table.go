@@ -35,7 +35,7 @@ const (
 	appDecrypt
 	appEither // for using a public key, or reading a key's record
 	appBoth
-	anyApp // no grant is needed, because no key of the appliance is used
+	anyApp // no grant is needed, because no stored key is used
 
 	appliance // the appliance itself
 
@@ -53,10 +53,10 @@ const (
 type traits uint8
 
 const (
-	// mutating actions are the changes that an audit search for changes finds. Key use, reads, sign-ins, and routine
-	// writes such as token refreshes and scheduled backups are not among them.
+	// mutating actions are those that an audit search for changes returns. They exclude key use, reads, logins, and
+	// routine writes such as token refreshes and scheduled backups.
 	mutating traits = 1 << iota
-	// signIn actions start the session of a user.
+	// signIn actions create a user session.
 	signIn
 	// protects and processes mark the actions that use a key, by their keys.Class.
 	protects
@@ -75,8 +75,8 @@ type Confirmation uint8
 // The confirmation levels.
 const (
 	NoConfirm       Confirmation = iota // easy to undo
-	ConfirmPlan                         // the user first sees what will happen
-	ConfirmName                         // the user also types the name of the target
+	ConfirmPlan                         // the user must confirm a plan
+	ConfirmName                         // the user must also type the target's name
 	ConfirmApproval                     // dual control may apply, and a waiting period allows cancellation
 )
 
@@ -84,7 +84,7 @@ const (
 // category and type.
 type Event uint8
 
-// The events.
+// Event values.
 const (
 	EventUnknown Event = iota
 
@@ -106,7 +106,7 @@ const (
 
 	// OCSF class API Activity (6003).
 	EventRead
-	EventUse // key use, and anything else that is not a sign-in, a change or a read
+	EventUse // key use, and anything that is not a login, write or read
 )
 
 // The action table. Only define writes to it, during package initialization.
@@ -155,7 +155,7 @@ func SettingsActions() []Action { return withTrait(repairsSettings) }
 // MutatingNames returns the names of the mutating actions.
 func MutatingNames() []string { return names(withTrait(mutating)) }
 
-// SignInNames returns the names of the actions that start the session of a user.
+// SignInNames returns the names of the actions that create a user session.
 func SignInNames() []string { return names(withTrait(signIn)) }
 
 // withTrait returns the actions that have at least one of the traits, in table order.

@@ -17,15 +17,14 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// maxMessage is the longest message of CEL's that a refusal repeats, in characters: some list what they expected instead.
+// maxMessage is the maximum number of characters quoted from a CEL error, some of which list every expected token.
 const maxMessage = 160
 
-// compileError is a rule that is not compiled, and why.
 func compileError(detail string) *fault.Error {
 	return fault.New(fault.Malformed, "rules.compile", detail)
 }
 
-// compileErrorAt says where, in lines and columns from 1.
+// compileErrorAt returns a compile error with a 1-based line and column.
 func compileErrorAt(at common.Location, detail string) *fault.Error {
 	if at == nil || at.Line() < 1 {
 		return compileError(detail)
@@ -33,7 +32,8 @@ func compileErrorAt(at common.Location, detail string) *fault.Error {
 	return compileError(fmt.Sprintf("line %d, column %d: %s", at.Line(), at.Column()+1, detail))
 }
 
-// compileErrorFrom repeats the first thing that CEL found. parsed helps to say more of an unknown name; it may be nil.
+// compileErrorFrom converts the earliest CEL issue to a compile error. parsed, which may be nil, is used to explain
+// unknown names.
 func compileErrorFrom(issues *cel.Issues, parsed *ast.AST) *fault.Error {
 	found := issues.Errors()
 	if len(found) == 0 {
@@ -48,7 +48,7 @@ func compileErrorFrom(issues *cel.Issues, parsed *ast.AST) *fault.Error {
 	return compileErrorAt(first.Location, reword(first, parsed))
 }
 
-// reword says what CEL says in words of the rule's text. Unknown messages stay as they are, on one line.
+// reword makes common CEL errors easier to understand. Other messages are only sanitized.
 func reword(e *cel.Error, parsed *ast.AST) string {
 	if name, ok := quotedAfter(e.Message, "undeclared reference to '"); ok {
 		if field := selectedField(e.ExprID, parsed); field != "" && len(fields(name)) > 0 {
@@ -61,7 +61,7 @@ func reword(e *cel.Error, parsed *ast.AST) string {
 	}
 	if name, ok := quotedAfter(e.Message, "found no matching overload for '"); ok {
 		if name == operators.Conditional {
-			name = "?:" // which has no reverse
+			name = "?:" // FindReverse does not handle this operator
 		} else if symbol, ok := operators.FindReverse(name); ok {
 			name = symbol
 		}
@@ -71,7 +71,7 @@ func reword(e *cel.Error, parsed *ast.AST) string {
 	return sanitize(e.Message)
 }
 
-// quotedAfter returns what stands between a message's beginning and the next quote.
+// quotedAfter returns the text between a prefix of message and the next single quote.
 func quotedAfter(message, beginning string) (string, bool) {
 	rest, ok := strings.CutPrefix(message, beginning)
 	if !ok {
@@ -81,7 +81,7 @@ func quotedAfter(message, beginning string) (string, bool) {
 	return before, found
 }
 
-// selectedField returns the field that is read from a node; empty if none is.
+// selectedField returns the name of the field selected from the node with this ID, or "".
 func selectedField(id int64, parsed *ast.AST) string {
 	field := ""
 	if parsed != nil {
@@ -94,7 +94,7 @@ func selectedField(id int64, parsed *ast.AST) string {
 	return field
 }
 
-// sanitize returns a message without what is not printable, and not too much of it.
+// sanitize replaces unprintable characters with spaces and truncates message to maxMessage characters.
 func sanitize(message string) string {
 	message = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
@@ -108,8 +108,8 @@ func sanitize(message string) string {
 	return message
 }
 
-// checkShape holds a parsed rule to what must be so before its types are inferred: a map whose key is a map lets each step of a
-// chain square the size of its type.
+// checkShape enforces structural limits on a parsed rule. It must run before type inference, because maps used as map
+// keys can square the size of a type at each step.
 func checkShape(parsed *ast.AST) error {
 	var err error
 	loops := 0
@@ -176,8 +176,8 @@ func checkPattern(call ast.CallExpr) string {
 	return ""
 }
 
-// instructions returns the length of a pattern's program, which is what matching takes for each character at most. cel-go
-// v0.32.0 has a limit of its own, which panics on repetitions with a count, since it does not simplify them first.
+// instructions returns the size of a compiled regular expression, which bounds the matching cost per character. The
+// equivalent limit in cel-go v0.32.0 panics on counted repetitions, because it does not simplify them first.
 func instructions(pattern string) (int, error) {
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -190,8 +190,9 @@ func instructions(pattern string) (int, error) {
 	return len(compiled.Inst), nil
 }
 
-// checkTypes holds a checked rule to plain values and lists and maps of them. A list of lists can refer to one list many times,
-// and so be compared for longer than CEL counts: eight references in each of ten steps are 2^30 comparisons.
+// checkTypes restricts a rule to scalars and to lists and maps of scalars. Nested lists can reference the same list
+// many times, making comparisons far more expensive than CEL estimates: eight references at each of ten levels take
+// 2^30 comparisons.
 func checkTypes(checked *ast.AST) error {
 	var err error
 	ast.PreOrderVisit(checked.Expr(), ast.NewExprVisitor(func(e ast.Expr) {
@@ -227,7 +228,7 @@ func isScalar(t *types.Type) bool {
 	}
 }
 
-// isDynamic reports whether a checked rule reads what differs from one call to the next.
+// isDynamic reports whether a checked rule reads the data size or the time.
 func isDynamic(checked *ast.AST) bool {
 	for _, r := range checked.ReferenceMap() {
 		if r.Name == SizeName || r.Name == nowName {

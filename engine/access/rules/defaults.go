@@ -1,24 +1,23 @@
 package rules
 
-// The enforcements of a rule, as the API writes them.
+// Enforcement levels, as spelled in the API.
 const (
-	Enforce = "enforce" // a violation refuses the operation
-	Warn    = "warn"    // a violation is reported and recorded
-	None    = "none"    // a violation is recorded
+	Enforce = "enforce" // a violation denies the operation
+	Warn    = "warn"    // a violation returns a warning and is audited
+	None    = "none"    // a violation is only audited
 )
 
-// Default is a rule that the appliance comes with.
+// Default is a built-in policy template.
 type Default struct {
 	Name        string
 	Description string
-	Message     string // for the caller of a violating operation
+	Message     string // shown to the caller on a violation
 	Enforcement string
 	Expression  string
 }
 
-// Defaults returns the rules that the appliance comes with, in the order in which they are shown. All of them decide on what
-// is protected from now on: what has been protected stays readable, whatever the rules were then. Where a rule asks for bits of
-// a key it means encryption of data, and the strength of every other algorithm is its security_bits.
+// Defaults returns the built-in policy templates in display order. They apply only to protecting new data, so existing
+// data stays readable. Key size requirements apply to data encryption; other algorithms are judged by security_bits.
 func Defaults() []Default {
 	return []Default{
 		{

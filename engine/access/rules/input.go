@@ -11,19 +11,19 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Input is what a rule sees of one operation: see the package comment for the values. A rule only reads it, so goroutines may
-// share one.
+// Input holds the variable values for one operation, as listed in the package comment. Rules do not modify it, so
+// goroutines may share it.
 type Input struct {
 	Algorithm Algorithm
 	Context   Context
 	Identity  Identity
-	Operation string    // the last word of the action
+	Operation string    // the action name after the last dot
 	Class     string    // "protect" or "process"
-	Bytes     int64     // of the data
-	Time      time.Time // of the operation
+	Bytes     int64     // data size
+	Time      time.Time // when the operation runs
 }
 
-// Algorithm is what a rule sees of the algorithm that the operation uses.
+// Algorithm holds the algorithm.* variables.
 type Algorithm struct {
 	Name                 string
 	KeyBits              int
@@ -35,7 +35,7 @@ type Algorithm struct {
 	Cipher               string
 }
 
-// Context is what a rule sees of the context.
+// Context holds the context.* variables.
 type Context struct {
 	Name                    string
 	Sensitivity             string
@@ -49,7 +49,7 @@ type Context struct {
 	AuditLevel              string
 }
 
-// Identity is what a rule sees of the caller.
+// Identity holds the identity.* variables, which describe the caller.
 type Identity struct {
 	ID          string
 	Name        string
@@ -58,7 +58,7 @@ type Identity struct {
 	Environment string
 }
 
-// AlgorithmOf returns what a rule sees of a row of the table.
+// AlgorithmOf returns the algorithm.* variables for an algorithm.
 func AlgorithmOf(row algs.Row) Algorithm {
 	a := Algorithm{
 		Name: string(row.Name), KeyBits: int(row.KeyBits), SecurityBits: int(row.SecurityBits),
@@ -71,12 +71,12 @@ func AlgorithmOf(row algs.Row) Algorithm {
 	return a
 }
 
-// modes are the endings of a cipher's name and the modes they stand for, the longest first.
+// modes maps cipher name suffixes to modes.
 var modes = []struct{ ending, mode string }{
 	{"-GCM-SIV", "gcm-siv"}, {"-GCM", "gcm"}, {"-CCM", "ccm"}, {"-CTR", "ctr"}, {"-CBC", "cbc"}, {"-XTS", "xts"},
 }
 
-// cipherOf reads the symmetric part of a name: hybrids join it to the names of key encapsulations with "+".
+// cipherOf extracts the symmetric cipher and mode from an algorithm name. Hybrid names join them to KEM names with "+".
 func cipherOf(name algs.Name) (cipher, mode string) {
 	for part := range strings.SplitSeq(string(name), "+") {
 		switch {
@@ -93,21 +93,21 @@ func cipherOf(name algs.Name) (cipher, mode string) {
 	return "", ""
 }
 
-// The longest inputs that the cost of a rule is estimated with. Longer ones are evaluated too, and only count as more.
+// Input sizes assumed when estimating a rule's cost. Longer inputs are still evaluated, at a higher cost.
 const (
-	nameSize       = 128 // characters of a string
-	frameworkSize  = 32  // characters of a framework's name
+	nameSize       = 128 // characters per string
+	frameworkSize  = 32  // characters per framework name
 	frameworkCount = 32
 )
 
-// variable is one name that a rule can use.
+// variable is a name that rules can reference.
 type variable struct {
 	name string
 	typ  *cel.Type
 	get  func(*Input) ref.Val
 }
 
-// variables is the table of all of them.
+// variables lists all variables available to rules.
 var variables = []variable{
 	stringVariable("algorithm.name", func(in *Input) string { return in.Algorithm.Name }),
 	intVariable("algorithm.key_bits", func(in *Input) int64 { return int64(in.Algorithm.KeyBits) }),
@@ -145,11 +145,11 @@ var variables = []variable{
 	{nowName, cel.TimestampType, func(in *Input) ref.Val { return types.Timestamp{Time: in.Time.UTC()} }},
 }
 
-// The variables that the package knows by name.
+// Names of variables that need special handling.
 const (
 	frameworksName = "context.frameworks"
 	nowName        = "now"
-	// SizeName is that of the size, which the audit log does not have of all operations.
+	// SizeName is the data size variable, which the audit log does not record for every operation.
 	SizeName = "data.size"
 )
 
@@ -173,7 +173,7 @@ func boolVariable(name string, get func(*Input) bool) variable {
 	return variable{name, cel.BoolType, func(in *Input) ref.Val { return types.Bool(get(in)) }}
 }
 
-// fields returns the names that follow the first part of a variable's name, in the table's order; none if no variable has it.
+// fields returns the suffixes of the variables named root.*, in table order.
 func fields(root string) []string {
 	var all []string
 	for i := range variables {
@@ -184,7 +184,7 @@ func fields(root string) []string {
 	return all
 }
 
-// activation is an Input as CEL reads it: each variable becomes a value when it is asked for, and no earlier.
+// activation adapts an Input to cel.Activation, converting values lazily.
 type activation Input
 
 var _ cel.Activation = (*activation)(nil)

@@ -14,10 +14,10 @@ import (
 	"cel.dev/cel-go/interpreter"
 )
 
-// The bounds of a rule.
+// Limits on a rule.
 const (
-	MaxBytes  = 4 << 10 // of a rule's text
-	CostLimit = 10_000  // of CEL's units
+	MaxBytes  = 4 << 10 // source length
+	CostLimit = 10_000  // in CEL cost units
 
 	maxNodes       = 1000
 	maxDepth       = 40
@@ -27,20 +27,20 @@ const (
 	maxPatternText = 256 // bytes
 )
 
-// functions are all that a rule can call; nil stands for all overloads. What is not here does not exist for it.
+// functions lists the functions that rules may call, with their allowed overloads. Nil allows all overloads.
 var functions = map[string][]string{
 	operators.Conditional: nil, operators.LogicalAnd: nil, operators.LogicalOr: nil, operators.LogicalNot: nil,
 	operators.Equals: nil, operators.NotEquals: nil,
 	operators.Less: nil, operators.LessEquals: nil, operators.Greater: nil, operators.GreaterEquals: nil,
 	operators.Add: nil, operators.Subtract: nil, operators.Multiply: nil, operators.Divide: nil, operators.Modulo: nil,
 	operators.Negate: nil, operators.Index: nil, operators.In: nil,
-	operators.NotStrictlyFalse: nil, // in what the macros all and exists stand for
+	operators.NotStrictlyFalse: nil, // used in the expansion of the all and exists macros
 
 	overloads.Size: nil, overloads.Contains: nil, overloads.StartsWith: nil, overloads.EndsWith: nil, overloads.Matches: nil,
 	overloads.TypeConvertInt: nil, overloads.TypeConvertDouble: nil, overloads.TypeConvertString: nil,
 	overloads.TypeConvertTimestamp: nil, overloads.TypeConvertDuration: nil,
 
-	// The overloads with a time zone read files.
+	// Exclude the time zone overloads, which read files.
 	overloads.TimeGetFullYear:     {overloads.TimestampToYear},
 	overloads.TimeGetMonth:        {overloads.TimestampToMonth},
 	overloads.TimeGetDayOfYear:    {overloads.TimestampToDayOfYear},
@@ -55,7 +55,7 @@ var functions = map[string][]string{
 
 var macros = []string{operators.All, operators.Exists, operators.ExistsOne, operators.Map, operators.Filter}
 
-// celEnv is the environment of all rules. It is immutable once made, and goroutines share it.
+// celEnv returns the shared, immutable environment for all rules.
 var celEnv = sync.OnceValues(func() (*cel.Env, error) {
 	subset := env.NewLibrarySubset().AddIncludedMacros(macros...)
 	for name, ids := range functions {
@@ -81,8 +81,7 @@ var celEnv = sync.OnceValues(func() (*cel.Env, error) {
 	return cel.NewCustomEnv(options...)
 })
 
-// newProgram plans a checked rule: constants are computed once and patterns compiled once, and each evaluation counts
-// its cost.
+// newProgram builds the program for a checked rule, with constant folding, precompiled patterns and cost tracking.
 func newProgram(e *cel.Env, checked *cel.Ast, further ...cel.EvalOption) (cel.Program, error) {
 	return e.Program(checked,
 		cel.EvalOptions(append(further, cel.OptOptimize, cel.OptTrackCost)...),
@@ -93,8 +92,8 @@ func newProgram(e *cel.Env, checked *cel.Ast, further ...cel.EvalOption) (cel.Pr
 		))
 }
 
-// matchCost counts a pattern as one unit a character. CEL counts by the length of the pattern, which says little: `(.{50}){2}`
-// is short. Since patterns are constants of maxPattern instructions at most, the text alone is what can grow.
+// matchCost charges one unit per input character. CEL's default is based on pattern length, which underestimates
+// patterns such as `(.{50}){2}`. Patterns are constants of at most maxPattern instructions, so only the input can grow.
 func matchCost(args []ref.Val, _ ref.Val) *uint64 {
 	cost := uint64(1)
 	if s, ok := args[0].(traits.Sizer); ok {
@@ -105,12 +104,12 @@ func matchCost(args []ref.Val, _ ref.Val) *uint64 {
 	return &cost
 }
 
-// estimator tells CEL what it cannot know of a rule before it is evaluated: how long inputs are.
+// estimator supplies input sizes for CEL's static cost estimate.
 type estimator struct{}
 
 var _ checker.CostEstimator = estimator{}
 
-// EstimateSize returns the longest size of a variable, or of an item of one.
+// EstimateSize returns the assumed maximum size of a variable or list element.
 func (estimator) EstimateSize(node checker.AstNode) *checker.SizeEstimate {
 	path := node.Path()
 	switch {
@@ -125,7 +124,8 @@ func (estimator) EstimateSize(node checker.AstNode) *checker.SizeEstimate {
 	}
 }
 
-// EstimateCallCost returns the cost of a pattern as matchCost counts it, and the size of numbers as text.
+// EstimateCallCost estimates pattern matching consistently with matchCost, and bounds the result size of string
+// conversions.
 func (estimator) EstimateCallCost(_, overload string, target *checker.AstNode, args []checker.AstNode) *checker.CallEstimate {
 	switch overload {
 	case overloads.Matches, overloads.MatchesString:

@@ -9,14 +9,14 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Partial is a rule that can also be evaluated where some of what it reads is not known. It is immutable, and goroutines may share it.
+// Partial is a rule that can be evaluated with some variables unknown. It is immutable and safe for concurrent use.
 type Partial struct {
 	*Rule
 
 	partial cel.Program
 }
 
-// CompilePartial is Compile for a Partial, whose evaluation takes longer.
+// CompilePartial is like Compile, but returns a Partial, which is slower to evaluate.
 func CompilePartial(text string) (*Partial, error) {
 	return recoverCompile(func() (*Partial, error) {
 		e, checked, err := check(text)
@@ -35,7 +35,8 @@ func CompilePartial(text string) (*Partial, error) {
 	})
 }
 
-// EvalWithout is Eval without the variables of these names. When the answer depends on some of them it returns those, and no answer.
+// EvalWithout is like Eval, but treats the named variables as unknown. If the result depends on any of them, it returns
+// their names instead of a result.
 func (r *Partial) EvalWithout(in *Input, unknown []string) (pass bool, missingInputs []string, err error) {
 	if len(unknown) == 0 {
 		pass, err = r.Eval(in)
@@ -67,7 +68,7 @@ func (r *Partial) EvalWithout(in *Input, unknown []string) (pass bool, missingIn
 	return false, missingInputs, nil
 }
 
-// Fields returns the names of the variables that begin with a word and a dot.
+// Fields returns the full names of the variables named root.*.
 func Fields(root string) []string {
 	names := fields(root)
 	for i := range names {

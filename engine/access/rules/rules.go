@@ -14,21 +14,21 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Rule is a compiled rule. It is immutable, and goroutines may share it.
+// Rule is a compiled rule. It is immutable and safe for concurrent use.
 type Rule struct {
 	program cel.Program
 	dynamic bool
 }
 
-// Compile reads a rule. It returns fault.Malformed with the place and what is wrong there for a text that is empty or longer
-// than MaxBytes, does not parse, names what rules do not have, has operands of wrong types, is not a bool as a whole, or passes
-// one of the bounds of the package comment. The detail repeats names of the text, and no value of any input.
+// Compile compiles a rule. It returns fault.Malformed, with the position if known, if the text is empty, has a syntax
+// or type error, references an unknown name, is not boolean, or exceeds a limit in the package comment. The error may
+// quote names from the text, but never input values.
 func Compile(text string) (*Rule, error) {
 	return recoverCompile(func() (*Rule, error) { return compile(text) })
 }
 
-// recoverCompile refuses a rule on which the library panics. Every node of a cluster compiles the rules that it is
-// given, so that a panic would stop them all, again at each start.
+// recoverCompile converts a panic in the CEL library to an error. Every node compiles every stored rule, so a panic
+// would crash the whole cluster, again at each restart.
 func recoverCompile[R any](compile func() (*R, error)) (r *R, err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -49,13 +49,13 @@ func compile(text string) (*Rule, error) {
 func newRule(e *cel.Env, checked *cel.Ast) (*Rule, error) {
 	p, err := newProgram(e, checked)
 	if err != nil {
-		// Planning computes constants: what fails here would fail each time.
+		// Constant folding failed, so every evaluation would fail too.
 		return nil, fault.Wrap(fault.Malformed, "rules.compile", "a constant of the rule cannot be computed", err)
 	}
 	return &Rule{program: p, dynamic: isDynamic(checked.NativeRep())}, nil
 }
 
-// check reads a rule and refuses one that passes a bound.
+// check parses and type-checks a rule, and enforces the limits.
 func check(text string) (*cel.Env, *cel.Ast, error) {
 	switch {
 	case strings.TrimSpace(text) == "":
@@ -97,13 +97,13 @@ func check(text string) (*cel.Env, *cel.Ast, error) {
 	return e, checked, nil
 }
 
-// Dynamic reports whether the rule reads data.size or now. The answer of one that does not is the same for each operation with
-// this algorithm, context, identity, operation and class, so that the caller may keep it.
+// Dynamic reports whether the rule reads data.size or now. If it does not, its result depends only on the algorithm,
+// context, identity, operation and class, and may be cached.
 func (r *Rule) Dynamic() bool { return r.dynamic }
 
-// Eval reports whether the rule lets an operation pass. It returns fault.Forbidden when it has no answer: a division by zero, a
-// number out of range, a key or an index that is not there, a text that is no number, or more than CostLimit. The detail tells
-// which of them, and no value. The caller takes an error as a violation.
+// Eval reports whether the rule allows an operation. It returns fault.Forbidden if evaluation fails because of division
+// by zero, overflow, a missing key or index, a failed conversion, or exceeding CostLimit. The error names the cause
+// without quoting values. Callers must treat an error as a violation.
 func (r *Rule) Eval(in *Input) (bool, error) {
 	out, _, err := r.program.Eval((*activation)(in))
 	return evalResult(out, err)
@@ -120,7 +120,7 @@ func evalResult(out ref.Val, err error) (bool, error) {
 	return bool(pass), nil
 }
 
-// evalFailures are parts of CEL's messages, which quote values, and what is reported instead.
+// evalFailures maps substrings of CEL errors, which may quote input values, to messages that are safe to return.
 var evalFailures = []struct{ part, detail string }{
 	{"division by zero", "division by zero"},
 	{"modulus by zero", "division by zero"},
