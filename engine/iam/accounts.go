@@ -61,7 +61,7 @@ func (p *Manager) User(_ context.Context, c *usecase.Call, id string) (*director
 func (p *Manager) userByID(c *usecase.Call, id string) (*directory.User, error) {
 	u := p.store.View().Tenant(c.Tenant()).User(id)
 	if u == nil {
-		return nil, fault.New(fault.NotFound, "engine.user", "there is no such user")
+		return nil, fault.New(fault.NotFound, "engine.user", "user not found")
 	}
 	return u, nil
 }
@@ -99,11 +99,11 @@ func checkUser(name, email string, roles []directory.Role) error {
 	case directory.LooksLikeID(name):
 		return usecase.ErrNameIsID
 	case !ValidUserName(name):
-		return fault.BadField("name", "1 to 64 bytes of text, without control characters and blanks at its ends")
+		return fault.BadField("name", "must be 1 to 64 bytes, without control characters or surrounding spaces")
 	case !validEmail(email):
-		return fault.BadField("email", "is not an address")
+		return fault.BadField("email", "must be an email address")
 	case !directory.ValidRoles(roles):
-		return fault.BadField("roles", "must be known roles, each once, at least one")
+		return fault.BadField("roles", "must list at least one valid role, without duplicates")
 	default:
 		return nil
 	}
@@ -117,8 +117,8 @@ func checkAssignable(actor *directory.User, roles ...directory.Role) error {
 	}
 	for _, role := range roles {
 		if !rbac.MayAssign(actor.Roles, role) {
-			return fault.New(fault.Forbidden, "engine.user", "the subject may not give or take the role "+string(role)+
-				", nor change who has it")
+			return fault.New(fault.Forbidden, "engine.user", "permission denied: you may not assign or remove the role "+string(role)+
+				", or modify users who have it")
 		}
 	}
 	return nil
@@ -194,7 +194,7 @@ func denySelf(actor, u *directory.User, detail string) error {
 func (p *Manager) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []directory.Role) (*directory.User, error) {
 	return p.changeUser(ctx, c, rbac.ChangeRoles, id, func(actor, u *directory.User) (command.Command, error) {
 		if !directory.ValidRoles(roles) {
-			return nil, fault.BadField("roles", "must be known roles, each once, at least one")
+			return nil, fault.BadField("roles", "must list at least one valid role, without duplicates")
 		}
 		if err := checkAssignable(actor, roles...); err != nil {
 			return nil, err
@@ -210,7 +210,7 @@ func (p *Manager) SetUserDisabled(ctx context.Context, c *usecase.Call, id strin
 		action, status = rbac.DisableUser, directory.Disabled
 	}
 	return p.changeUser(ctx, c, action, id, func(actor, u *directory.User) (command.Command, error) {
-		if err := denySelf(actor, u, "you cannot disable yourself"); err != nil {
+		if err := denySelf(actor, u, "you cannot disable or enable your own account"); err != nil {
 			return nil, err
 		}
 		return command.SetUserStatus{Tenant: u.Tenant, User: u.ID, Status: status}, nil
@@ -220,7 +220,7 @@ func (p *Manager) SetUserDisabled(ctx context.Context, c *usecase.Call, id strin
 // DeleteUser deletes a user and their sessions.
 func (p *Manager) DeleteUser(ctx context.Context, c *usecase.Call, id string) error {
 	_, err := p.changeUser(ctx, c, rbac.DeleteUser, id, func(actor, u *directory.User) (command.Command, error) {
-		if err := denySelf(actor, u, "you cannot delete yourself"); err != nil {
+		if err := denySelf(actor, u, "you cannot delete your own account"); err != nil {
 			return nil, err
 		}
 		return command.DeleteUser{Tenant: u.Tenant, User: u.ID}, nil
@@ -231,11 +231,12 @@ func (p *Manager) DeleteUser(ctx context.Context, c *usecase.Call, id string) er
 // ResetPassword sets another user's password and revokes their sessions.
 func (p *Manager) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
 	_, err := p.changeUser(ctx, c, rbac.ResetPassword, id, func(actor, u *directory.User) (command.Command, error) {
-		if err := denySelf(actor, u, "you cannot reset your own password: change it with the current one"); err != nil {
+		if err := denySelf(actor, u, "you cannot reset your own password; change it with 'cryptoserve passwd'"); err != nil {
 			return nil, err
 		}
 		if u.Issuer != "" {
-			return nil, fault.New(fault.Conflict, "engine.user", "the user signs in at an identity provider")
+			return nil, fault.New(fault.Conflict, "engine.user", "the user logs in through an identity provider; "+
+				"reset the password there")
 		}
 		encoded, err := p.newPassword(ctx, "password", pass)
 		if err != nil {

@@ -24,9 +24,9 @@ import (
 var (
 	// ErrNotCreator is returned to a user who may manage only the applications that they created.
 	ErrNotCreator = fault.New(fault.Forbidden, "engine.application",
-		"the user may do this only to applications that they created")
+		"permission denied: you may manage only applications that you created")
 
-	errNoApplication = fault.New(fault.NotFound, "engine.application", "there is no such application")
+	errNoApplication = fault.New(fault.NotFound, "engine.application", "application not found")
 )
 
 // Applications lists the applications of the caller's tenant, sorted by ID.
@@ -87,7 +87,7 @@ type ApplicationSpec struct {
 
 func (s *ApplicationSpec) check() error {
 	if s.Name == "" {
-		return fault.BadField("name", "is empty")
+		return fault.BadField("name", "must not be empty")
 	}
 	if directory.LooksLikeID(s.Name) {
 		return usecase.ErrNameIsID
@@ -176,11 +176,11 @@ func (p *Manager) checkGrants(s *rbac.Subject, user *directory.User, grants, bef
 		place := fmt.Sprintf("grants[%d]", i)
 		switch {
 		case !directory.ValidContextName(g.Context):
-			return fault.BadField(place+".context", "is not the name of a context")
+			return fault.BadField(place+".context", "must be a valid context name")
 		case !g.Encrypt && !g.Decrypt:
-			return fault.BadField(place, "grants nothing")
+			return fault.BadField(place, "must allow encrypt, decrypt or both")
 		case g.Compromised && !g.Decrypt:
-			return fault.BadField(place+".compromised", "needs decrypt")
+			return fault.BadField(place+".compromised", "requires decrypt")
 		case g.Budget != nil && g.Budget.Validate() != nil:
 			return fault.BadField(place+".budget", g.Budget.Validate().Error())
 		}
@@ -196,7 +196,8 @@ func (p *Manager) checkGrants(s *rbac.Subject, user *directory.User, grants, bef
 	for _, b := range before {
 		kept := slices.ContainsFunc(grants, func(g directory.Grant) bool { return g.Context == b.Context })
 		if b.Budget != nil && !kept && !rbac.MayExempt(user.Roles) {
-			return fault.New(fault.Forbidden, "engine.application", "only administrators take away grants with a budget: context "+b.Context)
+			return fault.New(fault.Forbidden, "engine.application", "only administrators may remove a grant that "+
+				"has a decryption budget: context "+b.Context)
 		}
 	}
 	return nil
@@ -208,19 +209,19 @@ func checkGrantChange(user *directory.User, context *directory.Context, old, nex
 	sameBudget := (old.Budget == nil) == (next.Budget == nil) && (old.Budget == nil || *old.Budget == *next.Budget)
 	switch {
 	case context == nil:
-		return fault.New(fault.NotFound, "engine.application", "there is no context "+next.Context)
+		return fault.New(fault.NotFound, "engine.application", "context not found: "+next.Context)
 	case wider && !rbac.MayGrant(user.Roles, context):
 		return notGrantableError(next.Context)
 	case (next.Compromised && !old.Compromised || !sameBudget) && !rbac.MayExempt(user.Roles):
 		return fault.New(fault.Forbidden, "engine.application",
-			"only administrators grant use of compromised keys, and budgets: context "+next.Context)
+			"only administrators may allow compromised key versions or change a decryption budget: context "+next.Context)
 	}
 	return nil
 }
 
 func notGrantableError(context string) error {
 	return fault.New(fault.Forbidden, "engine.application",
-		"the context "+context+" is not one that the user may grant: ask an administrator")
+		"you may not grant access to context "+context+" because it is not self-service; ask an administrator")
 }
 
 // ApplicationChange holds an application's new team, description and grants. If Before is not nil, the update is

@@ -15,11 +15,11 @@ import (
 // ApprovalDetails describes the parameters of an approval request, beyond its operation and resource.
 func ApprovalDetails(a *directory.Approval) []string {
 	wait := func(milliseconds int64) string {
-		return "waits " + (time.Duration(milliseconds) * time.Millisecond).String() + " after the last approval"
+		return "waiting period: " + (time.Duration(milliseconds) * time.Millisecond).String() + " after the final approval"
 	}
 	cmd, err := command.Decode(a.Command)
 	if err != nil {
-		return []string{"what it would do cannot be read on this node"}
+		return []string{"this node cannot decode the requested operation"}
 	}
 	switch c := cmd.(type) {
 	case command.ScheduleDestruction:
@@ -31,27 +31,27 @@ func ApprovalDetails(a *directory.Approval) []string {
 	case command.ChangeSettings:
 		s := &c.Settings
 		list := []string{
-			fmt.Sprintf("address rate %d a second, %d at once", s.AddressRate.PerSecond, s.AddressRate.Burst),
-			fmt.Sprintf("subject rate %d a second, %d at once", s.SubjectRate.PerSecond, s.SubjectRate.Burst),
-			fmt.Sprintf("context rate %d a second, %d at once", s.ContextRate.PerSecond, s.ContextRate.Burst),
-			"destructions wait " + (time.Duration(s.DestructionDelay()) * time.Millisecond).String(),
+			fmt.Sprintf("rate limit per address: %d requests/s, burst %d", s.AddressRate.PerSecond, s.AddressRate.Burst),
+			fmt.Sprintf("rate limit per subject: %d requests/s, burst %d", s.SubjectRate.PerSecond, s.SubjectRate.Burst),
+			fmt.Sprintf("rate limit per context: %d requests/s, burst %d", s.ContextRate.PerSecond, s.ContextRate.Burst),
+			"key destruction waiting period: " + (time.Duration(s.DestructionDelay()) * time.Millisecond).String(),
 		}
 		if b := s.Budget; b != nil {
-			list = append(list, fmt.Sprintf("budget for decryption %d records and %d bytes in %d seconds", b.Records, b.Bytes, b.Seconds))
+			list = append(list, fmt.Sprintf("decryption budget: %d records and %d bytes per %d seconds", b.Records, b.Bytes, b.Seconds))
 		} else {
-			list = append(list, "no budget for decryption")
+			list = append(list, "no decryption budget")
 		}
 		for _, r := range s.Approvals {
-			list = append(list, fmt.Sprintf("act %s needs %d approvers", r.Act, r.Approvers))
+			list = append(list, fmt.Sprintf("approvers required for %s: %d", r.Act, r.Approvers))
 		}
 		if len(s.Approvals) == 0 {
-			list = append(list, "no act needs approval")
+			list = append(list, "no operation requires approval")
 		}
 		for _, r := range s.PasskeyRoles {
-			list = append(list, "the role "+string(r)+" needs a passkey")
+			list = append(list, "role "+string(r)+" requires a passkey")
 		}
 		if len(s.PasskeyRoles) == 0 {
-			list = append(list, "no role needs a passkey")
+			list = append(list, "no role requires a passkey")
 		}
 		return list
 	default:
@@ -66,7 +66,7 @@ func (p *Manager) Approvals(_ context.Context, c *usecase.Call, part usecase.Ran
 	})
 }
 
-var errNoApproval = fault.New(fault.NotFound, "engine.approval", "there is no such request for approval")
+var errNoApproval = fault.New(fault.NotFound, "engine.approval", "approval request not found")
 
 // Approval returns an approval request of the subject's tenant.
 func (p *Manager) Approval(_ context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
@@ -92,7 +92,8 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 		case found == nil:
 			return nil, errNoApproval
 		case user == nil || found.Requester == user.ID:
-			return nil, fault.New(fault.Forbidden, "engine.approval", "the one who wants an act cannot decide on it")
+			return nil, fault.New(fault.Forbidden, "engine.approval", "you cannot approve or reject your own "+
+				"request; ask another administrator")
 		}
 		if approve && found.State == directory.ApprovalPending {
 			if err := requireOtherApprover(p.store.View(), found, user); err != nil {

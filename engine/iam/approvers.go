@@ -46,16 +46,17 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 		if u := view.User(id); u != nil {
 			return u.Name
 		}
-		return "a user who was deleted"
+		return "a deleted user"
 	}
-	detail := name(both) + " could have signed in as " + approver.Name
+	detail := name(both) + " could have logged in as " + approver.Name
 	if both != other.ID {
 		detail += " and as " + other.Name
 	}
 	if both == approver.ID {
-		detail = approver.Name + " could have signed in as " + other.Name
+		detail = approver.Name + " could have logged in as " + other.Name
 	}
-	detail += ", by an invitation or a password that was given, or chose who approves: so this is not the word of another person. "
+	detail += " (by issuing an invitation or password) or could have chosen the approver, so this approval is not " +
+		"independent. "
 	var can, free []string
 	for _, u := range approversOf(view, a) {
 		if u.ID == other.ID || u.ID == approver.ID {
@@ -70,16 +71,17 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 	}
 	switch {
 	case len(can) > 0:
-		detail += "Who can approve it: " + strings.Join(can, ", ") + ". "
+		detail += "Eligible approvers: " + strings.Join(can, ", ") + ". "
 	default:
-		detail += "No other person can approve it now: let somebody else ask for it, or invite somebody who signs in at an identity provider. "
+		detail += "There is no eligible approver; have another user make the request, or invite a user who logs " +
+			"in through an identity provider. "
 	}
 	if len(free) > 0 {
-		detail += "The approval of " + approver.Name + " counts once one of these has "
+		detail += "To make " + approver.Name + " eligible, one of these users must "
 		if len(approver.Passkeys) > 0 {
-			detail += "removed their passkeys and "
+			detail += "remove that user's passkeys and "
 		}
-		detail += "given them a new password: " + strings.Join(free, ", ")
+		detail += "reset that user's password: " + strings.Join(free, ", ")
 	}
 	return fault.New(fault.Forbidden, "engine.approval", strings.TrimSpace(detail))
 }

@@ -25,12 +25,13 @@ const DeviceClientMax = 64
 
 // Errors for a client that polls a device login (RFC 8628 section 3.5).
 var (
-	ErrDevicePending  = fault.New(fault.Conflict, "engine.device", "nobody has decided about the sign-in yet")
+	ErrDevicePending  = fault.New(fault.Conflict, "engine.device", "the device login is still awaiting approval")
 	ErrDeviceSlowDown = &fault.Error{
-		Kind: fault.RateLimited, Op: "engine.device", Detail: "the program asks too often", RetryAfter: DeviceInterval,
+		Kind: fault.RateLimited, Op: "engine.device", Detail: "the client is polling too frequently; slow down", RetryAfter: DeviceInterval,
 	}
-	ErrDeviceExpired = fault.New(fault.Unauthenticated, "engine.device", "the sign-in is unknown, used or over: begin it again")
-	ErrDeviceDenied  = fault.New(fault.Forbidden, "engine.device", "the sign-in was denied")
+	ErrDeviceExpired = fault.New(fault.Unauthenticated, "engine.device", "the device code is unknown, already "+
+		"used or expired; start the login again")
+	ErrDeviceDenied = fault.New(fault.Forbidden, "engine.device", "the device login was denied")
 )
 
 // pollRate allows the first poll immediately, and later polls up to one second early.
@@ -81,11 +82,11 @@ func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]by
 		return nil, p.base.FinishCoalesced(c, &r, err)
 	}
 	if client != "" && !validName(client, DeviceClientMax) {
-		return nil, p.base.Finish(c, &r, fault.BadField("client", "1 to 64 bytes of text, without control characters"))
+		return nil, p.base.Finish(c, &r, fault.BadField("client", "must be 1 to 64 bytes, without control characters"))
 	}
 	err := p.base.CommitRecorded(ctx, c, &r, command.CreateDevice{Device: *d})
 	if fault.Of(err) == fault.Conflict { // a rare user code collision
-		err = fault.Wrap(fault.Unavailable, "engine.device", "try again", err)
+		err = fault.Wrap(fault.Unavailable, "engine.device", "the generated user code is already in use; retry", err)
 	}
 	if err != nil {
 		return nil, err
@@ -126,7 +127,7 @@ func (p *Manager) pendingDevice(
 	if d == nil || d.State != directory.DevicePending ||
 		!directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		p.base.AttemptFailed(principal)
-		return nil, fault.New(fault.NotFound, "engine.device", "no sign-in waits under this code")
+		return nil, fault.New(fault.NotFound, "engine.device", "no pending device login has this code")
 	}
 	p.base.AttemptSucceeded(principal)
 	return d, nil

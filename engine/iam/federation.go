@@ -200,6 +200,6 @@ func (p *Manager) endSessions(ctx context.Context, c *usecase.Call, u *directory
 	r := c.Begin(rbac.EndUserSessions)
 	r.Tenant, r.Subject, r.Kind, r.Resource, r.Cause = u.Tenant, u.ID, rbac.KindUser.String(), u.ID, "role-mapping"
 	if err := p.base.CommitRecorded(ctx, c, &r, command.EndSessions{Tenant: u.Tenant, User: u.ID}); err != nil {
-		p.log.Warn("the sessions of a user without roles could not be ended", "user", u.ID, "error", err)
+		p.log.Warn("failed to revoke sessions of user without roles", "user", u.ID, "error", err)
 	}
 }

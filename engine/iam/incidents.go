@@ -47,8 +47,8 @@ func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string,
 				return nil, nil, err
 			}
 			if err := denySelf(actor, u,
-				"you cannot do this to yourself: change your password, which ends your other sessions and all that you "+
-					"have left open, or ask another administrator"); err != nil {
+				"you cannot run this incident response on your own account; ask another administrator, or change "+
+					"your password, which revokes your other sessions and pending requests"); err != nil {
 				return nil, nil, err
 			}
 			choices := incident.UserOptions{Offboard: in.Offboard, Revoke: in.Revoke}
@@ -87,7 +87,7 @@ func (p *Manager) ContainRecovered(
 			if i != nil {
 				return incident.RecoveryInvitation(i), command.DropInvitation{Tenant: i.Tenant, ID: i.ID}, nil
 			}
-			if err := denySelf(actor, u, "it was you who came in: another operator can end that"); err != nil {
+			if err := denySelf(actor, u, "you cannot disable your own recovered account; ask another operator"); err != nil {
 				return nil, nil, err
 			}
 			var tenants []incident.Tenant
@@ -122,12 +122,13 @@ func findRecovered(
 	}
 	switch found {
 	case 0:
-		return nil, nil, fault.New(fault.NotFound, "engine.recovery", "nobody of this name came in by a recovery of access in the last week: "+
-			"the status of the cluster names who did")
+		return nil, nil, fault.New(fault.NotFound, "engine.recovery", "no user or invitation with this name was "+
+			"added by an access recovery in the last week; the cluster status lists recent recoveries")
 	case 1:
 		return u, i, nil
 	default:
-		return nil, nil, fault.New(fault.Conflict, "engine.recovery", "more than one came in under this name: say which, as 'NAME in TENANT'")
+		return nil, nil, fault.New(fault.Conflict, "engine.recovery", "the name matches more than one recovered "+
+			"user; specify it as 'NAME in TENANT'")
 	}
 }
 
@@ -135,7 +136,7 @@ func findRecovered(
 func (p *Manager) newApplicationOwner(c *usecase.Call, id string) (*directory.User, error) {
 	u := p.store.View().Tenant(c.Tenant()).User(id)
 	if u == nil || u.Status != directory.Enabled || !rbac.UserMay(u.Roles, rbac.CreateApplication) {
-		return nil, fault.BadField("hand_over_to", "is not an enabled user who may make applications")
+		return nil, fault.BadField("hand_over_to", "must be an enabled user who may create applications")
 	}
 	return u, nil
 }

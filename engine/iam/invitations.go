@@ -18,7 +18,8 @@ import (
 const InvitationLifetime = 7 * 24 * time.Hour
 
 var errNoInvitation = fault.Wrap(
-	fault.Unauthenticated, "engine.invitation", "the invitation is unknown, used or over", causeInvitation)
+	fault.Unauthenticated, "engine.invitation", "the invitation is unknown, already used or expired; ask for a "+
+		"new one", causeInvitation)
 
 // InvitationSpec describes a new invitation. Hash is the SHA-256 hash of its code.
 type InvitationSpec struct {
@@ -47,9 +48,9 @@ func (p *Manager) CreateInvitation(ctx context.Context, c *usecase.Call, spec In
 	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateInvitation, func(actor *directory.User) (command.Command, error) {
 		switch {
 		case !validEmail(spec.Email):
-			return nil, fault.BadField("email", "is not an address")
+			return nil, fault.BadField("email", "must be an email address")
 		case !directory.ValidRoles(spec.Roles):
-			return nil, fault.BadField("roles", "must be known roles, each once, at least one")
+			return nil, fault.BadField("roles", "must list at least one valid role, without duplicates")
 		}
 		if err := checkAssignable(actor, spec.Roles...); err != nil {
 			return nil, err
@@ -71,7 +72,7 @@ func (p *Manager) DropInvitation(ctx context.Context, c *usecase.Call, id string
 		list := p.store.View().Tenant(c.Tenant()).Invitations()
 		n := slices.IndexFunc(list, func(i *directory.Invitation) bool { return i.ID == id })
 		if n < 0 {
-			return nil, fault.New(fault.NotFound, "engine.invitation", "there is no such invitation")
+			return nil, fault.New(fault.NotFound, "engine.invitation", "invitation not found")
 		}
 		if err := checkAssignable(actor, list[n].Roles...); err != nil {
 			return nil, err

@@ -47,16 +47,17 @@ func (p *Manager) checkProofs(c *usecase.Call, user *directory.User, key *Applic
 	}
 	for _, hash := range hashes {
 		i := slices.IndexFunc(key.Proofs, func(k KeyProof) bool { return k.Key == hash })
-		how := fmt.Sprintf(`make it with: openssl req -new -key KEY.pem -subj "/O=%s/CN=%s"`, tenant.Name, names[0])
+		how := fmt.Sprintf(`create one with: openssl req -new -key KEY.pem -subj "/O=%s/CN=%s"`, tenant.Name, names[0])
 		switch {
 		case i < 0 && len(key.Proofs) == 0:
-			return fault.BadField("proof", "is missing: the appliance has several tenants, so a key must show that it is yours; "+how)
+			return fault.BadField("proof", "proof of possession is required because the appliance has several "+
+				"tenants; "+how)
 		case i < 0:
-			return fault.BadField("proof", "is of another key; "+how)
+			return fault.BadField("proof", "was signed by a different key; "+how)
 		case key.Proofs[i].Tenant != tenant.ID && key.Proofs[i].Tenant != tenant.Name:
-			return fault.BadField("proof", "does not name this tenant as O; "+how)
+			return fault.BadField("proof", "must name this tenant in the subject's O attribute; "+how)
 		case !slices.Contains(names, key.Proofs[i].Application):
-			return fault.BadField("proof", "does not name this application as CN; "+how)
+			return fault.BadField("proof", "must name this application in the subject's CN attribute; "+how)
 		}
 	}
 	return nil

@@ -166,7 +166,7 @@ func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
 			command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Anew: u.Password})
 	}
 	if err != nil {
-		p.log.Warn("a password could not be hashed again", "user", u.ID, "error", err)
+		p.log.Warn("failed to rehash password", "user", u.ID, "error", err)
 	}
 }
 
@@ -182,10 +182,10 @@ func (p *Manager) hashPassword(ctx context.Context, pass []byte) (string, error)
 // newPassword validates and hashes a new password. field is its name in the request.
 func (p *Manager) newPassword(ctx context.Context, field string, pass []byte) (string, error) {
 	if len(pass) < PasswordMin || len(pass) > PasswordMax {
-		return "", fault.BadField(field, fmt.Sprintf("must have %d to %d bytes", PasswordMin, PasswordMax))
+		return "", fault.BadField(field, fmt.Sprintf("must be %d to %d bytes long", PasswordMin, PasswordMax))
 	}
 	if _, err := password.Prepare(pass); err != nil {
-		return "", fault.BadField(field, "has a control character, or one that is in no Unicode version this program knows")
+		return "", fault.BadField(field, "must not contain control characters or unassigned Unicode code points")
 	}
 	return p.hashPassword(ctx, pass)
 }
@@ -196,10 +196,10 @@ func (p *Manager) ChangePassword(ctx context.Context, c *usecase.Call, current, 
 	r := c.Begin(rbac.ChangePassword)
 	return p.base.ChangeAs(ctx, c, &r, rbac.ChangePassword, func(u *directory.User) (command.Command, error) {
 		if u.Password == "" {
-			return nil, fault.New(fault.Conflict, "engine.password", "the user has no password here")
+			return nil, fault.New(fault.Conflict, "engine.password", "your account has no local password")
 		}
 		if len(next) < PasswordMin || len(next) > PasswordMax {
-			return nil, fault.BadField("new", fmt.Sprintf("must have %d to %d bytes", PasswordMin, PasswordMax))
+			return nil, fault.BadField("new", fmt.Sprintf("must be %d to %d bytes long", PasswordMin, PasswordMax))
 		}
 		if err := p.verifyCurrentPassword(ctx, c, u, current); err != nil {
 			return nil, err
@@ -225,7 +225,7 @@ func (p *Manager) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u 
 	}
 	if check.cause != "" {
 		p.base.AttemptFailed(principal)
-		return fault.Wrap(fault.Forbidden, "engine.password", "the current password is wrong", check.cause)
+		return fault.Wrap(fault.Forbidden, "engine.password", "the current password is incorrect", check.cause)
 	}
 	p.base.AttemptSucceeded(principal)
 	return nil

@@ -25,8 +25,8 @@ const freshSessionAge = 10 * time.Minute
 var passkeyAlgorithms = []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048, algs.RSAPKCS13072, algs.RSAPKCS14096}
 
 // ErrNoPasskeys is returned if the node has no WebAuthn relying party ID.
-var ErrNoPasskeys = fault.New(fault.Conflict, "engine.passkey", "there are no passkeys here: they need a DNS name that all nodes share and a "+
-	"certificate that browsers trust. Name it in sign_in.base_url of each node's configuration")
+var ErrNoPasskeys = fault.New(fault.Conflict, "engine.passkey", "passkeys are not configured; set "+
+	"sign_in.base_url on every node to a shared DNS name with a certificate that browsers trust")
 
 // requirePasskeySupport returns an error if this node or cluster cannot use passkeys.
 func (p *Manager) requirePasskeySupport() error {
@@ -34,7 +34,8 @@ func (p *Manager) requirePasskeySupport() error {
 	case p.base.RelyingParty == "":
 		return ErrNoPasskeys
 	case !p.base.Since3():
-		return fault.New(fault.Conflict, "engine.passkey", "there are no passkeys yet: an operator must finalise version 3 of the cluster first")
+		return fault.New(fault.Conflict, "engine.passkey", "passkeys require cluster protocol version 3; ask an "+
+			"operator to run 'cryptoserve cluster finalise 3'")
 	default:
 		return nil
 	}
@@ -98,7 +99,7 @@ func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *direc
 	case p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s) == usecase.PasskeyPresentNeeded:
 		return usecase.ErrPasskeyNotPresented
 	case len(u.Passkeys) >= directory.PasskeysMax:
-		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you have %d passkeys, as many as one can have: remove one first", directory.PasskeysMax))
+		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you already have the maximum of %d passkeys; remove one first", directory.PasskeysMax))
 	}
 	// A device login never counts as fresh, because any session can approve one.
 	fresh := s.Provider != providerDevice && p.now().Sub(time.UnixMilli(s.CreatedAt)) < freshSessionAge
@@ -106,9 +107,10 @@ func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *direc
 	case fresh && (s.Passkey != "" || u.Password == ""):
 		return nil
 	case u.Password == "":
-		return fault.New(fault.Forbidden, "engine.passkey", "you signed in too long ago to add a passkey: sign in again first")
+		return fault.New(fault.Forbidden, "engine.passkey", "adding a passkey requires a recent login; log in again first")
 	case len(pass) == 0:
-		return fault.BadField("password", "is needed to add a passkey, unless you have signed in with one in the last ten minutes")
+		return fault.BadField("password", "is required to add a passkey, unless you logged in with a passkey in "+
+			"the last ten minutes")
 	default:
 		return p.verifyCurrentPassword(ctx, c, u, pass)
 	}
@@ -143,9 +145,11 @@ func (p *Manager) AddPasskey(
 		k.ID, k.Name, k.RelyingParty, k.CreatedAt = id, name, p.base.RelyingParty, p.now().UnixMilli()
 		switch {
 		case !validName(k.Name, directory.PasskeyNameMax):
-			return nil, fault.BadField("name", "1 to 64 bytes of text, without control characters and blanks at its ends")
+			return nil, fault.BadField("name", "must be 1 to 64 bytes, without control characters or surrounding "+
+				"spaces")
 		case !p.allowsPasskey(k.Algorithm):
-			return nil, fault.New(fault.AlgorithmDisallowed, "engine.passkey", "this appliance takes no passkeys of the algorithm that the authenticator has chosen")
+			return nil, fault.New(fault.AlgorithmDisallowed, "engine.passkey", "the authenticator chose a passkey "+
+				"algorithm that this appliance does not allow")
 		}
 		view := p.store.View()
 		s := view.Session(c.Subject.Session)
@@ -171,7 +175,7 @@ func (p *Manager) RemovePasskey(ctx context.Context, c *usecase.Call, id string)
 	r.Resource = id
 	return p.base.ChangeAs(ctx, c, &r, rbac.RemovePasskey, func(u *directory.User) (command.Command, error) {
 		if u == nil || u.Passkey(id) == nil {
-			return nil, fault.New(fault.NotFound, "engine.passkey", "you have no such passkey")
+			return nil, fault.New(fault.NotFound, "engine.passkey", "passkey not found")
 		}
 		return command.RemovePasskey{Tenant: u.Tenant, User: u.ID, Passkey: id, Keep: c.Subject.Session}, nil
 	})
@@ -181,7 +185,7 @@ func (p *Manager) RemovePasskey(ctx context.Context, c *usecase.Call, id string)
 // created with them.
 func (p *Manager) RemovePasskeys(ctx context.Context, c *usecase.Call, id string) error {
 	_, err := p.changeUser(ctx, c, rbac.RemovePasskeys, id, func(actor, u *directory.User) (command.Command, error) {
-		if err := denySelf(actor, u, "remove your own passkeys one by one"); err != nil {
+		if err := denySelf(actor, u, "you cannot remove all of your own passkeys at once; remove them individually"); err != nil {
 			return nil, err
 		}
 		if len(u.Passkeys) == 0 {
@@ -217,7 +221,7 @@ func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*dire
 	var u *directory.User
 	if err == nil && c.Subject != nil {
 		if u, err = p.callingUser(c, rbac.WhoAmI); err == nil && !u.HasPasskeyFor(p.base.RelyingParty) {
-			err = fault.New(fault.Conflict, "engine.passkey", "you have no passkey for this address yet: add one")
+			err = fault.New(fault.Conflict, "engine.passkey", "you have no passkey for this hostname; add one first")
 		}
 	}
 	if err := p.base.Finish(c, &r, err); err != nil {
@@ -274,7 +278,7 @@ func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 	}
 	if c.Subject != nil && c.Subject.ID == u.ID {
 		if err := p.base.Commit(ctx, c, command.EndSession{Hash: c.Subject.Session}); err != nil {
-			p.log.Warn("a session that another one replaces could not be ended", "error", err)
+			p.log.Warn("failed to revoke replaced session", "error", err)
 		}
 	}
 	return info, nil
@@ -293,8 +297,8 @@ func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int6
 			return min(ends, s.ExpiresAt), nil
 		}
 	}
-	return 0, fault.Wrap(fault.Forbidden, "engine.passkey", "you sign in at your identity provider: begin there. Where your role needs a passkey, you are "+
-		"asked for it afterwards", causeNoPassword)
+	return 0, fault.Wrap(fault.Forbidden, "engine.passkey", "log in through your identity provider first; if your "+
+		"role requires a passkey, you will be asked for it afterward", causeNoPassword)
 }
 
 // checkPasskey verifies a proof and returns its passkey and signature counter. Every verification failure returns the

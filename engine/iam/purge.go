@@ -28,7 +28,7 @@ func (p *Manager) PurgeTenants(ctx context.Context) error {
 		switch fault.Of(err) {
 		case fault.Unknown, fault.Conflict, fault.NotFound: // deleted, or superseded by a concurrent write
 		default:
-			errs = append(errs, fmt.Errorf("delete the tenant %s: %w", t.ID, err))
+			errs = append(errs, fmt.Errorf("delete tenant %s: %w", t.ID, err))
 		}
 	}
 	return errors.Join(errs...)

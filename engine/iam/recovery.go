@@ -42,10 +42,11 @@ func (p *Manager) RecoverAccess(
 		case t == nil:
 			return nil, errNoTenant
 		case t.Status != directory.Enabled:
-			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant is disabled, so none of its users can sign in: choose another one, "+
-				"whose new operator can enable it")
+			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant is disabled, so its users cannot "+
+				"log in; recover an operator in another tenant and use that account to enable it")
 		case t.FirstUserID(view.Tenant(t.ID).Users()) == "":
-			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant has had no user yet: an operator invites its first owner")
+			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant has never had a user; an "+
+				"operator must invite its first owner")
 		}
 		i.Tenant = t.ID
 		list := []command.Command{command.CreateInvitation{Invitation: *i}}
@@ -53,8 +54,10 @@ func (p *Manager) RecoverAccess(
 			return list, nil
 		}
 		if old := membersBeforeVersion3(view); len(old) > 0 {
-			return nil, fault.New(fault.Conflict, "engine.recovery", "these nodes have not run a program yet that tells of a recovery: "+
-				strings.Join(old, ", ")+"; install this one there, start it once with 'cryptoserved serve', and try again")
+			return nil, fault.New(fault.Conflict, "engine.recovery", "these nodes have not yet run a release that "+
+				"supports access recovery: "+
+				strings.Join(old, ", ")+"; install this release on them, start it once with 'cryptoserved serve', "+
+				"and retry")
 		}
 		return append(list, command.FinaliseVersion{Version: 3}), nil // must follow the invitation, which supplies its timestamp
 	})

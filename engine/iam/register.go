@@ -62,7 +62,8 @@ func (p *Manager) RegisterApplication(ctx context.Context, c *usecase.Call, spec
 // checkRegistration fills in defaults and validates the request.
 func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) error {
 	if retry, ok := p.registrations.Allow(user.ID, registrationRate, 1, p.now()); !ok {
-		denial := fault.New(fault.RateLimited, "engine.register", "a user registers at most 10 applications a minute")
+		denial := fault.New(fault.RateLimited, "engine.register", "registration is limited to 10 requests per "+
+			"minute per user; retry later")
 		denial.RetryAfter = retry
 		return denial
 	}
@@ -78,13 +79,13 @@ func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) er
 	}
 	for _, name := range spec.Contexts {
 		if !directory.ValidContextName(name) {
-			return fault.BadField("contexts", "hold what is not the name of a context")
+			return fault.BadField("contexts", "must contain only valid context names")
 		}
 	}
 	slices.Sort(spec.Contexts)
 	spec.Contexts = slices.Compact(spec.Contexts)
 	if spec.Name == "" {
-		return fault.BadField("app_name", "is empty")
+		return fault.BadField("app_name", "must not be empty")
 	}
 	for _, t := range []struct {
 		field, text string
@@ -112,7 +113,7 @@ func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *dire
 func existingRegistration(r *audit.Record, app *directory.Application, spec *RegisterSpec) (Registration, error) {
 	r.Resource = app.ID
 	if app.Status != directory.Enabled {
-		return Registration{}, fault.New(fault.Conflict, "engine.register", "the application exists and is disabled: enable it first")
+		return Registration{}, fault.New(fault.Conflict, "engine.register", "the application exists but is disabled; enable it first")
 	}
 	out := Registration{Application: app}
 	for _, name := range spec.Contexts {

@@ -50,7 +50,7 @@ func SessionID(hash [32]byte) string { return hex.EncodeToString(hash[:8]) }
 // signInDenied returns the error for a failed login. The caller always sees the same message; only the audit record has
 // the cause.
 func signInDenied(cause fault.Cause) error {
-	return fault.Wrap(fault.Unauthenticated, "engine.sign-in", "the sign-in failed", cause)
+	return fault.Wrap(fault.Unauthenticated, "engine.sign-in", "login failed", cause)
 }
 
 // startSession creates a session for a user who has just authenticated. It rechecks the user before returning, because
@@ -85,7 +85,7 @@ func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *d
 		return info, nil
 	}
 	if err := p.base.Commit(ctx, c, command.EndSession{Hash: hash}); err != nil {
-		p.log.Warn("an unused session could not be ended", "error", err)
+		p.log.Warn("failed to revoke unused session", "error", err)
 	}
 	return SessionInfo{}, signInDenied(causeChanged)
 }
@@ -174,7 +174,7 @@ func (p *Manager) EndSession(ctx context.Context, c *usecase.Call, id string) er
 		list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 		i := slices.IndexFunc(list, func(s *directory.Session) bool { return SessionID(s.Hash) == id })
 		if i < 0 {
-			return nil, fault.New(fault.NotFound, "engine.session", "there is no such session")
+			return nil, fault.New(fault.NotFound, "engine.session", "session not found")
 		}
 		return command.EndSession{Hash: list[i].Hash}, nil
 	})
@@ -214,7 +214,7 @@ func (p *Manager) touch(s *directory.Session) {
 		ctx, cancel := context.WithTimeout(context.Background(), touchTimeout)
 		defer cancel()
 		if _, err := p.store.Propose(ctx, command.TouchSession{Hash: hash, At: now.UnixMilli()}); err != nil {
-			p.log.Debug("the use of a session could not be written down", "error", err)
+			p.log.Debug("failed to record session activity", "error", err)
 		}
 	})
 }

@@ -58,7 +58,8 @@ func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settin
 		return err
 	}
 	if p.sessionPasskey(c.Subject.Session) == "" {
-		return fault.New(fault.Conflict, "engine.settings", "sign in with a passkey before you require one: that shows that they work here")
+		return fault.New(fault.Conflict, "engine.settings", "log in with a passkey before requiring passkeys, to "+
+			"confirm that they work on this appliance")
 	}
 	return nil
 }
@@ -70,7 +71,8 @@ func checkRates(s *directory.Settings) error {
 		rate  directory.Rate
 	}{{"address_rate", s.AddressRate}, {"subject_rate", s.SubjectRate}, {"context_rate", s.ContextRate}} {
 		if r.rate.PerSecond == 0 && r.rate.Burst > 0 {
-			return fault.BadField(r.field+".per_second", "must be 1 or more where there is a burst; without a limit both are 0")
+			return fault.BadField(r.field+".per_second", "must be at least 1 if burst is set; set both to 0 to "+
+				"disable the limit")
 		}
 	}
 	return nil
@@ -84,8 +86,9 @@ func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error 
 		maxValue = max(maxValue, int(rule.Approvers))
 	}
 	if s.Approvers(directory.ActionChangeSettings) < maxValue {
-		return fault.New(fault.Conflict, "engine.settings", "the act "+string(directory.ActionChangeSettings)+
-			" must need as many approvers as any other: else one user takes the rules away and acts")
+		return fault.New(fault.Conflict, "engine.settings", "the operation "+string(directory.ActionChangeSettings)+
+			" must require at least as many approvers as any other, or the approval rules could be bypassed by "+
+			"changing them")
 	}
 	deciders := 0
 	for _, u := range tenant.Users() {
@@ -95,8 +98,9 @@ func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error 
 	}
 	for _, rule := range s.Approvals {
 		if int(rule.Approvers) >= deciders {
-			return fault.New(fault.Conflict, "engine.settings", "the act "+string(rule.Act)+
-				" would need more approvers than the tenant has besides the one who wants it: add users who may approve first")
+			return fault.New(fault.Conflict, "engine.settings", "the operation "+string(rule.Act)+
+				" would require more approvers than the tenant has, excluding the requester; add users who may "+
+				"approve first")
 		}
 	}
 	return nil

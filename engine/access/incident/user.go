@@ -19,49 +19,53 @@ type UserOptions struct {
 func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c UserOptions, now int64) *Plan {
 	p := &Plan{Incident: "person", ID: u.ID, Name: u.Name}
 	if c.Offboard {
-		p.Revoked = textItem("the user is disabled: they cannot sign in", "")
+		p.Revoked = textItem("the user's access (the account is disabled)", "")
 	}
 	p.Revoked = slices.Concat(p.Revoked, credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now))
 
 	createdByUser := func(a *directory.Application) bool { return a.CreatedBy == u.ID }
 	created := namesWhere(tenant.Applications(), createdByUser, applicationLabel)
 	if c.Revoke {
-		p.Revoked = append(p.Revoked, listItem("all tokens of the applications that they created", slices.Clone(created), "")...)
-		p.FollowUps = append(p.FollowUps, listItem("give the programs new tokens: without them they stop working", slices.Clone(created),
+		p.Revoked = append(p.Revoked, listItem("all tokens of applications that the user created", slices.Clone(created), "")...)
+		p.FollowUps = append(p.FollowUps, listItem("issue new tokens so that these applications can resume", slices.Clone(created),
 			"cryptoserve app rotate APP-ID")...)
 	} else {
-		p.Unchanged = append(p.Unchanged, listItem("tokens of the applications that they created, which they may know", slices.Clone(created), "")...)
-		p.FollowUps = append(p.FollowUps, listItem("replace the tokens of these applications, or revoke them", slices.Clone(created),
+		p.Unchanged = append(p.Unchanged, listItem("tokens of applications that the user created, which the user "+
+			"may still hold", slices.Clone(created), "")...)
+		p.FollowUps = append(p.FollowUps, listItem("rotate or revoke the tokens of these applications", slices.Clone(created),
 			"cryptoserve app rotate APP-ID")...)
 	}
 	own := func(a *directory.Application) bool { return createdByUser(a) && len(a.SealedKey) == 0 }
-	p.FollowUps = append(p.FollowUps, listItem("these applications keep their own key: if this user has it, register a new one",
+	p.FollowUps = append(p.FollowUps, listItem("register new keys for these applications if the user had access "+
+		"to their self-managed keys",
 		namesWhere(tenant.Applications(), own, applicationLabel), "cryptoserve app rotate APP-ID --public-key FILE")...)
 	switch {
 	case len(created) == 0:
 	case c.NewOwner != nil:
-		p.Revoked = append(p.Revoked, textItem("their rights over these applications, which "+c.NewOwner.Name+" takes over", "")...)
+		p.Revoked = append(p.Revoked, textItem("the user's ownership of these applications, which "+c.NewOwner.Name+" takes over", "")...)
 	case c.Offboard:
-		p.FollowUps = append(p.FollowUps, textItem("hand these applications over to another user", "cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
+		p.FollowUps = append(p.FollowUps, textItem("transfer these applications to another user", "cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
 	}
 
 	if !c.Offboard {
-		p.Unchanged = append(p.Unchanged, textItem("the user, with their roles", "")...)
+		p.Unchanged = append(p.Unchanged, textItem("the user's account and roles", "")...)
 	}
 	switch {
 	case c.Offboard && u.Issuer != "":
-		p.FollowUps = append(p.FollowUps, textItem("keep the user disabled: if you delete them here and not at "+u.Issuer+", they can sign in again as a new user", "")...)
+		p.FollowUps = append(p.FollowUps, textItem("keep the user disabled; if you delete the user here but not at "+u.Issuer+", they can log in again as a new user", "")...)
 	case u.Issuer != "":
-		p.Unchanged = append(p.Unchanged, textItem("their account at "+u.Issuer+", which may still accept the lost device", "")...)
-		p.FollowUps = append(p.FollowUps, textItem("end their sessions at the identity provider too; until then, disable the user",
+		p.Unchanged = append(p.Unchanged, textItem("the user's account at "+u.Issuer+", which may still accept the lost device", "")...)
+		p.FollowUps = append(p.FollowUps, textItem("revoke the user's sessions at the identity provider too; "+
+			"until then, disable the user",
 			"cryptoserve user disable "+u.ID)...)
 	case !c.Offboard:
-		p.FollowUps = append(p.FollowUps, textItem("give the user a new password", "cryptoserve user reset-password "+u.ID)...)
+		p.FollowUps = append(p.FollowUps, textItem("set a new password for the user", "cryptoserve user reset-password "+u.ID)...)
 	}
 	over := func(o *directory.User) bool {
 		return o.ID != u.ID && o.Status == directory.Enabled && o.ControlledBy(u.ID)
 	}
-	p.FollowUps = append(p.FollowUps, listItem("this user created, invited or enabled these users, or chose their roles or password: disable any that nobody knows",
+	p.FollowUps = append(p.FollowUps, listItem("disable any of these users that you do not recognize; this user "+
+		"created, invited or enabled them, or set their roles or password",
 		namesWhere(tenant.Users(), over, func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }),
 		"cryptoserve incident person USER --left")...)
 	if u.Administers() {
@@ -74,7 +78,7 @@ func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c
 // approvedNodeItems lists the recently joined nodes that u approved.
 func approvedNodeItems(cluster Cluster, u *directory.User) []Item {
 	recent := func(j *directory.Join) bool { return j.State == directory.JoinDone && j.DecidedBy == u.ID }
-	return listItem("this user approved these nodes, which joined in the last day: check that they are yours", namesWhere(cluster.Joins(), recent,
+	return listItem("verify that these nodes are yours; this user approved them, and they joined in the last 24 hours", namesWhere(cluster.Joins(), recent,
 		func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" }), "cryptoserve incident node NODE-ID")
 }
 
@@ -82,12 +86,12 @@ func approvedNodeItems(cluster Cluster, u *directory.User) []Item {
 func credentialItems(tenant Tenant, u *directory.User, now int64) []Item {
 	var list []Item
 	if u.Password != "" {
-		list = textItem("their password", "")
+		list = textItem("the user's password", "")
 	}
 	sessions := namesWhere(tenant.Sessions(u.ID), func(s *directory.Session) bool { return s.ExpiresAt > now },
 		func(s *directory.Session) string { return hex.EncodeToString(s.Hash[:8]) + " from " + s.Source })
 	passkeys := namesWhere(pointers(u.Passkeys), func(*directory.Passkey) bool { return true }, func(k *directory.Passkey) string { return k.Name })
-	return slices.Concat(list, listItem("passkeys", passkeys, ""), listItem("sessions", sessions, ""), textItem("sign-ins of programs that they approved and that have no session yet", ""))
+	return slices.Concat(list, listItem("passkeys", passkeys, ""), listItem("sessions", sessions, ""), textItem("device logins that the user approved and that are not yet complete", ""))
 }
 
 // pendingItems lists a user's pending invitations, approvals and join codes, which could grant access later.
@@ -111,11 +115,11 @@ func pendingItems(cluster Cluster, tenants []Tenant, u *directory.User, now int6
 		return j.State == directory.JoinApproved && j.DecidedBy == u.ID && j.ExpiresAt > now
 	}, func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" })
 	return slices.Concat(
-		listItem("their invitations that nobody has accepted yet", invitations, ""),
-		listItem("their requests for approval", asked, ""),
-		listItem("their approvals of acts that still wait for others", given, ""),
-		listItem("codes with which a node can ask to join", codes, ""),
-		listItem("their approvals of nodes that have not joined yet", joins, ""),
+		listItem("pending invitations that the user sent", invitations, ""),
+		listItem("the user's approval requests", asked, ""),
+		listItem("the user's approvals of requests that are still pending", given, ""),
+		listItem("join codes that the user created", codes, ""),
+		listItem("the user's approvals of nodes that have not joined yet", joins, ""),
 	)
 }
 
@@ -126,8 +130,8 @@ func adminFollowUps(tenant Tenant) []Item {
 	due := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
 	imported := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
 	return slices.Concat(
-		listItem("these keys wait for their destruction: if this user requested it, cancel it", due, "cryptoserve key cancel-destroy VERSION"),
-		listItem("these keys were imported: if this user imported them, rotate them", imported, "cryptoserve key rotate KEY"),
-		textItem("check the audit log for their recent changes: users, roles, grants, policies", ""),
+		listItem("cancel the scheduled destruction of these key versions if this user requested it", due, "cryptoserve key cancel-destroy VERSION"),
+		listItem("rotate these imported keys if this user imported them", imported, "cryptoserve key rotate KEY"),
+		textItem("review the audit log for the user's recent changes to users, roles, grants and policies", ""),
 	)
 }

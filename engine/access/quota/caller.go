@@ -25,8 +25,8 @@ const (
 )
 
 // levelNames describes each account level in quota errors.
-var levelNames = [levels]string{network: "this network address", subject: "this subject",
-	creator: "the user who made this application", tenant: "this tenant"}
+var levelNames = [levels]string{network: "this network address", subject: "this caller",
+	creator: "the creator of this application", tenant: "this tenant"}
 
 // accounts returns a caller's accounts, narrowest first. A user counts as their own creator.
 func (c *Caller) accounts() (list [levels - 1]account, n int) {

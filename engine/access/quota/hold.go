@@ -64,7 +64,7 @@ func (h *Hold) Transferred(n int) {
 
 var errEvicted = &fault.Error{
 	Kind: fault.Unavailable, Op: "quota.hold", RetryAfter: time.Second,
-	Detail: "the call stood still while others needed its place; try again, and send and read without pauses",
+	Detail: "request stalled and was evicted under load; retry without pausing the transfer",
 }
 
 // Resize changes the hold's amount to n. It fails like Pool.Acquire, leaving the amount unchanged.

@@ -242,11 +242,12 @@ func (p *Pool) limitError(full *balance) error {
 	}
 	e := &fault.Error{Kind: fault.Unavailable, Op: "quota." + p.Name, RetryAfter: time.Second}
 	if full == nil {
-		e.Detail = fmt.Sprintf("all %d %s of this node are in use; try again in a moment, or on another node", p.Capacity, what)
+		e.Detail = fmt.Sprintf("all %d %s on this node are in use; retry shortly, or use another node", p.Capacity, what)
 		return e
 	}
 	e.Kind = fault.RateLimited
-	e.Detail = fmt.Sprintf("%s holds %d of this node's %d %s, which is its share; try again when some of its own calls have ended",
+	e.Detail = fmt.Sprintf("quota exceeded: %s is using %d of this node's %d %s; retry when some of its requests "+
+		"have finished",
 		levelNames[full.level], full.held, p.Capacity, what)
 	return e
 }

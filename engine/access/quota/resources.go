@@ -13,7 +13,7 @@ func Connections() Resource { return Resource{Name: "connections", Capacity: 409
 // RequestMemory limits the memory held by requests: RequestBytes each, plus the body received so far and the response
 // not yet read by the client.
 func RequestMemory() Resource {
-	return Resource{Name: "memory for requests", Unit: "bytes", Capacity: 192 << 20, Reserved: 16 << 20, Shares: fairShares}
+	return Resource{Name: "request memory", Unit: "bytes", Capacity: 192 << 20, Reserved: 16 << 20, Shares: fairShares}
 }
 
 // Rejections limits the error responses being written to callers that were denied request memory.
@@ -27,25 +27,27 @@ func Streams() Resource { return Resource{Name: "streams", Capacity: 256, Shares
 
 // PasswordWork limits queued and running password hashing operations for applications.
 func PasswordWork() Resource {
-	return Resource{Name: "places in the queue of password computations", Capacity: 1024, Shares: fairShares}
+	return Resource{Name: "password hashing queue slots", Capacity: 1024, Shares: fairShares}
 }
 
 // SignIns limits queued and running password checks for user logins.
-func SignIns() Resource { return Resource{Name: "sign-ins at once", Capacity: 256, Shares: fairShares} }
+func SignIns() Resource {
+	return Resource{Name: "login queue slots", Capacity: 256, Shares: fairShares}
+}
 
 // HSMWork limits queued and running HSM calls on behalf of clients.
 func HSMWork() Resource {
-	return Resource{Name: "places in the queue for the token", Capacity: 1024, Shares: fairShares}
+	return Resource{Name: "HSM queue slots", Capacity: 1024, Shares: fairShares}
 }
 
 // SlowWork limits queued and running CPU-intensive signatures.
 func SlowWork() Resource {
-	return Resource{Name: "places in the queue of slow signatures", Capacity: 256, Shares: fairShares}
+	return Resource{Name: "slow signature queue slots", Capacity: 256, Shares: fairShares}
 }
 
 // Spool limits the disk space that buffers stream input while the client is not yet reading the response.
 func Spool() Resource {
-	return Resource{Name: "disk for streams", Unit: "bytes", Capacity: 16 << 30, Shares: fairShares, Unbounded: true}
+	return Resource{Name: "stream spool space", Unit: "bytes", Capacity: 16 << 30, Shares: fairShares, Unbounded: true}
 }
 
 // WithCapacity returns r with a new capacity and a proportionally scaled reserve.

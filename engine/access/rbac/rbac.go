@@ -97,15 +97,15 @@ func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed
 	var violation string
 	switch {
 	case row.SecurityBits < c.MinimumBits:
-		violation = "has less strength than the context's policy asks for"
+		violation = "is weaker than the context's policy requires"
 	case c.QuantumSafe && !row.QuantumSafe:
-		violation = "is not quantum-safe, as the context's policy asks"
+		violation = "is not quantum-safe, which the context's policy requires"
 	case len(c.Ciphers) != 0 && !slices.Contains(c.Ciphers, row.Cipher()):
-		violation = "is not made of a cipher that the context's policy lists"
+		violation = "uses a cipher that the context's policy does not allow"
 	case len(c.Modes) != 0 && !slices.Contains(c.Modes, row.Mode()):
-		violation = "is not in a mode that the context's policy lists"
+		violation = "uses a mode that the context's policy does not allow"
 	case row.Name != c.Algorithm && !policyListsAlgorithm(c, row.Name):
-		violation = "is not one that the context's policy lists"
+		violation = "is not listed in the context's policy"
 	default:
 		return "", true
 	}

@@ -37,7 +37,7 @@ func compileErrorAt(at common.Location, detail string) *fault.Error {
 func compileErrorFrom(issues *cel.Issues, parsed *ast.AST) *fault.Error {
 	found := issues.Errors()
 	if len(found) == 0 {
-		return compileError("the rule cannot be read")
+		return compileError("the rule cannot be parsed")
 	}
 	first := slices.MinFunc(found, func(a, b *cel.Error) int {
 		if a.Location.Line() != b.Location.Line() {
@@ -52,12 +52,12 @@ func compileErrorFrom(issues *cel.Issues, parsed *ast.AST) *fault.Error {
 func reword(e *cel.Error, parsed *ast.AST) string {
 	if name, ok := quotedAfter(e.Message, "undeclared reference to '"); ok {
 		if field := selectedField(e.ExprID, parsed); field != "" && len(fields(name)) > 0 {
-			return fmt.Sprintf("%s has no field %s: it has %s", name, sanitize(field), strings.Join(fields(name), ", "))
+			return fmt.Sprintf("%s has no field %s; available fields: %s", name, sanitize(field), strings.Join(fields(name), ", "))
 		}
 		if all := fields(name); len(all) > 0 {
-			return fmt.Sprintf("%s is not a value: name one of its fields %s", name, strings.Join(all, ", "))
+			return fmt.Sprintf("%s is not a value; use one of its fields: %s", name, strings.Join(all, ", "))
 		}
-		return fmt.Sprintf("rules have no variable, function or macro %s", sanitize(name))
+		return fmt.Sprintf("unknown variable, function or macro %s", sanitize(name))
 	}
 	if name, ok := quotedAfter(e.Message, "found no matching overload for '"); ok {
 		if name == operators.Conditional {
@@ -66,7 +66,7 @@ func reword(e *cel.Error, parsed *ast.AST) string {
 			name = symbol
 		}
 		_, operands, _ := strings.Cut(e.Message, "' applied to '")
-		return fmt.Sprintf("%s does not take %s", sanitize(name), sanitize(strings.TrimSuffix(operands, "'")))
+		return fmt.Sprintf("%s cannot be applied to %s", sanitize(name), sanitize(strings.TrimSuffix(operands, "'")))
 	}
 	return sanitize(e.Message)
 }
@@ -117,11 +117,11 @@ func checkShape(parsed *ast.AST) error {
 		detail := ""
 		switch e.Kind() {
 		case ast.StructKind:
-			detail = "rules make no messages"
+			detail = "message literals are not supported"
 		case ast.MapKind:
 			for _, entry := range e.AsMap().Entries() {
 				if entry.AsMapEntry().Key().Kind() != ast.LiteralKind {
-					detail = "the keys of a map must be constants"
+					detail = "map keys must be constants"
 				}
 			}
 		case ast.ComprehensionKind:
@@ -142,9 +142,9 @@ func checkLoop(loop ast.ComprehensionExpr, count int) string {
 	name := loop.IterVar()
 	switch {
 	case count > maxLoops:
-		return fmt.Sprintf("more than %d loops", maxLoops)
+		return fmt.Sprintf("the rule has more than %d loops", maxLoops)
 	case variableByName[name] != nil || len(fields(name)) > 0:
-		return name + " is a variable of all rules and cannot be one of a loop"
+		return name + " is a predefined variable and cannot be used as a loop variable"
 	default:
 		return ""
 	}
@@ -161,17 +161,18 @@ func checkPattern(call ast.CallExpr) string {
 	}
 	text, ok := pattern.AsLiteral().(types.String)
 	if !ok {
-		return "a pattern must be a text"
+		return "a pattern must be a string"
 	}
 	if len(text) > maxPatternText {
-		return fmt.Sprintf("a pattern has at most %d bytes", maxPatternText)
+		return fmt.Sprintf("a pattern must be at most %d bytes", maxPatternText)
 	}
 	n, err := instructions(string(text))
 	if err != nil {
-		return "the pattern is not a regular expression: " + sanitize(err.Error())
+		return "invalid regular expression: " + sanitize(err.Error())
 	}
 	if n > maxPattern {
-		return fmt.Sprintf("the pattern has %d instructions, %d at most: each repetition counts", n, maxPattern)
+		return fmt.Sprintf("the pattern compiles to %d instructions, but the limit is %d; reduce its repetition "+
+			"counts", n, maxPattern)
 	}
 	return ""
 }
@@ -199,7 +200,7 @@ func checkTypes(checked *ast.AST) error {
 		if err == nil && !isAllowedType(checked.GetType(e.ID())) {
 			name := sanitize(cel.FormatCELType(checked.GetType(e.ID())))
 			err = compileErrorAt(checked.SourceInfo().GetStartLocation(e.ID()),
-				"the type "+name+" is not one of rules: plain values, and lists and maps of them")
+				"type "+name+" is not supported; use scalars, or lists and maps of scalars")
 		}
 	}))
 	return err

@@ -21,56 +21,58 @@ type Default struct {
 func Defaults() []Default {
 	return []Default{
 		{
-			Name:        "minimum-encryption-strength",
-			Description: "Data of critical or high sensitivity is encrypted with keys of 256 bits, other data with at least 128.",
-			Message:     "the key has fewer bits than the context's sensitivity asks for",
+			Name: "minimum-encryption-strength",
+			Description: "Requires 256-bit keys for data of critical or high sensitivity, and at least 128-bit " +
+				"keys otherwise.",
+			Message:     "the key is too short for the context's sensitivity",
 			Enforcement: Enforce,
 			Expression: "operation_class != 'protect' || algorithm.cipher == '' || " +
 				"algorithm.key_bits >= (context.sensitivity in ['critical', 'high'] ? 256 : 128)",
 		},
 		{
 			Name:        "no-legacy-algorithms",
-			Description: "Nothing new is protected with less than 128 bits of security, or in CBC or XTS mode.",
-			Message:     "the algorithm is a legacy one",
+			Description: "Forbids protecting new data with less than 128-bit security, or in CBC or XTS mode.",
+			Message:     "legacy algorithms are not allowed",
 			Enforcement: Enforce,
 			Expression: "operation_class != 'protect' || " +
 				"(algorithm.security_bits >= 128 && !(algorithm.mode in ['cbc', 'xts']))",
 		},
 		{
 			Name:        "pii-requires-context",
-			Description: "Personal data is protected in a context of its own, not in a general one.",
-			Message:     "personal data needs a context of its own",
+			Description: "Requires a dedicated context for personal data.",
+			Message:     "personal data requires a dedicated context",
 			Enforcement: Enforce,
 			Expression:  "operation_class != 'protect' || !context.pii || !(context.name in ['', 'default', 'general'])",
 		},
 		{
-			Name:        "quantum-readiness-warning",
-			Description: "Data that has to be protected for more than ten years is protected against quantum computers.",
-			Message:     "the data outlives the algorithm's resistance to quantum computers",
+			Name: "quantum-readiness-warning",
+			Description: "Warns if data that must stay protected for more than ten years uses an algorithm that " +
+				"is not quantum-resistant.",
+			Message:     "long-lived data should use a quantum-resistant algorithm",
 			Enforcement: Warn,
 			Expression: "operation_class != 'protect' || context.protection_lifetime_years <= 10.0 || " +
 				"algorithm.quantum_resistant",
 		},
 		{
 			Name:        "high-frequency-hardware-acceleration",
-			Description: "Contexts that are used often encrypt with what processors accelerate.",
-			Message:     "the context is used often and its cipher is not accelerated",
+			Description: "Records when a high-frequency context uses a cipher without hardware acceleration.",
+			Message:     "high-frequency contexts should use a hardware-accelerated cipher",
 			Enforcement: None,
 			Expression: "operation_class != 'protect' || context.frequency != 'high' || algorithm.cipher == '' || " +
 				"algorithm.hardware_acceleration",
 		},
 		{
 			Name:        "hipaa-compliance",
-			Description: "Health data is encrypted with keys of 256 bits and audited in detail.",
-			Message:     "health data needs a key of 256 bits and a detailed audit",
+			Description: "Requires 256-bit keys and detailed auditing for health data.",
+			Message:     "health data requires a 256-bit key and detailed auditing",
 			Enforcement: Enforce,
 			Expression: "operation_class != 'protect' || !(context.phi || 'HIPAA' in context.frameworks) || " +
 				"((algorithm.cipher == '' || algorithm.key_bits >= 256) && context.audit_level in ['full', 'detailed'])",
 		},
 		{
 			Name:        "pci-dss-compliance",
-			Description: "Card data is protected with strong cryptography, 128 bits of security or more, and audited in detail.",
-			Message:     "card data needs 128 bits of security and a detailed audit",
+			Description: "Requires at least 128-bit security and detailed auditing for cardholder data.",
+			Message:     "cardholder data requires 128-bit security and detailed auditing",
 			Enforcement: Enforce,
 			Expression: "operation_class != 'protect' || !(context.pci || 'PCI-DSS' in context.frameworks) || " +
 				"(algorithm.security_bits >= 128 && context.audit_level in ['full', 'detailed'])",

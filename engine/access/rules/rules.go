@@ -50,7 +50,7 @@ func newRule(e *cel.Env, checked *cel.Ast) (*Rule, error) {
 	p, err := newProgram(e, checked)
 	if err != nil {
 		// Constant folding failed, so every evaluation would fail too.
-		return nil, fault.Wrap(fault.Malformed, "rules.compile", "a constant of the rule cannot be computed", err)
+		return nil, fault.Wrap(fault.Malformed, "rules.compile", "a constant expression in the rule cannot be evaluated", err)
 	}
 	return &Rule{program: p, dynamic: isDynamic(checked.NativeRep())}, nil
 }
@@ -61,9 +61,9 @@ func check(text string) (*cel.Env, *cel.Ast, error) {
 	case strings.TrimSpace(text) == "":
 		return nil, nil, compileError("the rule is empty")
 	case len(text) > MaxBytes:
-		return nil, nil, compileError(fmt.Sprintf("a rule has at most %d bytes", MaxBytes))
+		return nil, nil, compileError(fmt.Sprintf("the rule must be at most %d bytes", MaxBytes))
 	case !utf8.ValidString(text):
-		return nil, nil, compileError("a rule is text in UTF-8")
+		return nil, nil, compileError("the rule must be valid UTF-8")
 	}
 	e, err := celEnv()
 	if err != nil {
@@ -84,7 +84,7 @@ func check(text string) (*cel.Env, *cel.Ast, error) {
 		return nil, nil, err
 	}
 	if t := checked.OutputType(); t.Kind() != types.BoolKind {
-		return nil, nil, compileError("a rule must be true or false, and this one is of type " + sanitize(cel.FormatCELType(t)))
+		return nil, nil, compileError("the rule must evaluate to a bool, not " + sanitize(cel.FormatCELType(t)))
 	}
 	cost, err := e.EstimateCost(checked, estimator{})
 	if err != nil {
@@ -92,7 +92,7 @@ func check(text string) (*cel.Env, *cel.Ast, error) {
 	}
 	if cost.Max > CostLimit {
 		return nil, nil, compileError(fmt.Sprintf(
-			"the rule may cost more than %d units: shorten its loops and the texts it puts together", CostLimit))
+			"the rule's estimated cost exceeds %d units; simplify its loops and string concatenations", CostLimit))
 	}
 	return e, checked, nil
 }
@@ -111,11 +111,11 @@ func (r *Rule) Eval(in *Input) (bool, error) {
 
 func evalResult(out ref.Val, err error) (bool, error) {
 	if err != nil {
-		return false, fault.Wrap(fault.Forbidden, "rules.eval", "the rule has no answer: "+failureDetail(err), err)
+		return false, fault.Wrap(fault.Forbidden, "rules.eval", "rule evaluation failed: "+failureDetail(err), err)
 	}
 	pass, ok := out.(types.Bool)
 	if !ok {
-		return false, fault.New(fault.Internal, "rules.eval", "the rule has no answer")
+		return false, fault.New(fault.Internal, "rules.eval", "the rule did not evaluate to a bool")
 	}
 	return bool(pass), nil
 }
@@ -124,24 +124,24 @@ func evalResult(out ref.Val, err error) (bool, error) {
 var evalFailures = []struct{ part, detail string }{
 	{"division by zero", "division by zero"},
 	{"modulus by zero", "division by zero"},
-	{"overflow", "a number out of range"},
-	{"range error", "a number out of range"},
-	{"no such key", "a map has no such key"},
-	{"index", "a list has no such index"},
-	{"conversion", "a text cannot be converted"},
-	{"parsing", "a text cannot be converted"},
-	{"invalid", "a text cannot be converted"},
+	{"overflow", "number out of range"},
+	{"range error", "number out of range"},
+	{"no such key", "map key not found"},
+	{"index", "list index out of range"},
+	{"conversion", "invalid string conversion"},
+	{"parsing", "invalid string conversion"},
+	{"invalid", "invalid string conversion"},
 }
 
 func failureDetail(err error) string {
 	var cancelled interpreter.EvalCancelledError
 	if errors.As(err, &cancelled) && cancelled.Cause == interpreter.CostLimitExceeded {
-		return "it costs too much"
+		return "cost limit exceeded"
 	}
 	for _, f := range evalFailures {
 		if strings.Contains(err.Error(), f.part) {
 			return f.detail
 		}
 	}
-	return "it failed"
+	return "unexpected error"
 }
