@@ -64,7 +64,7 @@ func (e *Engine) authorizePlan(
 		return nil, err
 	}
 	if user == nil || !rbac.UserMay(user.Roles, act.Action) {
-		return nil, usecase.ErrForbidden
+		return nil, usecase.PermissionDenied(c.Subject, act.Action, "")
 	}
 	if rbac.OnlyOwnApplications(user.Roles, act.Action) {
 		id, _, _ := strings.Cut(target, "/") // the target may be APPLICATION/CONTEXT

@@ -103,6 +103,9 @@ func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, e
 	if !directory.ValidContextName(name) {
 		return nil, errContextName
 	}
+	if s.Kind != rbac.KindApplication {
+		return nil, deniedInContext(s, action, name)
+	}
 	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
 	app, err := usecase.CurrentApplication(view, tenant, s)
@@ -111,7 +114,7 @@ func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, e
 	}
 	context := tenant.Context(name)
 	if context == nil || !rbac.ApplicationMay(s, app, action, name) {
-		return nil, usecase.ErrForbiddenInContext
+		return nil, deniedInContext(s, action, name)
 	}
 	if context.Status != directory.Enabled {
 		return nil, fault.New(fault.Forbidden, "engine.authorize", "the context is disabled; ask an administrator to enable it")
@@ -167,6 +170,9 @@ func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string
 	if !keys.ValidName(name) {
 		return nil, errKeyName
 	}
+	if s.Kind != rbac.KindApplication {
+		return nil, deniedWithKey(s, action, name)
+	}
 	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
 	app, err := usecase.CurrentApplication(view, tenant, s)
@@ -175,7 +181,7 @@ func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string
 	}
 	object := tenant.Object(name)
 	if object == nil || !rbac.ApplicationMay(s, app, action, object.Context) {
-		return nil, usecase.ErrForbiddenInContext
+		return nil, deniedWithKey(s, action, name)
 	}
 	context := tenant.Context(object.Context)
 	switch {
@@ -197,4 +203,14 @@ func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string
 	}
 	e.attachPolicies(p, app, action, epoch)
 	return p, nil
+}
+
+// deniedInContext returns the error both for a context that the subject may not use and for one that does not exist.
+func deniedInContext(s *rbac.Subject, action rbac.Action, name string) error {
+	return usecase.PermissionDenied(s, action, `in context "`+name+`"`)
+}
+
+// deniedWithKey is like deniedInContext for a named key. It omits the key's context, which the request did not name.
+func deniedWithKey(s *rbac.Subject, action rbac.Action, name string) error {
+	return usecase.PermissionDenied(s, action, `with key "`+name+`"`)
 }

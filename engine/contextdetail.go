@@ -89,7 +89,7 @@ func ContextAdvice(c *directory.Context) []string {
 	}
 	var list []string
 	if row.KeyBits < d.MinimumSecurityBits {
-		list = append(list, "the classification requires a larger key than "+string(row.Name)+" uses; the recommended algorithm is "+string(d.Algorithm)+"")
+		list = append(list, "the classification requires a larger key than "+string(row.Name)+" uses; the recommended algorithm is "+string(d.Algorithm))
 	}
 	if d.QuantumResistant && !row.QuantumSafe {
 		list = append(list, "the classification requires quantum resistance, which "+string(row.Name)+" does not provide")

@@ -71,7 +71,7 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 			!e.store.View().Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, "engine.context", "context names that start with a digit or "+
 				"contain uppercase letters, dots or underscores require cluster protocol version 3; upgrade all "+
-				"nodes and finalize version 3, or choose another name")
+				"nodes and run 'cryptoserve cluster finalise 3', or choose another name")
 		}
 		if err := e.applyContextSpec(record, &spec); err != nil {
 			return nil, err

@@ -136,7 +136,7 @@ func Wrap(kind Kind, op, detail string, err error) *Error {
 // BadField returns a Malformed error for one request field. detail states the problem or the requirement.
 func BadField(name, detail string) *Error {
 	return &Error{
-		Kind: Malformed, Op: "request", Detail: "a field of the request is not valid", Fields: []Field{{Name: name, Detail: detail}},
+		Kind: Malformed, Op: "request", Detail: "invalid request field", Fields: []Field{{Name: name, Detail: detail}},
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 func (p *Manager) StartSession(ctx context.Context, c *usecase.Call, session directory.Session) error {
 	return p.base.ChangeResource(ctx, c, rbac.IssueToken, session.User, func() (command.Command, error) {
 		if session.Tenant != c.Subject.Tenant {
-			return nil, usecase.ErrForbiddenInContext
+			return nil, usecase.ErrForbidden
 		}
 		return command.CreateSession{Session: session}, nil
 	})

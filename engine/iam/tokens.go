@@ -32,7 +32,7 @@ func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family dire
 	}
 	return p.base.ChangeAs(ctx, c, &r, action, func(user *directory.User) (command.Command, error) {
 		if family.Tenant != c.Subject.Tenant {
-			return nil, usecase.ErrForbiddenInContext
+			return nil, usecase.ErrForbidden
 		}
 		if _, err := p.applicationFor(c.Subject, user, action, family.Application); err != nil {
 			return nil, err

@@ -2,11 +2,13 @@ package usecase
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 )
 
 // SessionLifetime is the absolute lifetime of a session, and SessionIdle is its idle timeout.
@@ -17,10 +19,34 @@ const (
 
 // Authentication and authorization errors.
 var (
-	ErrNotAuthenticated   = fault.New(fault.Unauthenticated, "engine.authorize", "a valid token is required")
-	ErrForbiddenInContext = fault.New(fault.Forbidden, "engine.authorize", "the subject may not do this in this context")
-	ErrForbidden          = fault.New(fault.Forbidden, "engine.authorize", "the subject may not do this")
+	ErrNotAuthenticated = fault.New(fault.Unauthenticated, "engine.authorize",
+		"authentication required: the credential is missing, invalid, expired or revoked")
+	ErrForbidden = fault.New(fault.Forbidden, "engine.authorize", "permission denied")
 )
+
+// PermissionDenied returns the error for a subject that may not perform an action. scope is empty or a phrase such as
+// `in context "billing"`. It must come from the request alone, so that the error does not reveal whether the object
+// exists.
+func PermissionDenied(s *rbac.Subject, action rbac.Action, scope string) error {
+	caller, fix := s.Kind.String()+" "+s.ID, ""
+	switch usesKey := rbac.ClassOf(action) != keys.ClassUnknown; {
+	case s.Kind == rbac.KindAppliance:
+		caller = "the appliance"
+	case s.Kind == rbac.KindApplication && usesKey:
+		fix = "; check the name and the application's grants"
+	case s.Kind == rbac.KindApplication:
+		fix = "; log in as a user with a role that allows it"
+	case strings.HasPrefix(string(action), "crypto."):
+		fix = "; use an application's credentials"
+	default:
+		fix = "; ask for a role that allows it"
+	}
+	if scope != "" {
+		scope = " " + scope
+	}
+	return fault.New(fault.Forbidden, "engine.authorize",
+		"permission denied: "+caller+" may not perform "+string(action)+scope+fix)
+}
 
 // AuthorizeKeyless checks that a subject may perform an action that uses no stored key or record.
 func (b *Base) AuthorizeKeyless(ctx context.Context, c *Call, action rbac.Action) error {
@@ -45,7 +71,7 @@ func (b *Base) authorizeKeylessOnce(c *Call, action rbac.Action) error {
 		return err
 	}
 	if !rbac.ApplicationMay(s, app, action, "") {
-		return ErrForbiddenInContext
+		return PermissionDenied(s, action, "")
 	}
 	return nil
 }
@@ -54,7 +80,7 @@ func (b *Base) authorizeKeylessOnce(c *Call, action rbac.Action) error {
 // tenant, application or credential is no longer valid.
 func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*directory.Application, error) {
 	if s.Kind != rbac.KindApplication {
-		return nil, ErrForbiddenInContext
+		return nil, ErrForbidden
 	}
 	if t := tenant.Record(); t == nil || t.Status != directory.Enabled {
 		return nil, ErrNotAuthenticated
@@ -126,7 +152,7 @@ func (b *Base) authorizedUser(s *rbac.Subject, action rbac.Action) (*directory.U
 		}
 	case rbac.KindApplication, rbac.KindUnknown:
 	}
-	return nil, ErrForbidden
+	return nil, PermissionDenied(s, action, "")
 }
 
 // RecheckUser repeats AuthorizeUser after an operation that may have outlasted the lease.

@@ -86,7 +86,7 @@ func (b *Base) authorizeAnyContext(c *Call, action rbac.Action) error {
 		slices.ContainsFunc(app.Grants, func(g directory.Grant) bool { return rbac.ApplicationMay(s, app, action, g.Context) }) {
 		return nil
 	}
-	return ErrForbiddenInContext
+	return PermissionDenied(s, action, "in any context")
 }
 
 // ratesOf returns a tenant's current rate limits.

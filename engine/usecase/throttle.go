@@ -81,13 +81,13 @@ const causeLimited fault.Cause = "limited"
 func (b *Base) ReserveAttempt(g Attempter) error {
 	now := b.Now()
 	if retry, ok := b.throttles.attempts.Check(g.key, now); !ok {
-		return RateLimitError("tries", retry)
+		return RateLimitError("attempts", retry)
 	}
 	if g.network == "" {
 		return nil
 	}
 	if retry, ok := b.throttles.networkFailures.Allow(g.networkKey(), networkFailureRate, 1, now); !ok {
-		return RateLimitError("tries", retry)
+		return RateLimitError("attempts", retry)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func UserAttempter(p AttemptKind, address, user string) Attempter {
 // ChargeAnonymous charges an unauthenticated request to the rate limit of its address.
 func (b *Base) ChargeAnonymous(c *Call) error {
 	if retry, ok := b.throttles.anonymous.Allow(quota.NetworkOf(c.Source), anonymousRate, 1, b.Now()); !ok {
-		return RateLimitError("tries", retry)
+		return RateLimitError("attempts", retry)
 	}
 	return nil
 }

@@ -196,6 +196,6 @@ func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan
 
 func tenantContentsEffect(t Tenant) Effect {
 	kept := slices.DeleteFunc(t.Versions(), func(v *keys.Version) bool { return v.State == keys.Destroyed })
-	return effect("The tenant has %s, %s and %s.", plural(len(t.Users()), "person", "people"), countApplications(t),
+	return effect("The tenant has %s, %s and %s.", plural(len(t.Users()), "user", "users"), countApplications(t),
 		plural(len(kept), "key version", "key versions"))
 }

@@ -103,7 +103,7 @@ func (e *PlanChangedError) Error() string { return errChanged.Error() }
 func (e *PlanChangedError) Unwrap() error { return errChanged }
 
 // notFound returns the error for a target that does not exist.
-func notFound(what string) error { return fault.New(fault.NotFound, op, "there is no such "+what) }
+func notFound(what string) error { return fault.New(fault.NotFound, op, what+" not found") }
 
 // newPlan returns a plan for the named target.
 func newPlan(name string, effects ...Effect) *Plan { return &Plan{Name: name, Effects: effects} }

@@ -17,7 +17,9 @@ func RequestMemory() Resource {
 }
 
 // Rejections limits the error responses being written to callers that were denied request memory.
-func Rejections() Resource { return Resource{Name: "refusals", Capacity: 512, Shares: fairShares} }
+func Rejections() Resource {
+	return Resource{Name: "error response slots", Capacity: 512, Shares: fairShares}
+}
 
 // RequestBytes is the fixed cost of a request: its goroutine, headers and small buffers.
 const RequestBytes = 32 << 10
