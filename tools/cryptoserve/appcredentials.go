@@ -21,7 +21,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// credentialsOption says where tokens of an application go. They are printed if nothing is said.
+// credentialsOption selects where an application's tokens are saved. By default they are printed.
 type credentialsOption struct {
 	dir  string
 	save bool
@@ -32,8 +32,8 @@ func (o *credentialsOption) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.save, "save", false, "the same in ~/.cryptoserve/apps, or apps in the folder of CRYPTOSERVE_HOME")
 }
 
-// open gets the file ready before the server is asked, so that no tokens are made that cannot be kept; nil prints them. Its
-// name is known when the application is.
+// open prepares the token file before the request is sent, so that tokens are never issued without a place to store
+// them. It returns nil if the tokens are to be printed. saveApp sets the final file name.
 func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) {
 	dir := o.dir
 	switch {
@@ -61,10 +61,10 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 	return to, nil
 }
 
-// The form of an application's id, which becomes the name of a file.
+// applicationIDPattern matches a valid application ID, which is safe to use as a file name.
 var applicationIDPattern = regexp.MustCompile(`^app_[a-z0-9-]*_[0-9a-f]{16}$`)
 
-// saveApp writes the tokens to the file, and shows the answer without them.
+// saveApp writes an application's tokens to a file. If forSDK is set, it also writes a file for the upstream SDK.
 func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forSDK bool) error {
 	if !applicationIDPattern.MatchString(c.AppID) {
 		return fmt.Errorf("%w: it names no application", client.ErrAnswer)
@@ -90,8 +90,8 @@ func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forS
 	return nil
 }
 
-// issueTokens asks for tokens of an application, and prints them or writes them to their file. tokens says whose they are, and where they stand
-// in the answer.
+// issueTokens requests application tokens and prints or saves them. The tokens callback returns the application and
+// pointers to the token fields of the response, which are cleared once saved.
 func issueTokens[T any](
 	cmd *cobra.Command, a *app, o *credentialsOption, forSDK bool, request func(*client.Client, context.Context) (T, error),
 	tokens func(answer *T) (of credentials.App, access, refresh *string), view func(T) table,
@@ -232,7 +232,7 @@ contexts.`,
 	return cmd
 }
 
-// clientKeyOption is what an application authenticates with that keeps its key itself.
+// clientKeyOption holds the flags for an application that manages its own private key.
 type clientKeyOption struct{ public, certificate, private, proof string }
 
 func (o *clientKeyOption) register(cmd *cobra.Command) {
@@ -242,7 +242,7 @@ func (o *clientKeyOption) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.proof, "proof", "", "`file` with a certificate request that shows it, made where the private key is")
 }
 
-// clientKey is what the files hold.
+// clientKey is the key material read from the files in a clientKeyOption.
 type clientKey struct {
 	wire.ApplicationKey
 	signer crypto.Signer // nil if the private key was not given
@@ -314,7 +314,7 @@ func readPublicPEM(what, name, label string) (string, error) {
 	return string(blocks), nil
 }
 
-// parseSigner reads a private key in PEM: PKCS#8, SEC 1 or PKCS#1.
+// parseSigner parses a PEM-encoded PKCS#8, SEC 1 or PKCS#1 private key.
 func parseSigner(text []byte) (crypto.Signer, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -338,7 +338,7 @@ func parseSigner(text []byte) (crypto.Signer, error) {
 	return signer, nil
 }
 
-// prove adds the proof for an application, by its name or id.
+// prove returns the key with a proof of possession for the application with the given name or ID.
 func (k *clientKey) prove(ctx context.Context, c *client.Client, application string) (wire.ApplicationKey, error) {
 	if k.signer == nil {
 		return k.ApplicationKey, nil

@@ -70,7 +70,7 @@ func (a *app) applicationCommand() *cobra.Command {
 	})
 }
 
-// applicationID returns the id of an application that is named by it, by its name, or by NAME/ENVIRONMENT where several have the name.
+// applicationID resolves an application ID, name or NAME/ENVIRONMENT to an ID.
 func applicationID(c *client.Client, ctx context.Context, named string) (string, error) {
 	if applicationIDPattern.MatchString(named) {
 		return named, nil
@@ -89,7 +89,8 @@ func applicationID(c *client.Client, ctx context.Context, named string) (string,
 	return uniqueID("application", named, ids, places, "see 'cryptoserve app list'")
 }
 
-// uniqueID returns the id of what is named if nothing else has the name. places say which is which.
+// uniqueID returns the only element of ids, or an error if the name is unknown or ambiguous. places describes each
+// candidate for the error message.
 func uniqueID(what, named string, ids, places []string, hint string) (string, error) {
 	switch len(ids) {
 	case 0:
@@ -103,7 +104,7 @@ func uniqueID(what, named string, ids, places []string, hint string) (string, er
 	}
 }
 
-// applicationStatusChange is a request that has nothing to tell but the new status of an application.
+// applicationStatusChange adapts a request without a response body to return the application's ID and new status.
 func applicationStatusChange(
 	status string, end func(*client.Client, context.Context, string) error,
 ) func(*client.Client, context.Context, string) (map[string]string, error) {
@@ -168,8 +169,7 @@ func tokensView(t wire.TokensResponse) table {
 	return view
 }
 
-// changeGrants reads the grants of an application, edits them and writes them back. What somebody else changed in between
-// makes it a conflict.
+// changeGrants applies edit to an application's grants. A concurrent update causes a conflict error.
 func (a *app) changeGrants(cmd *cobra.Command, named string, edit func([]wire.Grant) ([]wire.Grant, error)) error {
 	change := func(c *client.Client, ctx context.Context, id string) (wire.Application, error) {
 		p, err := c.Application(ctx, id)

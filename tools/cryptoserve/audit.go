@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// auditCommand reads the audit logs of the nodes. 'cryptoserved audit' works with the files of one node.
+// auditCommand queries the audit logs of all nodes through the API. 'cryptoserved audit' reads one node's files.
 func (a *app) auditCommand() *cobra.Command {
 	return groupCommand("audit", "Read the audit log, keep records of it, and watch it", []*cobra.Command{
 		a.auditSearchCommand(), a.auditExportCommand(), a.auditReportCommand(), a.auditVerifyCommand(), a.auditProofCommand(), a.auditPolicyCommand(), a.auditUsageCommand(),

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/evidence"
 )
 
-// exportOptions are those of all commands that take the audit logs into a folder.
+// exportOptions holds the flags shared by the commands that export audit logs.
 type exportOptions struct {
 	timeRange
 
@@ -58,7 +58,7 @@ order of their times.`,
 	return cmd
 }
 
-// exportAudit has the logs of a time written into a folder, shows how far it is, and verifies what is there.
+// exportAudit exports the audit logs for a time range, shows progress and verifies the result.
 func (a *app) exportAudit(
 	cmd *cobra.Command, o *exportOptions, e evidence.Export,
 	write func(context.Context, evidence.Records, string, evidence.Export) (*evidence.Manifest, error),
@@ -77,12 +77,12 @@ func (a *app) exportAudit(
 			shown.finish()
 			shown, node, before = a.newProgressCounter("records of "+stripControlChars(of), int64(all)), of, 0 // #nosec G115 -- sequence numbers
 		}
-		shown.add(int64(have - before)) // #nosec G115 -- likewise
+		shown.add(int64(have - before)) // #nosec G115 -- sequence numbers
 		before = have
 	}
 	m, err := write(cmd.Context(), c, o.out, e)
 	shown.finish()
-	if err != nil && !errors.Is(err, evidence.ErrChanged) { // whose place the verification tells
+	if err != nil && !errors.Is(err, evidence.ErrChanged) { // verification locates the change
 		return withExportHint(err)
 	}
 	if err == nil && m.Kept {
@@ -91,7 +91,7 @@ func (a *app) exportAudit(
 	return cmp.Or(a.verifyExport(o.out, evidence.Check{}), err)
 }
 
-// withExportHint adds the next step to the error of an export.
+// withExportHint adds a hint to an export error.
 func withExportHint(err error) error {
 	refused, answered := errors.AsType[*client.Error](err)
 	switch {

@@ -43,7 +43,7 @@ keep it where nobody who runs the appliance can change it.`,
 	return cmd
 }
 
-// fetchFile writes a file of the appliance to one of here, or to standard output.
+// fetchFile downloads a file and writes it to out, or to standard output if out is empty.
 func (a *app) fetchFile(ctx context.Context, out string, fetch func(context.Context, *client.Client) ([]byte, error)) error {
 	c, err := a.client()
 	if err != nil {

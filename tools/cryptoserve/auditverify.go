@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// errVerificationFailed ends a verification that found something.
+// errVerificationFailed is returned when verification reports findings.
 var errVerificationFailed = errors.New("not everything is as it was written")
 
 func (a *app) auditVerifyCommand() *cobra.Command {
@@ -36,7 +36,7 @@ came with an export are taken, which somebody who made another export can have c
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if policy != "" {
 				var err error
-				if want.Policy, err = os.ReadFile(policy); err != nil { // #nosec G304 -- the user names it
+				if want.Policy, err = os.ReadFile(policy); err != nil { // #nosec G304 -- user-supplied path
 					return fmt.Errorf("read %s: %w", policy, withoutPath(err))
 				}
 			}
@@ -61,7 +61,7 @@ came with an export are taken, which somebody who made another export can have c
 	return cmd
 }
 
-// verifyExport verifies an export and says what was found.
+// verifyExport verifies an export and prints the report.
 func (a *app) verifyExport(dir string, want evidence.Check) error {
 	report, err := evidence.Verify(dir, want)
 	if err != nil {
@@ -74,7 +74,7 @@ func (a *app) verifyProof(cmd *cobra.Command, name string, want evidence.Check) 
 	if want.Policy == nil {
 		return commandUsageError(cmd, "a proof needs --policy FILE: 'cryptoserve audit policy' gets it")
 	}
-	file, err := os.ReadFile(name) // #nosec G304 -- the user names it
+	file, err := os.ReadFile(name) // #nosec G304 -- user-supplied path
 	if err != nil {
 		return fmt.Errorf("read %s: %w", name, withoutPath(err))
 	}
@@ -85,7 +85,7 @@ func (a *app) verifyProof(cmd *cobra.Command, name string, want evidence.Check) 
 	return a.printVerification(proven, proven.String(), true)
 }
 
-// verifyAuditDir verifies the audit folder of a node.
+// verifyAuditDir verifies a node's audit directory and prints the report.
 func (a *app) verifyAuditDir(dir string) error {
 	report, err := audit.Verify(dir)
 	if err != nil {

@@ -29,7 +29,7 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// auditWatch is a witness as a program of its own: on a machine where nobody who runs the appliance can change what it knows.
+// auditWatch configures a standalone witness. It should run on a host where appliance operators cannot modify its state.
 type auditWatch struct {
 	dir, listen, name string
 	certFile, keyFile string
@@ -72,7 +72,7 @@ protocol is c2sp.org/tlog-witness, so it can watch other logs, too.`,
 	return cmd
 }
 
-// keys returns the keys of each log by its name.
+// keys returns the verifier keys, indexed by log name.
 func (w *auditWatch) keys() (map[string][]note.Verifier, error) {
 	keys := map[string][]note.Verifier{}
 	for _, key := range w.logs {
@@ -85,7 +85,7 @@ func (w *auditWatch) keys() (map[string][]note.Verifier, error) {
 	return keys, nil
 }
 
-// watchReport is what the witness says when it begins.
+// watchReport is printed when the witness starts.
 type watchReport struct {
 	URL  string       `json:"url"`
 	Key  string       `json:"key"`
@@ -94,7 +94,7 @@ type watchReport struct {
 
 type watchedLog struct {
 	Name    string `json:"name"`
-	Records int64  `json:"records"` // in the newest checkpoint that it cosigned
+	Records int64  `json:"records"` // size of the latest cosigned checkpoint
 }
 
 func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]note.Verifier) error {
@@ -148,7 +148,7 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 	if err := a.show(&streamSink{out: a.stdout}, report, report.write); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	faults := rate.Sometimes{Interval: time.Minute} // on a full disk each request has one
+	faults := rate.Sometimes{Interval: time.Minute} // a full disk fails every request
 	server := &http.Server{
 		Handler: watcher.Handler(func(err error) {
 			faults.Do(func() {
@@ -158,12 +158,12 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 			})
 		}),
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute,
-		ErrorLog: log.New(io.Discard, "", 0), // what strangers send is no fault of the witness
+		ErrorLog: log.New(io.Discard, "", 0), // ignore errors caused by clients
 	}
 	return serveUntil(ctx, server, listener)
 }
 
-// serveUntil serves until the context ends, and then finishes what it has begun.
+// serveUntil serves until ctx is canceled, then shuts down gracefully.
 func serveUntil(ctx context.Context, server *http.Server, listener net.Listener) error {
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()
@@ -172,7 +172,7 @@ func serveUntil(ctx context.Context, server *http.Server, listener net.Listener)
 		return fmt.Errorf("listen: %w", err)
 	case <-ctx.Done():
 	}
-	// A caller who never ends must not keep the program.
+	// A stalled client must not block shutdown.
 	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if server.Shutdown(finish) != nil {
@@ -205,7 +205,7 @@ audit:
 	return err
 }
 
-// printEvent prints what happened to a log, in one line.
+// printEvent prints a witness event on one line.
 func (a *app) printEvent(kind, text string) {
 	at := time.Now().UTC().Format(time.RFC3339)
 	text = stripControlChars(text)
@@ -219,7 +219,7 @@ func (a *app) printEvent(kind, text string) {
 	}
 }
 
-// cosigner reads the key of the witness, or makes it at the first start.
+// cosigner loads the witness key, generating it on the first start.
 func (w *auditWatch) cosigner() (*checkpoint.Cosigner, error) {
 	if err := os.MkdirAll(w.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make the folder of the witness: %w", err)
@@ -265,7 +265,7 @@ func (w *auditWatch) newCosigner(path string) (*checkpoint.Cosigner, error) {
 	if err != nil {
 		return nil, &hintError{err: err, hint: "name the witness with --name, such as witness.example/audit"}
 	}
-	// Only if it is not there: of two that start at once, one must not take the other's key away.
+	// O_EXCL prevents two concurrent starts from overwriting each other's key.
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("keep the key of the witness: %w", err)
@@ -295,7 +295,7 @@ func (w *auditWatch) listener() (net.Listener, error) {
 	return tls.NewListener(listener, &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: load}), nil
 }
 
-// url is where others probably reach the witness.
+// url guesses the URL at which other hosts can reach the witness.
 func (w *auditWatch) url(at net.Addr) string {
 	scheme := "http"
 	if w.certFile != "" {

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// backupTimeout is how long a backup may take when --timeout says nothing.
+// backupTimeout is the default timeout for backup operations.
 const backupTimeout = 30 * time.Minute
 
 func (a *app) backupCommand() *cobra.Command {
@@ -25,7 +25,7 @@ func (a *app) backupCommand() *cobra.Command {
 	})
 }
 
-// callLongRunning asks with a bound that leaves room for a large state, and tells people that it takes a while.
+// callLongRunning sends a request with a default timeout of backupTimeout and reports progress every 10 seconds.
 func callLongRunning[T any](cmd *cobra.Command, a *app, doing string, request func(*client.Client, context.Context) (T, error)) (T, error) {
 	if !cmd.Flags().Changed("timeout") {
 		a.timeout = backupTimeout
@@ -211,7 +211,7 @@ key opens it. The file appears when all of it has come.`,
 				return err
 			}
 			n, err := io.Copy(sink, from)
-			_ = from.Close() // what it says is known
+			_ = from.Close() // Copy reports read errors
 			if err == nil {
 				err = sink.Commit()
 			}

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// batchItems and batchBytes bound one request of a batch: the server takes 1,000 items and 16 MiB.
+	// batchItems and batchBytes limit one batch request. The server accepts 1,000 items and 16 MiB.
 	batchItems = 1000
 	batchBytes = 8 << 20
-	// lineBytes is the longest line: the largest frame that a request can hold.
+	// lineBytes limits an input line to the largest frame that fits in a request.
 	lineBytes = 15 << 20
 )
 
-// batchOptions are the options of the commands that go through lines.
+// batchOptions holds the flags shared by the line-oriented commands.
 type batchOptions struct {
 	context, out string
 	quiet        bool
@@ -39,8 +39,8 @@ func (o *batchOptions) register(cmd *cobra.Command) {
 	markRequired(cmd, "context")
 }
 
-// forEachBatch goes through the lines of an input in groups that fit into one request. handle gets the number of the group's first
-// line, counted from 1. bar shows how far it is.
+// forEachBatch splits the input lines into groups that each fit in one request. It calls handle with each group and the
+// 1-based number of its first line, and reports progress on bar.
 func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar, handle func(first int, group [][]byte) error) error {
 	defer bar.finish()
 	in, name := a.stdin, "standard input"
@@ -49,7 +49,7 @@ func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar,
 		if err != nil {
 			return fmt.Errorf("read %s: %w", args[0], err)
 		}
-		defer func() { _ = f.Close() }() // only read
+		defer func() { _ = f.Close() }() // read-only
 		in, name = f, args[0]
 	}
 	text, err := userfile.Reader(&contextReader{ctx: ctx, r: io.TeeReader(in, bar)})
@@ -84,10 +84,10 @@ func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar,
 	return handle(first, group)
 }
 
-// batchCounts counts what became of the items of all groups.
+// batchCounts totals the item results of all batches.
 type batchCounts struct{ succeeded, failed int }
 
-// err says that some items failed. Their results are written all the same.
+// err returns an error if any item failed. The results are still written.
 func (t *batchCounts) err() error {
 	if t.failed == 0 {
 		return nil
@@ -166,7 +166,7 @@ others are written all the same.`,
 	return cmd
 }
 
-// batchDecryptResult is a wire.BatchDecryptResult whose plaintext is there also when it is empty.
+// batchDecryptResult is like wire.BatchDecryptResult but does not omit an empty plaintext.
 type batchDecryptResult struct {
 	Reference string `json:"reference,omitempty"`
 	Plaintext []byte `json:"plaintext"`
@@ -174,7 +174,7 @@ type batchDecryptResult struct {
 	Rewrap    bool   `json:"rewrap,omitempty"`
 }
 
-// runBatch reads items from lines, sends them in groups and writes a line for each result.
+// runBatch parses one item per input line, sends the items in batches and writes one result per line.
 func runBatch[T, R any](
 	cmd *cobra.Command, a *app, o *batchOptions, args []string, parse func(text []byte, number int) (T, error),
 	send func(c *client.Client, ctx context.Context, items []T) (results []R, failed int, err error),
@@ -220,7 +220,7 @@ func runBatch[T, R any](
 	return count.err()
 }
 
-// parseItems reads an item from each line and leaves out empty lines.
+// parseItems parses one item from each non-empty line.
 func parseItems[T any](first int, group [][]byte, parse func(text []byte, number int) (T, error)) ([]T, error) {
 	var items []T
 	for i, line := range group {
@@ -236,10 +236,11 @@ func parseItems[T any](first int, group [][]byte, parse func(text []byte, number
 	return items, nil
 }
 
-// reference is a text or a number, such as the id of a row. It comes back as text.
+// reference is a caller-chosen item identifier, such as a row ID. It may be a JSON string or number and is returned as
+// a string.
 type reference string
 
-// UnmarshalJSON reads a string or a number, as it is written.
+// UnmarshalJSON accepts a string, or a number, whose literal text is preserved.
 func (r *reference) UnmarshalJSON(text []byte) error {
 	switch v := jsontext.Value(text); v.Kind() {
 	case '"':
@@ -254,10 +255,11 @@ func (r *reference) UnmarshalJSON(text []byte) error {
 	}
 }
 
-// batchLine is what every item may have. The results of one command can be the items of another, so their fields may be there too.
+// batchLine holds the fields common to all input items. It also accepts result fields, so that one command's output can
+// be another's input.
 type batchLine struct {
 	Reference      *reference `json:"reference"`
-	ID             *reference `json:"id"` // another name for the reference
+	ID             *reference `json:"id"` // alias for Reference
 	AssociatedData *[]byte    `json:"associated_data"`
 
 	Algorithm any `json:"algorithm"`
@@ -285,7 +287,8 @@ func (l *batchLine) associatedData() []byte {
 
 const batchHint = "see 'cryptoserve batch encrypt --help' for the form of a line"
 
-// encryptItem reads an item from the line with this number. One without a plaintext is refused: something of another name is meant.
+// encryptItem parses the input line with the given number. A missing plaintext is an error, because it usually means
+// that the field is misnamed.
 func encryptItem(text []byte, number int) (wire.BatchEncryptItem, error) {
 	var l struct {
 		batchLine
@@ -301,7 +304,8 @@ func encryptItem(text []byte, number int) (wire.BatchEncryptItem, error) {
 	return wire.BatchEncryptItem{Reference: l.reference(), Plaintext: *l.Plaintext, AssociatedData: l.associatedData()}, nil
 }
 
-// decryptItem reads an item from the line with this number. One that failed to be encrypted has no ciphertext and fails again.
+// decryptItem parses the input line with the given number. An error result from batch encrypt becomes an empty
+// ciphertext, which the server rejects.
 func decryptItem(text []byte, number int) (wire.BatchDecryptItem, error) {
 	var l struct {
 		batchLine

@@ -10,12 +10,12 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// bytesOption is a byte string that comes as --NAME TEXT or, for bytes of any kind, as --NAME-file FILE.
+// bytesOption is a byte string given as --NAME TEXT or, for binary data, as --NAME-file FILE.
 type bytesOption struct {
-	target                  *[]byte // the field of the request
+	target                  *[]byte // request field to fill
 	description, text, file string
 
-	formatWarning string // what of the file's form may not be meant
+	formatWarning string // possibly unintended formatting in the file
 }
 
 func (o *bytesOption) register(cmd *cobra.Command, to *[]byte, name, what, more string) {
@@ -34,7 +34,8 @@ func (o *bytesOption) read() (err error) {
 	return err
 }
 
-// explain adds to a failed decryption what the form of the file says: a line break that echo adds counts like any byte.
+// explain adds a hint to a decryption failure if the file's formatting may be the cause, such as a trailing newline
+// added by echo.
 func (o *bytesOption) explain(err error) error {
 	if o.formatWarning == "" || problemCode(err) != "decrypt-failed" {
 		return err
@@ -42,7 +43,7 @@ func (o *bytesOption) explain(err error) error {
 	return &hintError{err: err, hint: fmt.Sprintf("%s %s, which counts as part of the %s: was it so for encrypt, too?", o.file, o.formatWarning, o.description)}
 }
 
-// readRequestInput reads the options of a request, and its input as a.input does.
+// readRequestInput reads the given options, then the input as a.input does.
 func (a *app) readRequestInput(ctx context.Context, args []string, input *[]byte, options ...*bytesOption) (err error) {
 	for _, o := range options {
 		if err := o.read(); err != nil {
@@ -53,11 +54,11 @@ func (a *app) readRequestInput(ctx context.Context, args []string, input *[]byte
 	return err
 }
 
-// resultOption says where a byte string goes, and in which form.
+// resultOption selects the destination and encoding of a binary result.
 type resultOption struct {
 	out  string
 	raw  bool
-	text func([]byte) []byte // the form without raw; nil is base64
+	text func([]byte) []byte // text encoding; nil means base64
 }
 
 func (o *resultOption) register(cmd *cobra.Command) {
@@ -70,7 +71,7 @@ func (o *resultOption) registerOut(cmd *cobra.Command) {
 		"write the result to a `file` (replaced in one step; mode 0600 if it is new) instead of standard output")
 }
 
-// check finds what is wrong with the options before anything is read or sent.
+// check validates the flags before any I/O.
 func (o *resultOption) check(a *app, cmd *cobra.Command) error {
 	if o.raw && a.output == outputJSON {
 		return commandUsageError(cmd, "--raw and --output json cannot be used together")
@@ -78,7 +79,7 @@ func (o *resultOption) check(a *app, cmd *cobra.Command) error {
 	return nil
 }
 
-// encode gives bytes the form they are written in.
+// encode returns data in the selected output encoding.
 func (o *resultOption) encode(data []byte) []byte {
 	switch {
 	case o.raw:

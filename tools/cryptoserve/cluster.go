@@ -79,7 +79,7 @@ Nothing proves that the key for which they are wrapped is in a token.
 
 Where there are two operators, one invites the node and the other one approves it.`,
 			Example: "  cryptoserve cluster approve join_0123456789abcdef 0123 4567 89ab cdef",
-			Args:    cobra.MinimumNArgs(2), // blanks in a fingerprint make several of it
+			Args:    cobra.MinimumNArgs(2), // spaces split a fingerprint into several arguments
 			RunE: func(cmd *cobra.Command, args []string) error {
 				join, err := call(cmd.Context(), a, withArgs((*client.Client).ApproveJoin, args[0], strings.Join(args[1:], " ")))
 				if err != nil {
@@ -167,7 +167,7 @@ The exit code is 4 when so many nodes are away that nothing can be written.`,
 	}
 }
 
-// certificatesView says until when the certificates of each node are good.
+// certificatesView lists the certificate expiry times of each node.
 func certificatesView(s wire.Cluster) table {
 	view := table{{"ID", "CLUSTER CA UNTIL", "FORMER CA UNTIL", "CA OF THE API UNTIL", "CLUSTER PORT UNTIL", "API UNTIL"}}
 	for _, m := range s.Members {
@@ -184,7 +184,7 @@ func certificatesView(s wire.Cluster) table {
 	return view
 }
 
-// nodeHSMsView says how the token of each node is.
+// nodeHSMsView lists the HSM status of each node.
 func nodeHSMsView(s wire.Cluster) table {
 	view := table{nil, {"ID", "TOKEN", "ANSWERS", "KEYS", "SESSIONS BUSY", "HALF OF CALLS", "99 OF 100", "KEEPS NO KEYS OF"}}
 	for i := range s.Members {
@@ -207,7 +207,7 @@ func nodeHSMsView(s wire.Cluster) table {
 	return view
 }
 
-// membersView shows the nodes; those that were removed only when all are wanted.
+// membersView lists the nodes, including removed nodes if all is set.
 func membersView(s wire.Cluster, all bool) table {
 	view := table{{"ID", "NAME", "STATE", "ADDRESS", "LEASE", "APPLIED", "COMMANDS", "PROGRAM", "REASON"}}
 	var removed table
@@ -225,7 +225,7 @@ func membersView(s wire.Cluster, all bool) table {
 	return append(view, removed...)
 }
 
-// versionText shows the version that a node runs, and the one on its machine when that is another.
+// versionText returns the node's running version, followed by the installed version if it differs.
 func versionText(m *wire.ClusterMember) string {
 	if m.Installed == "" || m.Installed == m.Program {
 		return m.Program
@@ -276,7 +276,7 @@ approve'.`,
 			if err != nil {
 				return err
 			}
-			// The code stands alone on its line: people copy lines.
+			// Print the code on its own line so that it is easy to copy.
 			err = a.print(i, table{{i.Code}})
 			if err == nil && a.output != outputJSON {
 				a.note("invitation %s, good until %s; on the new node: cryptoserve join CODE", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
@@ -299,7 +299,7 @@ func joinView(j wire.Join) table {
 	return view.addAll("warning", j.Warnings)
 }
 
-// memberID returns the id of a node that is named by it or by its name; nothing stays nothing.
+// memberID resolves a node name or ID to an ID. It returns "" for an empty name.
 func memberID(c *client.Client, ctx context.Context, named string) (string, error) {
 	if named == "" || strings.HasPrefix(named, "node_") {
 		return named, nil
@@ -312,14 +312,14 @@ func memberID(c *client.Client, ctx context.Context, named string) (string, erro
 	for _, m := range status.Members {
 		switch {
 		case m.Name != named:
-		case m.Status == "active": // one that was removed may have had the name before
+		case m.Status == "active": // a removed node may have had the same name
 			ids = append(ids, m.ID)
 		default:
 			removed = append(removed, m.ID)
 		}
 	}
 	if len(ids) == 0 && len(removed) > 0 {
-		return removed[0], nil // the answer says so, as to somebody who was cut off while they removed it
+		return removed[0], nil // lets an interrupted removal be retried by name
 	}
 	return uniqueID("node", named, ids, ids, "see 'cryptoserve cluster status'")
 }
@@ -368,7 +368,7 @@ Unknown means that not all nodes told theirs at one index.`,
 				nodes = append(nodes, []any{d.ID, d.Applied, d.Digest, d.Reason})
 			}
 			err = a.show(&streamSink{out: a.stdout}, answer, func(w io.Writer) error {
-				return errors.Join(table{{"digests", answer.Agreement}}.write(w), nodes.write(w)) // each lined up by itself
+				return errors.Join(table{{"digests", answer.Agreement}}.write(w), nodes.write(w)) // aligned separately
 			})
 			if err == nil && answer.Agreement == "different" {
 				err = &hintError{

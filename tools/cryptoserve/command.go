@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// groupCommand is a command that only holds others.
+// groupCommand returns a command that only groups subcommands.
 func groupCommand(name, short string, commands []*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: name, Short: short, Example: commands[0].Example}
 	for _, sub := range commands {
@@ -19,8 +19,8 @@ func groupCommand(name, short string, commands []*cobra.Command) *cobra.Command 
 	return cmd
 }
 
-// completeCommand fills in what follows from the rest of a command: the arguments that it takes are those that Use names, and a Long that
-// does not begin with a capital letter continues Short.
+// completeCommand derives a command's argument validation from its Use line, reports validation failures as usage
+// errors and makes its duration flags accept days.
 func completeCommand(cmd *cobra.Command) {
 	check := cmd.Args
 	if cmd.RunE == nil {
@@ -47,8 +47,8 @@ func completeCommand(cmd *cobra.Command) {
 	acceptDays(cmd.PersistentFlags())
 }
 
-// argsValidator returns the check of the arguments that a Use names: [FILE] can be left out, ROLE... can be repeated, and a word after an
-// option is its value.
+// argsValidator derives an argument count check from a Use line: [FILE] is optional, ROLE... is repeatable, and a word
+// after a flag is that flag's value.
 func argsValidator(use string) cobra.PositionalArgs {
 	least, most, repeated := 0, 0, false
 	words := strings.Fields(use)
@@ -87,19 +87,19 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 	return errors.New(message)
 }
 
-// commandUsageError is a command line that cannot be carried out; the next step is the command's help.
+// commandUsageError returns a usage error whose hint points to the help for cmd.
 func commandUsageError(cmd *cobra.Command, format string, args ...any) error {
 	return &usageError{err: fmt.Errorf(format, args...), command: cmd.CommandPath()}
 }
 
-// markRequired marks options that a command needs.
+// markRequired marks the named flags as required.
 func markRequired(cmd *cobra.Command, options ...string) {
 	for _, name := range options {
-		_ = cmd.MarkFlagRequired(name) // fails for an option that there is not
+		_ = cmd.MarkFlagRequired(name) // fails only for an unknown flag
 	}
 }
 
-// requireMinimum refuses a number that is too small for an option.
+// requireMinimum returns a usage error if the flag's value is negative.
 func requireMinimum(cmd *cobra.Command, option string, value int) error {
 	if value < 0 {
 		return commandUsageError(cmd, "--%s must not be negative", option)
@@ -107,7 +107,7 @@ func requireMinimum(cmd *cobra.Command, option string, value int) error {
 	return nil
 }
 
-// checkOptions refuses a command line without an option that is required, or with both --NAME and --NAME-file.
+// checkOptions returns a usage error if a required flag is missing or both --NAME and --NAME-file are set.
 func checkOptions(cmd *cobra.Command) (err error) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		switch file := cmd.Flags().Lookup(f.Name + "-file"); {
@@ -122,13 +122,13 @@ func checkOptions(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// resetUnsetFlags puts other values into the variables of a command's options, but keeps what the command line gives.
+// resetUnsetFlags calls fill to overwrite the flag variables, then restores the flags set on the command line.
 func resetUnsetFlags(cmd *cobra.Command, fill func()) {
 	var given []func()
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if list, ok := f.Value.(pflag.SliceValue); ok {
 			values := list.GetSlice()
-			given = append(given, func() { _ = list.Replace(values) }) // they were parsed before, as is the value below
+			given = append(given, func() { _ = list.Replace(values) }) // already parsed once, so it cannot fail
 			return
 		}
 		value := f.Value.String()

@@ -41,7 +41,7 @@ func (a *app) hashCommand() *cobra.Command {
 	return cmd
 }
 
-// maxRandomBytes is the most random bytes of one request.
+// maxRandomBytes is the limit for one request.
 const maxRandomBytes = 65536
 
 func (a *app) randomCommand() *cobra.Command {

@@ -16,10 +16,10 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// Before a command takes something away it says on a terminal what will happen, as the node counts it, and asks for the name where that
-// cannot be undone. Without a terminal, and with --yes, it does at once what it is asked for.
+// On a terminal, a destructive command first prints the effects that the node predicts and, if they are irreversible,
+// asks the user to type the target's name. With --yes or without a terminal, it does not prompt.
 
-// targetResolver returns what the node calls the thing that the arguments name.
+// targetResolver maps a command's arguments to the target identifier that the API expects.
 type targetResolver func(c *client.Client, ctx context.Context, args []string) (string, error)
 
 func targetFromArg(_ *client.Client, _ context.Context, args []string) (string, error) {
@@ -28,17 +28,18 @@ func targetFromArg(_ *client.Client, _ context.Context, args []string) (string, 
 
 func noTarget(*client.Client, context.Context, []string) (string, error) { return "", nil }
 
-// targetByLookup is the target of a command whose first argument is a name or an id.
+// targetByLookup returns a resolver for a command whose first argument is a name or ID.
 func targetByLookup(find func(*client.Client, context.Context, string) (string, error)) targetResolver {
 	return func(c *client.Client, ctx context.Context, args []string) (string, error) {
 		return find(c, ctx, args[0])
 	}
 }
 
-// operationAnnotation is the annotation with the act that a command is.
+// operationAnnotation is the cobra annotation that lists a command's destructive operations.
 const operationAnnotation = "takes"
 
-// requireConfirmation makes a command one that takes something away. must is for those that need --yes where there is no terminal.
+// requireConfirmation makes cmd confirm a destructive operation before it runs. If must is set, --yes is required when
+// there is no terminal.
 func (a *app) requireConfirmation(act string, must bool, target targetResolver, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.Annotations = map[string]string{operationAnnotation: act}
@@ -52,7 +53,8 @@ func (a *app) requireConfirmation(act string, must bool, target targetResolver, 
 	return cmd
 }
 
-// confirmOperation shows what an act will do, and has it confirmed. What the command asks for then is refused if that has changed.
+// confirmOperation prints an operation's plan and asks for confirmation. It attaches the plan to the command's context,
+// so that the server rejects the request if the plan has changed.
 func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target targetResolver, args []string) error {
 	if yes, _ := cmd.Flags().GetBool("yes"); yes {
 		return nil
@@ -89,30 +91,30 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 	return nil
 }
 
-// levelTypeName is the level from which people type the name of what an act is about.
+// levelTypeName is the lowest impact level at which the user must type the target's name.
 const levelTypeName = 2
 
-// plansUnsupported reports whether the node's program knows no plans yet.
+// plansUnsupported reports whether the node predates the plan endpoint. The matched text is part of the protocol.
 func plansUnsupported(err error) bool {
 	refused, ok := errors.AsType[*client.Error](err)
 	return ok && refused.Status == http.StatusNotFound && refused.Detail == "there is no such route"
 }
 
-// operationPlanText says what an act will do.
+// operationPlanText writes the effects of a planned operation.
 func operationPlanText(w io.Writer, p *wire.ActPlan) {
 	for _, line := range p.Effects {
-		_, _ = fmt.Fprintf(w, "  - %s\n", stripControlChars(line)) // who does not see it is asked all the same
+		_, _ = fmt.Fprintf(w, "  - %s\n", stripControlChars(line)) // best effort
 	}
 }
 
 var errNotConfirmed = errors.New("not confirmed: nothing was changed")
 
-// promptForWord has a word typed, exactly that one. An interrupt ends it.
+// promptForWord asks the user to type word exactly. It returns early if ctx is canceled.
 func (a *app) promptForWord(ctx context.Context, word string) error {
-	_, _ = fmt.Fprintf(a.stderr, "To do this, type %s: ", stripControlChars(word)) // who does not see it can type all the same
+	_, _ = fmt.Fprintf(a.stderr, "To do this, type %s: ", stripControlChars(word)) // best effort
 	line := make(chan string, 1)
 	go func() {
-		text, _ := bufio.NewReader(io.LimitReader(a.stdin, 1024)).ReadString('\n') // an error is no word
+		text, _ := bufio.NewReader(io.LimitReader(a.stdin, 1024)).ReadString('\n') // a read error counts as a mismatch
 		line <- text
 	}()
 	select {

@@ -21,20 +21,20 @@ const (
 	caFileBytes    = 1 << 20
 )
 
-// connection is which server is meant, whom its certificate is checked against, and which token it gets.
+// connection holds the server address, trusted CAs and credentials for a request.
 type connection struct {
 	server string
-	ca     []byte             // PEM; nil means the system's
-	token  client.TokenSource // nil means none
-	saved  bool               // the token is that of the last login
-	// tokens is a file in which tokens of an application are kept fresh, in the place of token.
+	ca     []byte             // PEM; nil means the system roots
+	token  client.TokenSource // nil means unauthenticated
+	saved  bool               // token comes from the saved session
+	// tokens is the path of an application token file that is refreshed automatically. It replaces token.
 	tokens string
 	// local is set when the server is the node on this host, which is then reached directly.
 	local *wire.SetupAccess
 }
 
-// connection finds it in the options, the environment and the credentials of the last login, in this order, and
-// otherwise uses the local node. The saved token and CA are for the saved server only.
+// connection resolves the connection from flags, then the environment, then the saved session, and falls back to the
+// local node. The saved token and CA are used only for the saved server.
 func (a *app) connection(withToken bool) (connection, error) {
 	a.scrubHome()
 	c := connection{server: cmp.Or(a.server, a.getenv("CRYPTOSERVE_SERVER"))}
@@ -88,7 +88,7 @@ func (a *app) connection(withToken bool) (connection, error) {
 	return c, err
 }
 
-// client returns an authenticated client of the selected server.
+// client returns an authenticated client for the selected server.
 func (a *app) client() (*client.Client, error) {
 	c, err := a.connection(true)
 	if err != nil {
@@ -117,8 +117,9 @@ func (a *app) connect(to connection) (*client.Client, error) {
 	return c.WithToken(tokens), nil
 }
 
-// token finds the access token: --token-file, then CRYPTOSERVE_TOKEN, then CRYPTOSERVE_TOKEN_FILE. A file may hold a token, or be one of
-// an application's tokens: then its name is returned. No error names the file, for it may be a token that was put in the wrong place.
+// token reads the access token from --token-file, CRYPTOSERVE_TOKEN or CRYPTOSERVE_TOKEN_FILE, in that order. For an
+// application token file it returns the path instead. Errors never include the path, which could be a token passed by
+// mistake.
 func (a *app) token() (token client.TokenSource, tokens string, err error) {
 	name, from := a.tokenFile, "--token-file"
 	if name == "" {
@@ -143,7 +144,7 @@ func (a *app) token() (token client.TokenSource, tokens string, err error) {
 	return nil, "", fmt.Errorf("read the file that %s names: %w", from, err)
 }
 
-// isTokenFile reports whether a file is one that --save and --out-dir write.
+// isTokenFile reports whether text is an application token file, as written by --save and --out-dir.
 func isTokenFile(text []byte) bool {
 	var c credentials.App
 	text, err := userfile.Text(text)

@@ -96,7 +96,7 @@ func derivedView(d *wire.Derived) table {
 	}.addAll("because", d.Rationale)
 }
 
-// contextOptions are what a context can be made with and changed to.
+// contextOptions holds the flags shared by 'context create' and 'context change'.
 type contextOptions struct {
 	wire.ChangeContextRequest
 
@@ -124,13 +124,13 @@ func (o *contextOptions) register(cmd *cobra.Command) {
 	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "how many `seconds` applications may use a message key by themselves; 0 never")
 }
 
-// algorithmPolicyFlags are the flags that make an algorithm policy.
+// algorithmPolicyFlags lists the flags that define an algorithm policy.
 var algorithmPolicyFlags = []string{"enforcement", "allow", "allow-cipher", "allow-mode", "minimum-bits", "require-quantum-safe"}
 
-// layersFileBytes bounds a file of layers.
+// layersFileBytes limits the size of a layers file.
 const layersFileBytes = 64 << 10
 
-// readLayers reads what data is from a file.
+// readLayers reads a context's data classification layers from a JSON file.
 func readLayers(name string) (*wire.Layers, error) {
 	text, err := readFile("layers", name, layersFileBytes)
 	if err != nil {
@@ -238,7 +238,7 @@ readable.`,
 	return cmd
 }
 
-// deleteCommand deletes something by its name.
+// deleteCommand returns a command that deletes a resource by name.
 func (a *app) deleteCommand(what, short, long string, drop func(*client.Client, context.Context, string) error) *cobra.Command {
 	return a.requireConfirmation(what+".delete", true, targetFromArg, &cobra.Command{
 		Use: "delete NAME --yes", Short: short, Long: long, Example: "  cryptoserve " + what + " delete invoices --yes",

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// credentialsBytes is the longest file of credentials: a CA and a token.
+// credentialsBytes limits the size of a credentials file, which holds a CA and a token.
 const credentialsBytes = caFileBytes + tokenFileBytes
 
 // store returns the credential directory. Its Dir is empty if the environment names none.
@@ -65,7 +65,7 @@ func (a *app) warnOnce(warning string) {
 	}
 }
 
-// saveSession replaces the saved session. Nobody else can read it.
+// saveSession replaces the saved session with a file that only its owner can read.
 func (a *app) saveSession(to connection, s wire.SessionResponse) error {
 	dir := a.store().Dir
 	if dir == "" {
@@ -74,7 +74,7 @@ func (a *app) saveSession(to connection, s wire.SessionResponse) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the folder %s: %w", dir, withoutPath(err))
 	}
-	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // G302: a folder
+	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // G302: a directory
 		return fmt.Errorf("make the folder %s: %w", dir, withoutPath(err))
 	}
 	out, err := newFileSink(a.store().SessionPath(), true)
@@ -97,8 +97,9 @@ func (a *app) hasExplicitToken() bool {
 	return cmp.Or(a.tokenFile, strings.TrimSpace(a.getenv("CRYPTOSERVE_TOKEN")), a.getenv("CRYPTOSERVE_TOKEN_FILE")) != ""
 }
 
-// saveForUpstreamSDK writes an application's tokens where the original's SDK looks for them. They are a family of their own: the SDK goes
-// on with its first refresh token for good, which ends the family once another program uses a later one.
+// saveForUpstreamSDK writes application tokens where the upstream SDK looks for them. It requests a separate refresh
+// token family: that SDK keeps reusing its first refresh token, which would revoke the family once another client used
+// a later one.
 func (a *app) saveForUpstreamSDK(ctx context.Context, dir string, of credentials.App) error {
 	name := of.UpstreamFileName()
 	if name == "" {

@@ -63,12 +63,12 @@ A- all from A. It says nothing about what follows the range.`,
 	return cmd
 }
 
-// byteRange is the bytes first to last of a plaintext, last -1 for its end. A nil one is all of it.
+// byteRange is an inclusive range of plaintext bytes. A last of -1 means the end; a nil range means everything.
 type byteRange struct{ first, last int64 }
 
 func parseRange(s string) (*byteRange, error) {
 	if s == "" {
-		return nil, nil // all of it
+		return nil, nil // no range
 	}
 	from, to, dash := strings.Cut(s, "-")
 	first, err := strconv.ParseUint(from, 10, 62)
@@ -88,13 +88,13 @@ func parseRange(s string) (*byteRange, error) {
 	}
 }
 
-// isBinaryCiphertext reports whether an input is a ciphertext frame or stream itself: the length of its header in two bytes, and a header
-// of JSON that begins with the version.
+// isBinaryCiphertext reports whether head starts a binary frame or stream: a two-byte header length followed by a JSON
+// header that begins with the version.
 func isBinaryCiphertext(head []byte) bool {
 	return len(head) > 2 && bytes.HasPrefix(head[2:], []byte(`{"v":`))
 }
 
-// isStream reports whether a ciphertext is a stream: its header tells the size of its segments.
+// isStream reports whether the ciphertext's header has a segment size, which only streams do.
 func isStream(ciphertext []byte) bool {
 	if !isBinaryCiphertext(ciphertext) {
 		return false
@@ -103,9 +103,9 @@ func isStream(ciphertext []byte) bool {
 	return bytes.Contains(header[:min(int(ciphertext[0])<<8+int(ciphertext[1]), len(header))], []byte(`,"seg":`))
 }
 
-// isTranscodedStream reports whether an input has the header of a binary ciphertext as text of another encoding.
+// isTranscodedStream reports whether head is a binary ciphertext that was corrupted by a text encoding conversion.
 func isTranscodedStream(head []byte) bool {
-	const around = 16 // a mark, and the length of the header as it was taken for characters
+	const around = 16 // room for a byte order mark and the transcoded header length
 	text := bytes.ReplaceAll(head[:min(len(head), 4*around)], []byte{0}, nil)
 	at := bytes.Index(text, []byte(`{"v":`))
 	return at > 0 && at <= around && bytes.ContainsFunc(text[:at], func(r rune) bool { return r > unicode.MaxASCII })
@@ -173,7 +173,7 @@ func (a *app) decryptStream(ctx context.Context, j *cryptoJob, o *cryptoOptions,
 	if err != nil {
 		return err
 	}
-	defer func() { _ = s.Close() }() // the copy tells
+	defer func() { _ = s.Close() }() // reads report any error
 	if a.output != outputJSON {
 		a.noteRewrap(s.Rewrap)
 		return a.copyStream(j, s, "decrypting", o.quiet)

@@ -15,10 +15,10 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// daemonConfig is where the package puts the configuration of a node.
+// daemonConfig is the configuration file path in a packaged installation.
 const daemonConfig = "/etc/cryptoserve/config.yaml"
 
-// urgencyNotice marks what has time.
+// urgencyNotice marks findings that need no immediate action.
 const urgencyNotice = "notice"
 
 var errDoctorFailed = errors.New("something is wrong")
@@ -64,7 +64,7 @@ not serve or cannot be reached.`,
 	return a.localFlag(cmd)
 }
 
-// examineHost has the daemon's program look, which can read what a node has on its machine.
+// examineHost runs 'cryptoserved doctor', which can inspect the node's local files.
 func (a *app) examineHost(ctx context.Context, config string) error {
 	const name = "cryptoserved"
 	program := name
@@ -73,7 +73,7 @@ func (a *app) examineHost(ctx context.Context, config string) error {
 			program = beside
 		}
 	}
-	cmd := exec.CommandContext(ctx, program, "doctor", "--config", config) // #nosec G204 -- the program that is installed with this one
+	cmd := exec.CommandContext(ctx, program, "doctor", "--config", config) // #nosec G204 -- runs the companion binary
 	cmd.Stdout, cmd.Stderr = a.stdout, a.stderr
 	err := cmd.Run()
 	if errors.Is(err, exec.ErrNotFound) {

@@ -14,21 +14,21 @@ import (
 )
 
 const (
-	// frameBytes is the largest input that becomes one frame; larger ones become streams.
+	// frameBytes is the largest input that is encrypted as a single frame. Larger inputs are streamed.
 	frameBytes = 8 << 20
-	// requestBytes is the largest plaintext that goes into one request: 16 MiB of JSON, less a third for base64.
+	// requestBytes is the largest plaintext that fits in a 16 MiB JSON request after base64 encoding.
 	requestBytes = 11 << 20
 )
 
-// cryptoOptions are the options that encrypt and decrypt share.
+// cryptoOptions holds the flags shared by encrypt and decrypt.
 type cryptoOptions struct {
 	resultOption
 
 	context    string
 	aad        bytesOption
-	associated []byte // what aad gives
+	associated []byte // value of aad
 	quiet      bool
-	// For encrypting one frame: what is asked for instead of the context's own algorithm.
+	// These override the context's algorithm when encrypting a single frame.
 	algorithm, usage string
 }
 
@@ -41,7 +41,7 @@ func (o *cryptoOptions) register(cmd *cobra.Command, rawUsage string) {
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "show no progress")
 }
 
-// check finds what is wrong with the options before anything is read or sent.
+// check validates the flags before any I/O.
 func (o *cryptoOptions) check(cmd *cobra.Command) error {
 	if o.context == "" {
 		return commandUsageError(cmd, "no context is named: add --context NAME")
@@ -49,7 +49,7 @@ func (o *cryptoOptions) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// cryptoJob is what encrypt and decrypt have ready before they ask the server.
+// cryptoJob holds the resources that encrypt and decrypt open before sending a request.
 type cryptoJob struct {
 	client *client.Client
 	out    sink
@@ -79,7 +79,7 @@ func (j *cryptoJob) close() {
 	j.input.close()
 }
 
-// copyStream writes a stream to the output, commits it when it is whole, and shows how far it is.
+// copyStream copies s to the output with a progress bar and commits the output once it is complete.
 func (a *app) copyStream(j *cryptoJob, s *client.Stream, what string, quiet bool) error {
 	size := s.Length
 	if size < 0 {
@@ -185,12 +185,12 @@ func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, 
 	if err != nil {
 		return err
 	}
-	defer func() { _ = s.Close() }() // the copy tells
+	defer func() { _ = s.Close() }() // copyStream reports any error
 	a.warn(s.Warnings)
 	return a.copyStream(j, s, "encrypting", o.quiet)
 }
 
-// problemCode returns the code of a problem that the server sent, empty for any other error.
+// problemCode returns the API error code of err, or "" if err is not an API error.
 func problemCode(err error) string {
 	var problem *client.Error
 	if errors.As(err, &problem) {

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// The exit codes. Scripts depend on them: add, never change.
+// Exit codes. Scripts depend on these values, so never change them.
 const (
 	exitOK       = 0
 	exitError    = 1
@@ -24,10 +24,10 @@ const (
 	exitConflict = 5
 )
 
-// usageError is a command line that cannot be carried out as it stands.
+// usageError is an invalid command line.
 type usageError struct {
 	err     error
-	command string // whose help to read; empty for the whole program's
+	command string // command whose help is suggested; empty means the root
 }
 
 func (e *usageError) Error() string { return e.err.Error() }
@@ -37,7 +37,7 @@ func usagef(format string, args ...any) error {
 	return &usageError{err: fmt.Errorf(format, args...)}
 }
 
-// hintError adds the next step to an error that knows a better one than its kind does.
+// hintError attaches a specific hint to an error, overriding the default hint for its type.
 type hintError struct {
 	err  error
 	hint string
@@ -46,10 +46,10 @@ type hintError struct {
 func (e *hintError) Error() string { return e.err.Error() }
 func (e *hintError) Unwrap() error { return e.err }
 
-// errNotReady is a node that answers and says that it does not serve.
+// errNotReady means that the node is reachable but not serving requests.
 var errNotReady = errors.New("the node does not serve")
 
-// exitCode is the one map from an error to the exit code.
+// exitCode maps an error to the process exit code.
 func exitCode(err error) int {
 	var usage *usageError
 	var problem *client.Error
@@ -71,7 +71,7 @@ func exitCode(err error) int {
 		}
 		return exitError
 	case errors.As(err, &certificate):
-		return exitError // the node is there; waiting will not help
+		return exitError // the node is reachable, so retrying will not help
 	case errors.As(err, &connect), errors.Is(err, errNotReady), errors.Is(err, errUnhealthy), errors.Is(err, context.DeadlineExceeded):
 		return exitNotReady
 	case errors.Is(err, client.ErrNoToken):
@@ -83,7 +83,7 @@ func exitCode(err error) int {
 	}
 }
 
-// problemHints says for each problem code what the person at the keyboard can do.
+// problemHints maps API error codes to hints.
 var problemHints = map[string]string{
 	"unauthenticated":        "the access token is wrong, expired or revoked: run 'cryptoserve login', or replace the token file",
 	"forbidden":              "see the line above. Keys are used by applications with a grant ('cryptoserve app grant'), so name the tokens of one with --token-file; people need a role for what they manage; a misspelt context or key is refused alike",
@@ -105,7 +105,7 @@ var problemHints = map[string]string{
 	"internal":               "tell the operator the request id: the node's log says what happened",
 }
 
-// routeHints is the same for what the API itself finds wrong, before it knows of any algorithm or key.
+// routeHints maps the error codes that originate in the HTTP layer to hints.
 var routeHints = map[string]string{
 	"range-not-satisfiable": "give a --range within the plaintext",
 	"length-required":       "name a file in the place of a pipe",
@@ -115,7 +115,7 @@ var routeHints = map[string]string{
 	"access-denied":         "ask who denied it, or begin the sign-in again",
 }
 
-// hintFor returns the next step after an error, empty if there is none to name.
+// hintFor returns the suggested next step for err, or "" if there is none.
 func hintFor(err error) string {
 	var hint *hintError
 	var usage *usageError
@@ -137,7 +137,7 @@ func hintFor(err error) string {
 		return cmp.Or(problemHints[problem.Code], routeHints[problem.Code])
 	case errors.Is(err, client.ErrCut):
 		return "try again; if it ends early again, the input may be damaged or not whole, or the node's log says why"
-	case errors.As(err, &certificate) && strings.Contains(err.Error(), "has expired or is not yet valid"): // of a CA, x509 says it in words only
+	case errors.As(err, &certificate) && strings.Contains(err.Error(), "has expired or is not yet valid"): // x509 reports an expired CA only in the message
 		return "compare the clocks of this machine and of the node; if both are right, the CA that --ca names has ended, or was made by a wrong clock: " +
 			"on the node's machine 'cryptoserved cluster ca --config FILE' prints the new one"
 	case errors.As(err, &certificate):
@@ -155,12 +155,12 @@ func hintFor(err error) string {
 	}
 }
 
-// printError writes an error and the next step. It is the only place that does.
+// printError writes err and its hint. All command errors are printed here.
 func printError(w io.Writer, err error) {
 	if errors.Is(err, errBrokenPipe) {
-		return // as of any program that writes to head
+		return // exit silently, as Unix tools do when piped to head
 	}
-	_, _ = fmt.Fprintf(w, "cryptoserve: %v\n", err) // nobody is left to tell
+	_, _ = fmt.Fprintf(w, "cryptoserve: %v\n", err) // nowhere left to report a failure
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.ActPlan != nil {
 		operationPlanText(w, refused.ActPlan)
 	}

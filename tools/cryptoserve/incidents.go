@@ -32,7 +32,7 @@ const planHelp = `
 It shows its plan first and asks. --dry-run stops there. --plan carries out exactly the
 plan that was shown, and is refused with the new plan if anything has changed since.`
 
-// planOptions say how an act about an incident is confirmed.
+// planOptions holds the flags that confirm an incident response.
 type planOptions struct {
 	dryRun, yes bool
 	plan        string
@@ -44,8 +44,8 @@ func (o *planOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.plan, "plan", "", "carry out the plan with this `digest`, which --dry-run has shown, without asking")
 }
 
-// runIncidentAction shows the plan of an act about an incident and carries it out. request asks for the plan, or for the act when it names the
-// digest of one.
+// runIncidentAction shows the plan for an incident response and executes it. request returns the plan when called
+// without a digest and executes it when called with one.
 func (a *app) runIncidentAction(
 	cmd *cobra.Command, o *planOptions, request func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error),
 ) error {
@@ -89,7 +89,7 @@ func (a *app) runIncidentAction(
 	return show(done)
 }
 
-// planText writes a plan for people.
+// planText writes a human-readable incident plan.
 func planText(w io.Writer, p wire.IncidentPlan) error {
 	var b strings.Builder
 	ends := "WILL END"

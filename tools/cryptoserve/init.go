@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// setupTimeout bounds each step of a first run: some tokens take minutes to make their keys.
+// setupTimeout limits each step of the initial setup. Some HSMs take minutes to generate keys.
 const setupTimeout = 10 * time.Minute
 
 func (a *app) initCommand() *cobra.Command {
@@ -77,7 +77,7 @@ run it again.`,
 				return err
 			}
 			typed := ""
-			if answers == "" { // there is no file that keeps them
+			if answers == "" { // include interactive answers in the record
 				text, err := yaml.Marshal(in)
 				if err != nil {
 					return err
@@ -121,7 +121,7 @@ func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutpu
 	return recordFile{a, out}, err
 }
 
-// setupInput returns the answers of a first run: from a file, or asked for on the terminal.
+// setupInput reads the setup answers from file, or prompts for them if file is empty.
 func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wire.FirstRun, error) {
 	if file != "" {
 		return readSetupInput(ctx, file)
@@ -139,10 +139,11 @@ func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wi
 	})
 }
 
-// shareCountPattern is the answer that the first run makes shares for custodians, such as "3 of 5".
+// shareCountPattern matches a custodians setting that asks setup to generate shares, such as "3 of 5".
 var shareCountPattern = regexp.MustCompile(`^\d+ of (\d+)$`)
 
-// readCeremony replaces a file name in custodians with the ceremony in that file. Shares in it are never sent.
+// readCeremony replaces a file name in in.Custodians with the ceremony from that file. Any shares in the file are never
+// sent.
 func readCeremony(in *wire.FirstRun) error {
 	name := in.Custodians
 	if name == "" || name == wire.NoCustodians || strings.Contains(name, "\n") || shareCountPattern.MatchString(name) {
@@ -156,7 +157,7 @@ func readCeremony(in *wire.FirstRun) error {
 	return nil
 }
 
-// readSetupInput reads a file of answers.
+// readSetupInput reads setup answers from a YAML file.
 func readSetupInput(ctx context.Context, name string) (in wire.FirstRun, err error) {
 	text, err := userfile.Read(ctx, name, setupBytes)
 	if err == nil {
@@ -178,7 +179,7 @@ func readSetupInput(ctx context.Context, name string) (in wire.FirstRun, err err
 	return in, nil
 }
 
-// provision provisions the node, and confirms it only after the record is stored.
+// provision sets up the node and confirms the setup only after the record is stored.
 func provision(
 	ctx context.Context, c *client.Client, in wire.FirstRun, typed string, out recordOutput,
 ) (wire.FirstRunRecord, error) {

@@ -10,10 +10,10 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// inputBytes is the most that one request can carry: the server's limit of a JSON body.
+// inputBytes is the server's size limit for a JSON request body.
 const inputBytes = 16 << 20
 
-// argument returns an argument, "-" if it is not there.
+// argument returns args[i], or "-" if it is absent.
 func argument(args []string, i int) string {
 	if i < len(args) {
 		return args[i]
@@ -21,7 +21,7 @@ func argument(args []string, i int) string {
 	return "-"
 }
 
-// input reads the whole input as it is: the file that args names, or standard input for "-" and for no name.
+// input reads the entire file named by args, or standard input if the name is absent or "-".
 func (a *app) input(ctx context.Context, args []string) ([]byte, error) {
 	name := argument(args, 0)
 	data, err := a.read(ctx, name, inputBytes)
@@ -31,8 +31,8 @@ func (a *app) input(ctx context.Context, args []string) ([]byte, error) {
 	return data, nil
 }
 
-// read reads a file or, for "-", standard input of at most limit bytes. No copies stay behind in memory, and no error holds the
-// name.
+// read reads at most limit bytes from a file, or from standard input for "-". It leaves no extra copies in memory, and
+// its errors omit the name.
 func (a *app) read(ctx context.Context, name string, limit int) ([]byte, error) {
 	if name == "-" {
 		return userfile.ReadAll(ctx, a.stdin, limit)
@@ -47,7 +47,7 @@ func inputName(name string) string {
 	return name
 }
 
-// readFile reads a file of at most limit bytes that an option or argument names.
+// readFile reads a file of at most limit bytes. what describes the file in errors.
 func readFile(what, name string, limit int) ([]byte, error) {
 	data, err := userfile.Read(context.Background(), name, limit)
 	if err != nil {
@@ -56,7 +56,7 @@ func readFile(what, name string, limit int) ([]byte, error) {
 	return data, nil
 }
 
-// readWord reads a file with a single word, such as a code.
+// readWord reads a file that contains a single word, such as an invitation code.
 func readWord(what, name string, limit int) (string, error) {
 	data, err := readFile(what, name, limit)
 	if err != nil {
@@ -70,7 +70,7 @@ func readWord(what, name string, limit int) (string, error) {
 	return word, nil
 }
 
-// readEncoded reads a small file that holds base64, or with raw the bytes themselves.
+// readEncoded reads a small base64-encoded file, or a binary file if raw is set.
 func (a *app) readEncoded(ctx context.Context, name, what string, raw bool) ([]byte, error) {
 	data, err := a.input(ctx, []string{name})
 	if err == nil && !raw {
@@ -82,25 +82,25 @@ func (a *app) readEncoded(ctx context.Context, name, what string, raw bool) ([]b
 	return data, nil
 }
 
-// decodeText decodes what a command wrote for another one: base64, or the JSON of --output json.
+// decodeText decodes the output of another command: base64, or the JSON from --output json.
 func decodeText(text []byte) ([]byte, error) {
 	return userfile.Base64(text, "ciphertext", "signature", "mac")
 }
 
-// inputSource is an input of any size, of which the beginning has been read.
+// inputSource is an input of any size whose first bytes have been read.
 type inputSource struct {
-	head  []byte   // the beginning, all of it when whole
-	whole bool     //
-	file  *os.File // when it can be read from its beginning again
+	head  []byte   // bytes read so far
+	whole bool     // head is the entire input
+	file  *os.File // set if the input is seekable
 	rest  io.Reader
-	size  int64 // -1 when it is not known
+	size  int64 // -1 if unknown
 }
 
-// headBytes is what is read of a file before it is known what it is.
+// headBytes is the number of bytes read to detect a file's format.
 const headBytes = 64
 
-// open opens the file that args names, or standard input for "-" and for no name, and reads it into memory if it has at
-// most limit bytes. A pipe is read up to the limit.
+// open opens the file named by args, or standard input if the name is absent or "-". An input of at most limit bytes is
+// read into memory. A pipe is read up to the limit.
 func (a *app) open(ctx context.Context, args []string, limit int64) (*inputSource, error) {
 	name := argument(args, 0)
 	m := &inputSource{size: -1, rest: a.stdin}
@@ -122,7 +122,7 @@ func (a *app) open(ctx context.Context, args []string, limit int64) (*inputSourc
 		m.whole, m.size = true, int64(len(m.head))
 	}
 	if file != nil && (m.whole || err != nil) {
-		_ = file.Close() // only read
+		_ = file.Close() // read-only
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", inputName(name), withoutPath(err))
@@ -130,7 +130,7 @@ func (a *app) open(ctx context.Context, args []string, limit int64) (*inputSourc
 	return m, nil
 }
 
-// reader gives all of the material from its beginning, as something that can go back if the material can.
+// reader returns a reader for the entire input. It is seekable if the input is.
 func (m *inputSource) reader() (io.Reader, error) {
 	switch {
 	case m.whole:
@@ -143,7 +143,7 @@ func (m *inputSource) reader() (io.Reader, error) {
 	}
 }
 
-// textStream gives the binary ciphertext that a material of text in base64 holds; nil if it holds none.
+// textStream returns a decoding reader if the input is a base64-encoded ciphertext, and nil otherwise.
 func (m *inputSource) textStream() (io.Reader, error) {
 	head := m.head[:min(len(m.head), headBytes)]
 	beginning, err := userfile.Base64Reader(bytes.NewReader(head))
@@ -151,7 +151,7 @@ func (m *inputSource) textStream() (io.Reader, error) {
 		return nil, err
 	}
 	first := make([]byte, headBytes)
-	n, _ := io.ReadFull(beginning, first) // the text is cut, so it ends with an error
+	n, _ := io.ReadFull(beginning, first) // head is truncated, so an error is expected
 	if !isBinaryCiphertext(first[:n]) {
 		return nil, nil
 	}
@@ -164,15 +164,15 @@ func (m *inputSource) textStream() (io.Reader, error) {
 
 func (m *inputSource) close() {
 	if m.file != nil {
-		_ = m.file.Close() // only read
+		_ = m.file.Close() // read-only
 	}
 }
 
-// contextReader ends a reader with its context, also while nothing comes.
+// contextReader is a reader that returns when its context is canceled, even during a blocked read.
 type contextReader struct {
-	ctx context.Context // of one command
+	ctx context.Context // scoped to one command
 	r   io.Reader
-	buf []byte // of the read under way, which nobody may wait for any more
+	buf []byte // private buffer, because an abandoned read may still write to it
 }
 
 func (s *contextReader) Read(p []byte) (int, error) {

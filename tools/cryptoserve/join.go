@@ -84,13 +84,13 @@ func (a *app) joinSettings(
 	return in.Config, err
 }
 
-// awaitJoin begins to join and waits until the node has its keys.
+// awaitJoin starts the join and waits until the node has received the cluster's keys.
 func (a *app) awaitJoin(ctx context.Context, c *client.Client, req wire.JoinCluster, setup string) error {
 	told := false
 	for {
 		now, err := c.JoinCluster(ctx, req)
 		var gone *client.ConnectError
-		if errors.As(err, &gone) { // it may have joined, and opened its API
+		if errors.As(err, &gone) { // the node may have joined and switched to its API listener
 			if access, err := readSetup(ctx, setup); err == nil && access.Code == "" {
 				return nil
 			}

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// secretOutputOptions say where a secret and the ciphertext that belongs to it go.
+// secretOutputOptions selects the destinations of a secret and its ciphertext.
 type secretOutputOptions struct{ secretOut, ciphertextOut string }
 
 func (o *secretOutputOptions) register(cmd *cobra.Command) {
@@ -22,7 +22,7 @@ func (o *secretOutputOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.ciphertextOut, "ciphertext-out", "", "write the ciphertext in base64 to a `file` instead of standard output")
 }
 
-// check finds what is wrong with the options before anything is sent.
+// check validates the flags before a request is sent.
 func (o *secretOutputOptions) check(a *app, cmd *cobra.Command) error {
 	if a.output == outputJSON && (o.secretOut != "" || o.ciphertextOut != "") {
 		return commandUsageError(cmd, "--output json goes to standard output: leave --secret-out and --ciphertext-out away")
@@ -33,8 +33,8 @@ func (o *secretOutputOptions) check(a *app, cmd *cobra.Command) error {
 	return nil
 }
 
-// writeSecretAndCiphertext asks for a secret with its ciphertext and writes each where it belongs: the ciphertext first, for without it the
-// secret is of little use.
+// writeSecretAndCiphertext requests a secret and its ciphertext and writes both. The ciphertext is written first,
+// because the secret is of little use without it.
 func writeSecretAndCiphertext[T any](
 	ctx context.Context, a *app, o *secretOutputOptions, request func(*client.Client, context.Context) (T, error),
 	parts func(T) (secret, ciphertext []byte, warnings []string),

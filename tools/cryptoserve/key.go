@@ -72,7 +72,7 @@ func keyView(k wire.Key) table {
 	return view
 }
 
-// keyOptions are the options of a key object to be made.
+// keyOptions holds the flags shared by 'key create' and 'key import'.
 type keyOptions struct{ wire.CreateKeyRequest }
 
 func (o *keyOptions) register(cmd *cobra.Command) {

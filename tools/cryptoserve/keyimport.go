@@ -25,7 +25,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// keyFileBytes is the largest file of a key: keywrap.MaxKey bytes as PEM, with some text around.
+// keyFileBytes limits a key file to keywrap.MaxKey bytes in PEM encoding, plus some surrounding text.
 const keyFileBytes = 16 << 10
 
 func (a *app) keyImportCommand() *cobra.Command {
@@ -65,7 +65,8 @@ from --public. An RSA key that was made for one hash function only signs with th
 	return cmd
 }
 
-// importKey wraps a key for a new pair and sends it. A pair that is refused its key is dropped at once.
+// importKey wraps a key under a new import key pair and uploads it. If the import fails, the key pair is deleted
+// immediately.
 func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, file, public string) (wire.Key, error) {
 	key, err := a.read(ctx, file, keyFileBytes)
 	if err != nil {
@@ -92,13 +93,13 @@ func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateK
 		imported, err = c.ImportKey(ctx, pair.ImportID, wire.ImportKeyRequest{CreateKeyRequest: spec, WrappedKey: wrapped, PublicKey: public})
 	}
 	if err != nil {
-		_ = c.DropImport(ctx, pair.ImportID) // else it ends by itself
+		_ = c.DropImport(ctx, pair.ImportID) // otherwise it expires
 		return wire.Key{}, err
 	}
 	return imported, nil
 }
 
-// pkcs8 returns the bytes of a key file: those within a PEM block in place of the PEM text, or the file's own.
+// pkcs8 decodes a PEM key file in place and returns the DER bytes. A file that is not PEM is returned unchanged.
 func pkcs8(file []byte) ([]byte, error) {
 	block, _ := pem.Decode(file)
 	switch {
@@ -119,8 +120,9 @@ func pkcs8(file []byte) ([]byte, error) {
 	return file[:n], nil
 }
 
-// publicPEM returns the public half of a key in PKCS#8 if the token cannot tell it, or not all of it, and else nothing: of an
-// elliptic-curve key, and of an RSA key that is restricted to RSA-PSS, whose restrictions stand beside it (RFC 4055 section 1.2).
+// publicPEM returns the public key of a PKCS#8 private key if the HSM cannot fully derive it, and "" otherwise. This
+// applies to elliptic-curve keys and to RSA-PSS keys, whose restrictions are stored in the algorithm identifier (RFC
+// 4055 section 1.2).
 func publicPEM(key []byte) string {
 	if spki := pssPublic(key); spki != nil {
 		return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}))
@@ -147,7 +149,7 @@ func publicPEM(key []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}))
 }
 
-// pssPublic returns the SubjectPublicKeyInfo of an RSA key with the identifier id-RSASSA-PSS, nil for any other.
+// pssPublic returns the SubjectPublicKeyInfo of an id-RSASSA-PSS key, or nil for any other key.
 func pssPublic(key []byte) []byte {
 	var outer struct {
 		Version    int
@@ -177,7 +179,7 @@ func pssPublic(key []byte) []byte {
 // idPSS is id-RSASSA-PSS.
 var idPSS = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 10}
 
-// wrapForImport wraps a key for the pair of an import.
+// wrapForImport wraps key under the public key of an import.
 func wrapForImport(pair wire.ImportResponse, key []byte) ([]byte, error) {
 	block, _ := pem.Decode([]byte(pair.PublicKey))
 	if block == nil {
@@ -195,7 +197,7 @@ func wrapForImport(pair wire.ImportResponse, key []byte) ([]byte, error) {
 	return wrapped, nil
 }
 
-// faultDetail returns what an error of the engine's packages says to a caller.
+// faultDetail returns the caller-facing detail of an engine error, or err if it has none.
 func faultDetail(err error) error {
 	var f *fault.Error
 	if errors.As(err, &f) && f.Detail != "" {

@@ -19,23 +19,24 @@ import (
 )
 
 const (
-	// legacyRowsPerRequest and legacyBytes bound what is sent at once: the server takes 1,000 keys and pairs, and 1 MiB of JSON.
+	// legacyRowsPerRequest and legacyBytes limit one request. The server accepts 1,000 keys and 1 MiB of JSON.
 	legacyRowsPerRequest = 1000
 	legacyBytes          = 512 << 10
-	// masterBytes is the longest master or salt string.
+	// masterBytes limits the length of the master key string and the salt.
 	masterBytes = 64 << 10
-	// ciphertextBytes is the longest file with old ciphertexts.
+	// ciphertextBytes limits the size of a --check file.
 	ciphertextBytes = 64 << 20
 )
 
-// legacyImport has the options of import-legacy.
+// legacyImport holds the flags of import-legacy.
 type legacyImport struct {
 	masterFile, saltFile string
 	number               uint32
 	keys, checks         []string
 	dryRun               bool
 
-	// What the two strings give, nil with a number, and what they would give with the default salt.
+	// master is derived from the master key string and salt, and defaultMaster from the same string and the default
+	// salt. Both are nil with --master-number.
 	master, defaultMaster *upstream.Master
 }
 
@@ -119,15 +120,15 @@ func (a *app) readLegacyMaster(ctx context.Context, in *legacyImport) error {
 	return nil
 }
 
-// legacySurvey is what a first look at the files has found.
+// legacySurvey summarizes the first pass over the key files.
 type legacySurvey struct {
-	contexts map[string]int // rows of each
+	contexts map[string]int // row count per context
 	versions int
 	pairs    int
-	verified int // keys that were tried and fit
+	verified int // keys that matched the master key
 }
 
-// importLegacy checks all that it can before it sends the first row.
+// importLegacy runs all local checks before it sends the first row.
 func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	found, err := surveyLegacy(ctx, in)
 	if err != nil {
@@ -158,7 +159,8 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	return a.print(total, view)
 }
 
-// surveyLegacy reads all files once, and tries the master on the old ciphertexts and on the first pair.
+// surveyLegacy reads all key files and tests the master key against the sample ciphertexts and the first hybrid key
+// pair.
 func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) {
 	old, err := readLegacyCiphertexts(ctx, in.checks)
 	if err != nil {
@@ -199,7 +201,8 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	return found, nil
 }
 
-// verifyMasterKey refuses a master that a key does not fit, with the right salt if that is the default.
+// verifyMasterKey returns an error if row does not match the master key. The hint mentions the default salt if that
+// would match.
 func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Ciphertext, found *legacySurvey) error {
 	with := func(m *upstream.Master) (upstream.Verdict, error) {
 		if row.pair != nil {
@@ -239,7 +242,7 @@ func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Cipherte
 	return &hintError{err: fmt.Errorf("key %s does not fit: the master string or the salt is wrong", row.keyID), hint: hint}
 }
 
-// readLegacyCiphertexts returns the ciphertexts of files by the key that they name.
+// readLegacyCiphertexts reads the sample ciphertexts and groups them by key ID.
 func readLegacyCiphertexts(ctx context.Context, names []string) (map[string][]*upstream.Ciphertext, error) {
 	byKey := map[string][]*upstream.Ciphertext{}
 	for _, name := range names {
@@ -254,7 +257,7 @@ func readLegacyCiphertexts(ctx context.Context, names []string) (map[string][]*u
 	return byKey, nil
 }
 
-// parseLegacyCiphertexts reads a raw ciphertext, or lines of them in base64.
+// parseLegacyCiphertexts parses one binary ciphertext, or one base64 ciphertext per line.
 func parseLegacyCiphertexts(data []byte, byKey map[string][]*upstream.Ciphertext) error {
 	if c, err := upstream.Parse(data); err == nil {
 		byKey[c.KeyID()] = append(byKey[c.KeyID()], c)
@@ -281,7 +284,8 @@ func parseLegacyCiphertexts(data []byte, byKey map[string][]*upstream.Ciphertext
 	return nil
 }
 
-// requireLegacyContexts refuses when a context of the keys is missing here, and says how to make them all.
+// requireLegacyContexts returns an error if any context used by the keys is missing, and prints the commands that
+// create them.
 func (a *app) requireLegacyContexts(ctx context.Context, c *client.Client, found *legacySurvey) error {
 	here, err := callWithTimeout(ctx, a, c, (*client.Client).Contexts)
 	if err != nil {
@@ -296,7 +300,7 @@ func (a *app) requireLegacyContexts(ctx context.Context, c *client.Client, found
 	missing := slices.Sorted(maps.Keys(found.contexts))
 	for _, name := range missing {
 		word := name
-		if !shellSafePattern.MatchString(name) { // it comes from a file, and the command gets pasted into a shell
+		if !shellSafePattern.MatchString(name) { // untrusted input that may be pasted into a shell
 			word = "NAME"
 		}
 		a.note("missing: the context %s of %d keys; run 'cryptoserve context create %s'", stripControlChars(name), found.contexts[name], word)
@@ -307,7 +311,7 @@ func (a *app) requireLegacyContexts(ctx context.Context, c *client.Client, found
 	}
 }
 
-// truncatedList lists names, and only counts the rest of a long list.
+// truncatedList joins the first ten names and counts the rest.
 func truncatedList(names []string) string {
 	const shown = 10
 	if len(names) > shown {
@@ -316,10 +320,10 @@ func truncatedList(names []string) string {
 	return stripControlChars(strings.Join(names, ", "))
 }
 
-// legacyProgressInterval is how many keys are imported between two lines that say how far it is.
+// legacyProgressInterval is the number of keys between progress messages.
 const legacyProgressInterval = 10_000
 
-// sendLegacy imports the master key with the first rows, and the others after it.
+// sendLegacy uploads the rows in batches. The first batch also imports the master key.
 func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport, all int) (wire.LegacyImportResponse, error) {
 	total := wire.LegacyImportResponse{Master: in.number}
 	part, size := wire.LegacyImportRequest{}, 0
@@ -339,7 +343,7 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 	var err error
 	for _, name := range in.keys {
 		err = legacyRows(ctx, name, func(row legacyRow) error {
-			const around = 256 // of a row in JSON: its names and ids
+			const around = 256 // approximate JSON overhead per row
 			size += around
 			if row.pair != nil {
 				part.HybridKeys = append(part.HybridKeys, *row.pair)
@@ -365,7 +369,7 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 	return total, err
 }
 
-// importLegacyBatch sends one request, which brings the master key along if it has no number yet.
+// importLegacyBatch sends one batch, including the wrapped master key if req has no master number yet.
 func (a *app) importLegacyBatch(
 	ctx context.Context, c *client.Client, req wire.LegacyImportRequest, master *upstream.Master,
 ) (wire.LegacyImportResponse, error) {

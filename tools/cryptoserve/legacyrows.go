@@ -17,21 +17,21 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// legacyRow is a row of one of the two tables of keys of the public original: a version or a pair.
+// legacyRow is a row from one of upstream CryptoServe's two key tables: a data key version or a hybrid key pair.
 type legacyRow struct {
 	keyID, context string
 	version        *wire.LegacyVersion
 	pair           *wire.LegacyPair
 }
 
-// legacyRows calls visit for each row of a file, which is read in constant memory: CSV with the names of the columns in its first
-// line, or JSON as a list of rows, as one row after the other, or as an object that holds lists of them.
+// legacyRows calls visit for each row of a file, using constant memory. The file is CSV with a header row, or JSON: an
+// array of rows, a sequence of rows, or an object that contains arrays of rows.
 func legacyRows(ctx context.Context, name string, visit func(legacyRow) error) error {
 	file, err := userfile.Open(ctx, name)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.Close() }() // only read
+	defer func() { _ = file.Close() }() // read-only
 	text, err := userfile.Reader(file)
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func legacyRows(ctx context.Context, name string, visit func(legacyRow) error) e
 	}
 }
 
-// peekNonSpace returns the first character that is no space, without reading it.
+// peekNonSpace skips white space and returns the next byte without consuming it.
 func peekNonSpace(in *bufio.Reader) (byte, error) {
 	for {
 		b, err := in.ReadByte()
@@ -63,7 +63,7 @@ func peekNonSpace(in *bufio.Reader) (byte, error) {
 	}
 }
 
-// rowReader counts the rows that it reads, so that an error can name one.
+// rowReader counts rows so that errors can include the row number.
 type rowReader struct {
 	visit func(legacyRow) error
 	count int
@@ -90,7 +90,7 @@ func (r *rowReader) csv(ctx context.Context, in *bufio.Reader) error {
 	if head, err := in.Peek(1 << 10); err == nil || errors.Is(err, io.EOF) || errors.Is(err, bufio.ErrBufferFull) {
 		line, _, _ := strings.Cut(string(head), "\n")
 		if strings.Count(line, ";") > strings.Count(line, ",") {
-			lines.Comma = ';' // as spreadsheets write it where the comma stands in numbers
+			lines.Comma = ';' // used by spreadsheets in locales with a decimal comma
 		}
 	}
 	first, err := lines.Read()
@@ -119,11 +119,11 @@ func (r *rowReader) csv(ctx context.Context, in *bufio.Reader) error {
 	}
 }
 
-// json takes each object for a row that holds more than lists, wherever it stands.
+// json treats every object with at least one scalar member as a row, at any depth.
 func (r *rowReader) json(ctx context.Context, in io.Reader) error {
 	decoder := jsontext.NewDecoder(in, jsontext.AllowDuplicateNames(true))
 	var column string
-	var open []map[string]string // the objects that have begun
+	var open []map[string]string // stack of unclosed objects
 	for {
 		token, err := decoder.ReadToken()
 		if errors.Is(err, io.EOF) {
@@ -151,7 +151,7 @@ func (r *rowReader) json(ctx context.Context, in io.Reader) error {
 		case kind == '[', kind == ']', kind == 'n':
 		case around != '{':
 			return fmt.Errorf("what follows row %d is no row", r.count)
-		case length%2 == 1: // names and values take turns
+		case length%2 == 1: // names and values alternate
 			column = token.String()
 		default:
 			open[len(open)-1][strings.ToLower(column)] = token.String()
@@ -159,8 +159,8 @@ func (r *rowReader) json(ctx context.Context, in io.Reader) error {
 	}
 }
 
-// parseLegacyRow reads a row by the names of its columns, which are those of the original's database or of the API. Other columns
-// are left out, and so are pairs for signatures, which encrypted nothing.
+// parseLegacyRow parses a row with upstream database or API column names and ignores other columns. It returns a zero
+// row for signing keys, which never encrypted anything.
 func parseLegacyRow(values map[string]string) (legacyRow, error) {
 	column := func(names ...string) string {
 		for _, name := range names {
@@ -209,8 +209,8 @@ func parseLegacyRow(values map[string]string) (legacyRow, error) {
 	return legacyRow{keyID: keyID, context: contextName, pair: &pair}, nil
 }
 
-// databaseBytes reads bytes as databases export them: in hex, as PostgreSQL (\x12ab), SQL (X'12AB') and others write it, or in
-// base64.
+// databaseBytes decodes a binary column exported as base64 or as hex, including the PostgreSQL (\x12ab) and SQL
+// (X'12AB') notations.
 func databaseBytes(text string) ([]byte, error) {
 	digits := text
 	for _, prefix := range []string{`\x`, "0x", "X'", "x'"} {

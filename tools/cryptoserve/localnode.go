@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// setupPath returns the setup.json of the local node. named is the value of --setup, which counts unless it is the
-// default; next come CRYPTOSERVE_SETUP and the data directory in the packaged configuration file.
+// setupPath returns the path of the local node's setup.json. It uses named (the value of --setup) unless that is the
+// default, then CRYPTOSERVE_SETUP, then the data directory in the packaged configuration file.
 func (a *app) setupPath(ctx context.Context, named string) string {
 	if named != "" && named != defaultSetupPath {
 		return named
@@ -102,8 +102,8 @@ func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*clien
 	return client.New(config)
 }
 
-// awaitUnsealed waits until the node of a setup.json serves. known says how to reach the open node for as long as the file
-// does not, because a copied file is never updated; it may be nil.
+// awaitUnsealed waits until the node described by a setup.json is serving. known, if not nil, is used to reach the node
+// until the file is updated, which never happens if the file is a copy.
 func (a *app) awaitUnsealed(ctx context.Context, setup string, known *wire.SetupAccess) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
@@ -132,7 +132,7 @@ func (a *app) awaitUnsealed(ctx context.Context, setup string, known *wire.Setup
 	}
 }
 
-// checkServing reports that a node serves, or returns why it does not.
+// checkServing prints the node's state if it is serving, and otherwise returns the reason.
 func (a *app) checkServing(ctx context.Context, access *wire.SetupAccess) error {
 	c, err := a.setupClient(ctx, access)
 	if err != nil {

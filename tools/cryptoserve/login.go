@@ -59,7 +59,7 @@ only you can read. CRYPTOSERVE_HOME names another folder.`,
 	return cmd
 }
 
-// signIn makes a session and keeps it. That there is a place for it is seen before it is made.
+// signIn creates a session and saves it. It first checks that there is a credentials directory.
 func (a *app) signIn(ctx context.Context, request func(*client.Client, context.Context) (wire.SessionResponse, error)) error {
 	if a.store().Dir == "" {
 		return errNoHome
@@ -89,10 +89,10 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 	return a.print(shown, table{{"signed in as " + s.User.Name + " until " + s.ExpiresAt}})
 }
 
-// slowDownIncrement is how much longer a program waits that was told to slow down (RFC 8628 section 3.5).
+// slowDownIncrement is added to the polling interval after a slow_down response (RFC 8628 section 3.5).
 const slowDownIncrement = 5 * time.Second
 
-// deviceLogin shows a code and waits until somebody approves it.
+// deviceLogin prints a user code and polls until the login is approved (RFC 8628).
 func (a *app) deviceLogin(ctx context.Context, c *client.Client) (wire.SessionResponse, error) {
 	var none wire.SessionResponse
 	name := "cryptoserve"

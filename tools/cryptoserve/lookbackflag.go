@@ -8,14 +8,14 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// lookback is the value of an option for how long ago something begins: 7d, or as Go writes it, 48h.
+// lookback is a flag value for a period that ends now, such as 7d or 48h.
 type lookback time.Duration
 
 func (p *lookback) String() string {
 	const day = 24 * time.Hour
 	switch d := time.Duration(*p); {
 	case d == 0:
-		return "0" // which the help does not show
+		return "0" // pflag omits this default from the help
 	case d%day == 0:
 		return strconv.Itoa(int(d/day)) + "d"
 	default:
@@ -23,10 +23,10 @@ func (p *lookback) String() string {
 	}
 }
 
-// Type is what the help calls it.
+// Type implements pflag.Value.
 func (*lookback) Type() string { return "duration" }
 
-// Set reads it.
+// Set implements pflag.Value.
 func (p *lookback) Set(text string) error {
 	d, err := userfile.Duration(text)
 	if err != nil {
@@ -39,7 +39,7 @@ func (p *lookback) Set(text string) error {
 	return nil
 }
 
-// since returns the time that lies so long back, as the API reads it.
+// since returns the start of the period in RFC 3339 format.
 func (p *lookback) since() string {
 	return time.Now().Add(-time.Duration(*p)).UTC().Format(time.RFC3339)
 }

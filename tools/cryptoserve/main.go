@@ -1,8 +1,8 @@
-// Command cryptoserve is the command line of the CryptoServe Appliance. It speaks only the REST API, needs no library of
-// the system and runs anywhere a static program runs.
+// Command cryptoserve is the command-line client for the CryptoServe Appliance. It is a static binary that uses the
+// REST API and needs no system libraries.
 //
-// What is printed where: results go to standard output (or to the file of --out), everything else to standard error.
-// A token, a plaintext or a ciphertext is never part of an error.
+// Results go to standard output or the --out file, and everything else goes to standard error. Errors never contain
+// credentials, plaintext or ciphertext.
 package main
 
 import (
@@ -18,7 +18,7 @@ import (
 	"cryptoserve/appliance/cmd/cmdutil"
 )
 
-// version is set by the linker, see the Makefile.
+// version is set by the linker; see the Makefile.
 var version = "devel"
 
 func main() {
@@ -59,7 +59,7 @@ const (
 	outputJSON  = "json"
 )
 
-// app is what the commands share: the streams, the environment and the global options.
+// app holds the streams, environment and global flags that all commands share.
 type app struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
@@ -74,7 +74,7 @@ type app struct {
 	warned   sync.Map    // see warnOnce
 }
 
-// run carries out one command line and returns the exit code of the process.
+// run executes one command line and returns the process exit code.
 func run(ctx context.Context, args []string, getenv func(string) string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv}
 	root := a.root()

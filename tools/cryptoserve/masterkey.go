@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// masterKeyPoll is how often it is asked whether a new master key is active.
+// masterKeyPoll is the polling interval while waiting for a new master key to become active.
 const masterKeyPoll = time.Second
 
 func (a *app) rotateMasterKeyCommand() *cobra.Command {
@@ -128,7 +128,7 @@ var (
 	errRotationCanceled = errors.New("the rotation was canceled")
 )
 
-// awaitMasterKey asks until the newest master key is active.
+// awaitMasterKey polls until the newest master key is active or wait has elapsed.
 func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait time.Duration) (wire.MasterKeys, error) {
 	until := time.Now().Add(wait)
 	told := ""
@@ -164,7 +164,7 @@ func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait tim
 		case err == nil:
 			keys = now
 		case exitCode(err) != exitNotReady || ctx.Err() != nil || time.Now().After(until):
-			return keys, err // else a node that has lost the others for a moment is asked again
+			return keys, err // only transient unavailability is retried
 		}
 	}
 }
@@ -205,7 +205,7 @@ func masterKeysView(keys wire.MasterKeys) table {
 	return view
 }
 
-// masterKeyDependentsView says what needs the master keys that no new keys are made under.
+// masterKeyDependentsView lists the objects that still depend on superseded master keys.
 func masterKeyDependentsView(keys wire.MasterKeys) table {
 	view := table{nil, {"GENERATION", "NEEDED BY", "STATE", "COUNT", "ENDS"}}
 	for _, m := range keys.Generations {

@@ -14,16 +14,18 @@ import (
 	"time"
 )
 
-// sink is where a result goes. Nothing can be seen there before Commit, and nothing is left of it without.
+// sink is the destination of a result. Output becomes visible on Commit, except that a streamSink flushes early once
+// its buffer is full.
 type sink interface {
 	io.Writer
 	Commit() error
-	// Discard drops what was written. After Commit it does nothing.
+	// Discard drops uncommitted output. It does nothing after Commit.
 	Discard()
 }
 
-// openSink prepares the output before the server is asked, so that a folder that cannot be written to is found first.
-// An empty name is standard output. Links are followed, and only regular files are replaced: anything else is written into.
+// openSink opens the output before a request is sent, so that an unwritable destination fails early. An empty name
+// means standard output. Symbolic links are followed. Regular files are replaced; other file types are written to
+// directly.
 func (a *app) openSink(name string) (sink, error) {
 	if name == "" {
 		return &streamSink{out: a.stdout}, nil
@@ -63,10 +65,10 @@ func (a *app) openOutput(name string) (sink, error) {
 	}
 }
 
-// followLinks returns the place that a name leads to, and whether its last part is a link. The links of open files in /proc are
-// not followed: what they show is no name.
+// followLinks resolves name and reports whether its last element is a symbolic link. File descriptor links in /proc are
+// not followed, because their targets may not be paths.
 func followLinks(name string) (place string, linked bool, err error) {
-	const most = 40 // as Linux follows
+	const most = 40 // the Linux limit
 	for range most {
 		folder, err := filepath.EvalSymlinks(filepath.Dir(name))
 		if err != nil {
@@ -78,7 +80,7 @@ func followLinks(name string) (place string, linked bool, err error) {
 		name = filepath.Join(folder, filepath.Base(name))
 		to, err := os.Readlink(name)
 		if err != nil || procFDPattern.MatchString(name) {
-			return name, linked, nil // it is no link
+			return name, linked, nil // not a link to follow
 		}
 		if !filepath.IsAbs(to) {
 			to = filepath.Join(folder, to)
@@ -88,10 +90,11 @@ func followLinks(name string) (place string, linked bool, err error) {
 	return "", false, errors.New("there are too many links")
 }
 
-// procFDPattern matches the names of files that a process has open.
+// procFDPattern matches the paths of a process's open file descriptors.
 var procFDPattern = regexp.MustCompile(`^(/proc/[0-9]+/fd|/dev/fd)/([0-9]+)$`)
 
-// descriptor returns the number of a file that this process has open, which /dev/stdout leads to; -1 for any other name.
+// descriptor returns the file descriptor of this process that place refers to, or -1. /dev/stdout resolves to such a
+// path.
 func descriptor(place string) int {
 	m := procFDPattern.FindStringSubmatch(place)
 	if m == nil || strings.HasPrefix(m[1], "/proc") && m[1] != fmt.Sprintf("/proc/%d/fd", os.Getpid()) {
@@ -118,10 +121,10 @@ func (a *app) openDescriptor(number int) (sink, error) {
 	return &streamSink{out: f, file: f}, nil
 }
 
-// pipeReaderTimeout is how long a pipe may have nobody who reads from it.
+// pipeReaderTimeout is how long to wait for a named pipe to have a reader.
 const pipeReaderTimeout = 10 * time.Second
 
-// openDevice opens what is no regular file.
+// openDevice opens a device or named pipe for writing.
 func openDevice(name string) (sink, error) {
 	type result struct {
 		f   *os.File
@@ -129,7 +132,7 @@ func openDevice(name string) (sink, error) {
 	}
 	done := make(chan result, 1)
 	go func() {
-		f, err := os.OpenFile(name, os.O_WRONLY, 0) // #nosec G304 -- the user names it
+		f, err := os.OpenFile(name, os.O_WRONLY, 0) // #nosec G304 -- user-supplied path
 		done <- result{f, err}
 	}()
 	timer := time.NewTimer(pipeReaderTimeout)
@@ -145,18 +148,18 @@ func openDevice(name string) (sink, error) {
 	}
 }
 
-// maxBufferedBytes is how much of a result is held back until it is whole, on its way to a stream.
+// maxBufferedBytes is how much output a streamSink buffers before it starts writing.
 const maxBufferedBytes = 8 << 20
 
-// streamSink hands a result to a stream: in one piece at Commit, or as it comes once there is too much to hold.
+// streamSink buffers a result and writes it on Commit, or incrementally once it exceeds maxBufferedBytes.
 type streamSink struct {
 	out     io.Writer
-	file    *os.File // what to close in the end, if anything
+	file    *os.File // closed by Commit or Discard; may be nil
 	data    []byte
-	started bool // something of it can be seen
+	started bool // some output has been written
 }
 
-// errBrokenPipe is the end of a program that read from a pipe, such as head. It wants no message.
+// errBrokenPipe means that the reader of the output, such as head, has exited. It is not printed.
 var errBrokenPipe = errors.New("the reader of the output has gone")
 
 func (s *streamSink) Write(p []byte) (int, error) {
@@ -205,7 +208,7 @@ func (s *streamSink) Discard() {
 	clear(s.data)
 	s.data = nil
 	if s.file != nil {
-		_ = s.file.Close() // what was written is not the whole anyway
+		_ = s.file.Close() // the output is incomplete anyway
 		s.file = nil
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// passwordBytes is the longest password.
+// passwordBytes limits the length of a password.
 const passwordBytes = 4096
 
 const passwordHelp = `The password is asked for on the terminal without showing it, or read from
@@ -96,7 +96,7 @@ only when it is, and 1 when it is not.
 	return cmd
 }
 
-// password asks a person, or reads a file or standard input.
+// password reads a password from the terminal, a file or standard input.
 func (a *app) password(ctx context.Context, file string, repeat bool) (string, error) {
 	if (file == "" || isStdin(file)) && isTerminal(a.stdin) {
 		return a.promptPassword(ctx, repeat)
@@ -112,7 +112,8 @@ func (a *app) password(ctx context.Context, file string, repeat bool) (string, e
 	return string(password), nil
 }
 
-// newPassword is password for one that a person will sign in with, who would not know of a blank around it.
+// newPassword reads a new login password. It rejects leading or trailing white space, which the user would not know to
+// type.
 func (a *app) newPassword(ctx context.Context, file string) (string, error) {
 	password, err := a.password(ctx, file, true)
 	if err == nil {
@@ -127,7 +128,7 @@ func (a *app) newPassword(ctx context.Context, file string) (string, error) {
 // isStdin reports whether a file argument names standard input.
 func isStdin(file string) bool { return file == "-" || file == "/dev/stdin" || file == "/dev/tty" }
 
-// readSecret reads a password or another secret that is text, without the line breaks after it.
+// readSecret reads a password or other text secret and strips trailing line breaks.
 func (a *app) readSecret(ctx context.Context, file string, limit int) ([]byte, error) {
 	if isStdin(file) && isTerminal(a.stdin) {
 		text, err := a.prompt(ctx, "Secret: ")
@@ -159,7 +160,7 @@ func (a *app) promptPassword(ctx context.Context, repeat bool) (string, error) {
 	return first, nil
 }
 
-// prompt reads a line from the terminal without showing it. An interrupt ends it, and the terminal shows letters again.
+// prompt reads a line from the terminal without echo. If ctx is canceled, it restores echo and returns.
 func (a *app) prompt(ctx context.Context, text string) (string, error) {
 	f, ok := a.stdin.(*os.File)
 	if !ok {
@@ -170,7 +171,7 @@ func (a *app) prompt(ctx context.Context, text string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
-	_, _ = fmt.Fprint(a.stderr, text) // who does not see it can type all the same
+	_, _ = fmt.Fprint(a.stderr, text) // best effort
 	type result struct {
 		line []byte
 		err  error
@@ -192,7 +193,7 @@ func (a *app) prompt(ctx context.Context, text string) (string, error) {
 		}
 		return string(r.line), nil
 	case <-ctx.Done():
-		_ = term.Restore(fd, before) // nothing better can be done
+		_ = term.Restore(fd, before) // best effort
 		_, _ = fmt.Fprintln(a.stderr)
 		return "", fmt.Errorf("read the password: %w", context.Cause(ctx))
 	}

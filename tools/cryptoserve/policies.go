@@ -52,7 +52,7 @@ func policyView(p wire.Policy) table {
 
 func allOr(list []string) string { return cmp.Or(strings.Join(list, ","), "all") }
 
-// policyOptions are what a policy can be made with and changed to.
+// policyOptions holds the flags shared by 'policy create' and 'policy change'.
 type policyOptions struct {
 	wire.PolicySpec
 
@@ -70,7 +70,7 @@ func (o *policyOptions) register(cmd *cobra.Command) {
 	flags.BoolVar(&o.disabled, "disabled", false, "save it without putting it in force")
 }
 
-// applyTo returns a policy with what the options name in place of what it has.
+// applyTo returns the settings of p, overridden by the flags that were set.
 func (o *policyOptions) applyTo(cmd *cobra.Command, p *wire.Policy) wire.PolicySpec {
 	resetUnsetFlags(cmd, func() {
 		o.PolicySpec = wire.PolicySpec{
@@ -184,7 +184,7 @@ The exit code is 0 when the operation would be allowed and 3 when it would not.`
 	return cmd
 }
 
-// errDenied is the outcome of a test that found an operation refused.
+// errDenied is returned by 'policy test' when the operation would be denied.
 var errDenied = errors.New("the operation would be refused")
 
 func verdictView(v wire.PolicyTestResponse) table {

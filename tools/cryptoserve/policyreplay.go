@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// policyFileBytes is more than the longest policy takes.
+// policyFileBytes limits a policy file. It exceeds the size of any valid policy.
 const policyFileBytes = 64 << 10
 
 func (a *app) policyReplayCommand() *cobra.Command {
@@ -54,7 +54,7 @@ The exit code is 0 when all calls would pass and 3 when not.`,
 					return err
 				}
 				if failed = err; err != nil {
-					break // what was found counts
+					break // report the partial result
 				}
 				all.Add(&part)
 				if req.After = all.Next; req.After == "" || time.Since(began) >= within {
@@ -73,7 +73,7 @@ The exit code is 0 when all calls would pass and 3 when not.`,
 	return cmd
 }
 
-// proposedPolicy reads a file with a policy: JSON, which no rule can begin as, or the rule alone.
+// proposedPolicy parses a JSON policy or a bare CEL expression. A leading brace identifies JSON.
 func proposedPolicy(text []byte) (*wire.PolicyReplayRequest, error) {
 	text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))
 	if !bytes.HasPrefix(text, []byte("{")) {
@@ -86,7 +86,7 @@ func proposedPolicy(text []byte) (*wire.PolicyReplayRequest, error) {
 	return &wire.PolicyReplayRequest{Name: p.Name, Expression: p.Expression, Contexts: p.Contexts, Operations: p.Operations}, nil
 }
 
-// errReplayDenied is the outcome of a replay that found calls refused.
+// errReplayDenied is returned when a replay finds requests that the policy would have denied.
 var errReplayDenied = errors.New("some of these calls would have been refused")
 
 func (a *app) printReplay(all *wire.PolicyReplayResponse) error {

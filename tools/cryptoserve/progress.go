@@ -9,19 +9,20 @@ import (
 	"golang.org/x/term"
 )
 
-// isTerminal reports whether a stream is one on which a person looks.
+// isTerminal reports whether stream is a terminal.
 func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// progressBar shows how far a stream is. Its zero value shows nothing.
+// progressBar displays the progress of a transfer. The zero value displays nothing.
 type progressBar struct {
 	bar  *progressbar.ProgressBar
-	left int64 // of a bar with an end
+	left int64 // remaining units; negative if unknown
 }
 
-// newProgressBar returns a meter for about size bytes, -1 when that is not known. It shows itself only to a person.
+// newProgressBar returns a progress bar for about size bytes, or -1 if the size is unknown. It is displayed only on a
+// terminal.
 func (a *app) newProgressBar(quiet bool, what string, size int64) *progressBar {
 	if quiet || !isTerminal(a.stderr) {
 		return &progressBar{}
@@ -29,7 +30,7 @@ func (a *app) newProgressBar(quiet bool, what string, size int64) *progressBar {
 	return progressBarOn(a.stderr, what, size)
 }
 
-// newProgressCounter is newProgressBar for things that are no bytes.
+// newProgressCounter is like newProgressBar but counts items instead of bytes.
 func (a *app) newProgressCounter(what string, size int64) *progressBar {
 	if !isTerminal(a.stderr) {
 		return &progressBar{}
@@ -41,12 +42,12 @@ func progressBarOn(w io.Writer, what string, size int64, more ...progressbar.Opt
 	return &progressBar{left: size, bar: progressbar.NewOptions64(size, append([]progressbar.Option{
 		progressbar.OptionSetWriter(w), progressbar.OptionSetDescription(what), progressbar.OptionShowBytes(true),
 		progressbar.OptionThrottle(100 * time.Millisecond), progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(30),
-		// A spinner that turns by itself is a goroutine that goes on drawing after end.
+		// An automatic spinner runs in a goroutine that would keep drawing after finish.
 		progressbar.OptionSetSpinnerChangeInterval(0),
 	}, more...)...)}
 }
 
-// Write counts what passes.
+// Write advances the bar by len(p).
 func (m *progressBar) Write(p []byte) (int, error) {
 	m.add(int64(len(p)))
 	return len(p), nil
@@ -56,14 +57,14 @@ func (m *progressBar) add(n int64) {
 	if m.bar == nil {
 		return
 	}
-	if m.left >= 0 { // the bar refuses more than it was told
+	if m.left >= 0 { // the bar rejects values above its maximum
 		n = min(n, m.left)
 		m.left -= n
 	}
-	_ = m.bar.Add64(n) // a bar that cannot be drawn does not spoil the result
+	_ = m.bar.Add64(n) // drawing errors do not affect the result
 }
 
-// finish takes the bar away.
+// finish clears the bar.
 func (m *progressBar) finish() {
 	if m.bar != nil {
 		_ = m.bar.Clear()

@@ -13,24 +13,24 @@ import (
 	"cryptoserve/api/client"
 )
 
-// Requests have the form of the SDK's method expressions, such as (*client.Client).FIPS. The functions below give them their arguments,
-// send them and show what comes back.
+// A request is a function with the signature of an SDK method expression, such as (*client.Client).FIPS. The helpers in
+// this file bind its arguments, send it and print the response.
 
-// withArg gives a request its argument.
+// withArg binds one argument to a request.
 func withArg[A, T any](
 	request func(*client.Client, context.Context, A) (T, error), argument A,
 ) func(*client.Client, context.Context) (T, error) {
 	return func(c *client.Client, ctx context.Context) (T, error) { return request(c, ctx, argument) }
 }
 
-// withArgs gives a request its two arguments.
+// withArgs binds two arguments to a request.
 func withArgs[A, B, T any](
 	request func(*client.Client, context.Context, A, B) (T, error), first A, second B,
 ) func(*client.Client, context.Context) (T, error) {
 	return func(c *client.Client, ctx context.Context) (T, error) { return request(c, ctx, first, second) }
 }
 
-// byID lets a request take what people call something. find returns its id.
+// byID adapts a request that takes an ID to accept any name that find can resolve.
 func byID[T any](
 	find func(c *client.Client, ctx context.Context, named string) (id string, err error),
 	request func(*client.Client, context.Context, string) (T, error),
@@ -45,26 +45,26 @@ func byID[T any](
 	}
 }
 
-// withoutResult gives a request that only succeeds or fails an empty answer.
+// withoutResult adapts a request that returns only an error to return an empty response.
 func withoutResult[A any](request func(*client.Client, context.Context, A) error) func(*client.Client, context.Context, A) (struct{}, error) {
 	return func(c *client.Client, ctx context.Context, argument A) (struct{}, error) {
 		return struct{}{}, request(c, ctx, argument)
 	}
 }
 
-// printDone shows an empty answer.
+// printDone returns a view that prints a fixed message for an empty response.
 func printDone(words string) func(struct{}) table {
 	return func(struct{}) table { return table{{words}} }
 }
 
-// callWithTimeout has a request answered within --timeout.
+// callWithTimeout sends a request with the --timeout deadline.
 func callWithTimeout[T any](ctx context.Context, a *app, c *client.Client, request func(*client.Client, context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	return request(c, ctx)
 }
 
-// call connects and has one request answered.
+// call connects to the server and sends one request.
 func call[T any](ctx context.Context, a *app, request func(*client.Client, context.Context) (T, error)) (T, error) {
 	c, err := a.client()
 	if err != nil {
@@ -79,7 +79,7 @@ func call[T any](ctx context.Context, a *app, request func(*client.Client, conte
 	return answer, err
 }
 
-// formatMilliseconds writes a short time as people read it.
+// formatMilliseconds formats d in milliseconds, with one decimal place below 10 ms.
 func formatMilliseconds(d time.Duration) string {
 	if d < 10*time.Millisecond {
 		return strconv.FormatFloat(float64(d.Microseconds())/1000, 'f', 1, 64) + " ms"
@@ -87,7 +87,7 @@ func formatMilliseconds(d time.Duration) string {
 	return strconv.FormatInt(d.Milliseconds(), 10) + " ms"
 }
 
-// callAndPrint asks for something and shows the answer.
+// callAndPrint sends a request and prints the response.
 func callAndPrint[T any](
 	ctx context.Context, a *app, request func(*client.Client, context.Context) (T, error), view func(T) table,
 ) error {
@@ -98,14 +98,14 @@ func callAndPrint[T any](
 	return a.print(answer, view(answer))
 }
 
-// printResult is the RunE of a command without arguments that asks for something and shows the answer.
+// printResult returns a RunE function that sends a request without arguments and prints the response.
 func printResult[T any](
 	a *app, request func(*client.Client, context.Context) (T, error), view func(T) table,
 ) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error { return callAndPrint(cmd.Context(), a, request, view) }
 }
 
-// printResultOfArg is the same with a request about what the first argument names.
+// printResultOfArg is like printResult but passes the first command-line argument to the request.
 func printResultOfArg[T any](
 	a *app, request func(*client.Client, context.Context, string) (T, error), view func(T) table,
 ) func(*cobra.Command, []string) error {
@@ -114,7 +114,7 @@ func printResultOfArg[T any](
 	}
 }
 
-// callWithApproval asks for an act that may need approval and shows its result, or the approval that it waits for.
+// callWithApproval sends a request that may require approval and prints either its result or the pending approval.
 func callWithApproval[T any](
 	ctx context.Context, a *app, request func(*client.Client, context.Context) (client.Changed[T], error), view func(T) table,
 ) error {
@@ -129,7 +129,7 @@ func callWithApproval[T any](
 	return a.print(answer.Result, view(answer.Result))
 }
 
-// callAndWrite asks for bytes and writes them. The output is prepared before the server is asked.
+// callAndWrite sends a request and writes its binary result. It opens the output first.
 func callAndWrite[T any](
 	ctx context.Context, a *app, o *resultOption, request func(*client.Client, context.Context) (T, error),
 	result func(T) (value []byte, warnings []string),
@@ -152,11 +152,10 @@ func callAndWrite[T any](
 	})
 }
 
-// tableChunkLines is how many lines of a long table are lined up and written at once.
+// tableChunkLines is the number of table rows that are aligned and written together.
 const tableChunkLines = 5000
 
-// configureList makes a command show a list, as it arrives. It can be limited and continued; one of named things can also be narrowed to names
-// with a prefix.
+// configureList makes cmd print a paginated list and adds --limit and --after. If named is set, it also adds --prefix.
 func configureList[T any](
 	a *app, cmd *cobra.Command, named bool, all func(*client.Client, context.Context, *client.Page) iter.Seq2[T, error],
 	head []any, line func(T) []any,
@@ -202,7 +201,7 @@ func configureList[T any](
 	return cmd
 }
 
-// withIdleTimeout iterates over a list, and ends it when nothing has arrived for as long as --timeout says.
+// withIdleTimeout iterates over a list and cancels it if no item arrives within --timeout.
 func withIdleTimeout[T any](ctx context.Context, a *app, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)

@@ -55,7 +55,7 @@ If a line cannot be rewrapped, nothing is written and the exit code is 1. With
 	return cmd
 }
 
-// rewrapJob is one run of rewrap.
+// rewrapJob holds the state of one rewrap command.
 type rewrapJob struct {
 	app     *app
 	client  *client.Client
@@ -65,10 +65,10 @@ type rewrapJob struct {
 
 	out    sink
 	count  batchCounts
-	failed []string // what to tell about the first failures
+	failed []string // messages for the first failures
 }
 
-// maxReportedFailures is how many failed lines are named.
+// maxReportedFailures limits how many failed lines are reported individually.
 const maxReportedFailures = 10
 
 func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) error {
@@ -109,17 +109,17 @@ func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) err
 	return nil
 }
 
-// frame rewraps a file that is one binary frame, and reports whether it was one.
+// frame rewraps the file if it is a single binary frame and reports whether it was.
 func (r *rewrapJob) frame(ctx context.Context, name string) (bool, error) {
 	f, err := userfile.Open(ctx, name)
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", name, err)
 	}
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 		return false, withoutPath(err)
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	head := make([]byte, headBytes)
 	n, err := io.ReadFull(f, head)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -142,7 +142,7 @@ func (r *rewrapJob) frame(ctx context.Context, name string) (bool, error) {
 	return true, r.app.show(r.out, answer, bytesWriter(answer.Ciphertext))
 }
 
-// group rewraps some lines and writes what becomes of them. Empty lines stay.
+// group rewraps one batch of lines and writes the results. Empty lines are preserved.
 func (r *rewrapJob) group(ctx context.Context, first int, group [][]byte) error {
 	req := wire.BatchDecryptRequest{Context: r.context}
 	bad := map[int]string{}

@@ -97,7 +97,7 @@ func (a *app) approvalCommand() *cobra.Command {
 	})
 }
 
-// approvalCountText says how many approvals of how many there are.
+// approvalCountText formats the number of approvals received and required.
 func approvalCountText(p wire.Approval) string {
 	n := 0
 	for _, d := range p.Decisions {

@@ -91,7 +91,7 @@ func percentEncode(character string) string { return fmt.Sprintf("%%%02X", chara
 func (d *recordDir) create(parts []recordPart) error {
 	for _, part := range parts {
 		path := filepath.Join(d.dir, part.name)
-		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, part.mode) // #nosec G304 -- the user names it
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, part.mode) // #nosec G304 -- user-supplied path
 		if errors.Is(err, fs.ErrExist) {
 			return &hintError{
 				err:  fmt.Errorf("%s already exists and was not overwritten; the node is not set up yet", path),

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// defaultSetupPath is where a node from the package shows how to set it up.
+	// defaultSetupPath is the location of setup.json in a packaged installation.
 	defaultSetupPath = "/var/lib/cryptoserve/setup.json"
 	setupBytes       = 64 << 10
 )
 
-// readSetup reads how the node of this machine is set up.
+// readSetup reads a node's setup.json.
 func readSetup(ctx context.Context, name string) (access wire.SetupAccess, err error) {
 	text, err := userfile.Read(ctx, name, setupBytes)
 	switch {

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// interview asks all questions, and those again whose answers check refuses.
+// interview asks every question, then repeats those whose answers check rejects.
 func (a *app) interview(ctx context.Context, questions []interview.Question, check func(context.Context, wire.FirstRun) error) (wire.FirstRun, error) {
 	in := interview.New()
 	lines := bufio.NewReader(a.stdin)
@@ -39,10 +39,10 @@ func (a *app) interview(ctx context.Context, questions []interview.Question, che
 	}
 }
 
-// promptAnswer asks one question until there is an answer. An interrupt ends it.
+// promptAnswer repeats a question until it has an answer or ctx is canceled.
 func (a *app) promptAnswer(ctx context.Context, lines *bufio.Reader, q *interview.Question) (string, error) {
 	for {
-		_, _ = fmt.Fprintf(a.stderr, "%s. %s\n  [%s] ", q.Name, q.Consequence, q.Default) // who does not see it can type all the same
+		_, _ = fmt.Fprintf(a.stderr, "%s. %s\n  [%s] ", q.Name, q.Consequence, q.Default) // best effort
 		type read struct {
 			line string
 			err  error

@@ -15,7 +15,7 @@ type recordOutput interface {
 	Write(r *wire.FirstRunRecord, typed string) error
 	// Done tells the operator what to do next, once the node has accepted the record.
 	Done(r *wire.FirstRunRecord) error
-	// Discard removes a record that belongs to no node.
+	// Discard removes the record after a failed setup.
 	Discard()
 }
 

@@ -16,7 +16,7 @@ import (
 
 const formatJWS = "jws"
 
-// signOptions are the options that sign and verify share.
+// signOptions holds the flags shared by sign and verify.
 type signOptions struct {
 	req     wire.SignRequest
 	context bytesOption
@@ -62,7 +62,7 @@ with --prehashed, where the algorithm knows that.`,
 				if r.JWS == "" {
 					return r.Signature, r.Warnings
 				}
-				result.raw = true // it is text
+				result.raw = true // a JWS is already text
 				return []byte(stripControlChars(r.JWS) + "\n"), r.Warnings
 			})
 		},
@@ -111,7 +111,7 @@ The exit code is 0 only when the signature is valid, and 1 when it is not.`,
 	return cmd
 }
 
-// macOptions are the options that mac and mac-verify share.
+// macOptions holds the flags shared by mac and mac-verify.
 type macOptions struct {
 	req           wire.MACRequest
 	customization bytesOption
@@ -180,7 +180,7 @@ the code is valid, and 1 when it is not.`,
 	return cmd
 }
 
-// proofOption is a signature or authentication code to verify, in a file.
+// proofOption holds the flags that select a signature or MAC to verify.
 type proofOption struct {
 	file, keyID string
 	raw         bool
@@ -193,7 +193,7 @@ func (o *proofOption) register(cmd *cobra.Command, name, what string) {
 	markRequired(cmd, name)
 }
 
-// read reads the proof. What it is of is in the file that args names, or comes from standard input.
+// read reads the signature or MAC. args names the message file, because both cannot come from standard input.
 func (o *proofOption) read(cmd *cobra.Command, a *app, what string, args []string) ([]byte, error) {
 	if o.file == "-" && argument(args, 0) == "-" {
 		return nil, commandUsageError(cmd, "standard input cannot be both: name a FILE")
@@ -201,10 +201,10 @@ func (o *proofOption) read(cmd *cobra.Command, a *app, what string, args []strin
 	return a.readEncoded(cmd.Context(), o.file, what, o.raw)
 }
 
-// errInvalid is a signature, code or password that is not the right one: exit code 1.
+// errInvalid means that a signature, MAC or password failed verification. It maps to exit code 1.
 var errInvalid = errors.New("not valid")
 
-// printVerdict shows what became of a verification, and fails when what was verified is not valid.
+// printVerdict prints a verification result and returns an error if it is not valid.
 func (a *app) printVerdict(answer any, valid bool, view table, what, hint string) error {
 	if valid || a.output == outputJSON {
 		if err := a.print(answer, view); err != nil {
@@ -217,7 +217,7 @@ func (a *app) printVerdict(answer any, valid bool, view table, what, hint string
 	return nil
 }
 
-// verify has a proof verified.
+// verify sends a verification request and prints the result.
 func verify(cmd *cobra.Command, a *app, what string, request func(*client.Client, context.Context) (wire.VerifyResponse, error)) error {
 	answer, err := call(cmd.Context(), a, request)
 	if err != nil {

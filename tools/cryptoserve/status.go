@@ -59,7 +59,8 @@ not serve or cannot be reached.`,
 	})
 }
 
-// pendingApprovals returns what waits for the person who has signed in; nothing without a session, and when the node cannot say.
+// pendingApprovals returns the items that await the logged-in user's decision. It returns nil without a saved session
+// or on any error.
 func (a *app) pendingApprovals(ctx context.Context) []wire.Waiting {
 	to, err := a.connection(true)
 	if err != nil || !to.saved || a.output != outputTable {
@@ -76,7 +77,7 @@ func (a *app) pendingApprovals(ctx context.Context) []wire.Waiting {
 	return overview.Waiting
 }
 
-// addReasons adds reasons under a name, each with what to do.
+// addReasons appends each reason under the given label, followed by its next step.
 func (t table) addReasons(name string, list []wire.Reason) table {
 	for _, reason := range list {
 		t = append(t, []any{name, reason.Code + ": " + reason.Detail}).addIfSet("next step", reason.NextStep)
@@ -99,7 +100,7 @@ func (a *app) versionCommand() *cobra.Command {
 	}
 }
 
-// classNames lists the classes of algorithms, as --class takes them.
+// classNames returns the valid values of --class.
 func classNames() []string {
 	var names []string
 	for c := algs.ClassAEAD; c.String() != algs.ClassUnknown.String(); c++ {

@@ -11,12 +11,12 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// supportBundle is what somebody who helps wants to see.
+// supportBundle is the diagnostic data written by 'support bundle'.
 type supportBundle struct {
 	Made    string         `json:"made"`
 	Program string         `json:"program"`
 	Parts   map[string]any `json:"parts"`
-	Missing map[string]any `json:"missing,omitempty"` // why a part is not there
+	Missing map[string]any `json:"missing,omitempty"` // error for each part that could not be collected
 }
 
 func (a *app) supportCommand() *cobra.Command {
@@ -57,7 +57,7 @@ name tenants and users: read it before you send it.`,
 	return groupCommand("support", "Prepare what others need to help you", []*cobra.Command{cmd})
 }
 
-// collect adds the answer of a request, or why there is none.
+// collect adds a request's response, or its error, to the bundle.
 func collect[T any](ctx context.Context, a *app, c *client.Client, b *supportBundle, part string, request func(*client.Client, context.Context) (T, error)) {
 	answer, err := callWithTimeout(ctx, a, c, request)
 	if err != nil {
@@ -70,7 +70,8 @@ func collect[T any](ctx context.Context, a *app, c *client.Client, b *supportBun
 	}
 }
 
-// withoutSecrets withholds what looks like a secret in the texts of a JSON value: people type tokens into names.
+// withoutSecrets redacts anything that looks like a secret from the strings in a JSON value, because users sometimes
+// paste credentials into name fields.
 func withoutSecrets(v any) any {
 	switch v := v.(type) {
 	case string:

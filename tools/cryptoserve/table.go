@@ -9,10 +9,11 @@ import (
 	"unicode"
 )
 
-// table is what people see of an answer: lines of cells that are lined up. A record is a table of names and values.
+// table is the human-readable form of a response: rows of aligned cells. A single object is shown as label and value
+// rows.
 type table [][]any
 
-// addIfSet adds a name with a value to a record, unless the value is empty.
+// addIfSet appends a label and value unless the value is empty.
 func (t table) addIfSet(name, value string) table {
 	if value == "" {
 		return t
@@ -20,7 +21,7 @@ func (t table) addIfSet(name, value string) table {
 	return append(t, []any{name, value})
 }
 
-// addAll adds a line for each value of a name.
+// addAll appends one row per value, each with the same label.
 func (t table) addAll(name string, values []string) table {
 	for _, value := range values {
 		t = append(t, []any{name, value})
@@ -33,7 +34,7 @@ func (t table) write(w io.Writer) error {
 	for _, cells := range t {
 		for i, cell := range cells {
 			if i > 0 {
-				_, _ = fmt.Fprint(lines, "\t") // Flush tells
+				_, _ = fmt.Fprint(lines, "\t") // Flush reports errors
 			}
 			_, _ = fmt.Fprint(lines, cellText(cell))
 		}
@@ -56,7 +57,7 @@ func cellText(cell any) string {
 	}
 }
 
-// stripControlChars drops from a text of the server's what could steer a terminal.
+// stripControlChars removes non-printable characters so that server-supplied text cannot control the terminal.
 func stripControlChars(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -66,12 +67,12 @@ func stripControlChars(s string) string {
 	}, s)
 }
 
-// print writes an answer to standard output.
+// print writes a response to standard output, as JSON or as a table.
 func (a *app) print(answer any, people table) error {
 	return a.show(&streamSink{out: a.stdout}, answer, people.write)
 }
 
-// show writes an answer, as JSON or as the command has it otherwise, and commits it.
+// show writes answer to out as JSON if --output json is set, or else calls otherwise. It then commits out.
 func (a *app) show(out sink, answer any, otherwise func(io.Writer) error) error {
 	var err error
 	if a.output == outputJSON {
@@ -92,9 +93,9 @@ func writeJSON(w io.Writer, value any) error {
 	return encoder.Encode(value)
 }
 
-// note tells the user something that is no error and no result.
+// note writes an informational message to standard error.
 func (a *app) note(format string, args ...any) {
-	_, _ = fmt.Fprintf(a.stderr, "cryptoserve: "+format+"\n", args...) // a lost note does not spoil the result
+	_, _ = fmt.Fprintf(a.stderr, "cryptoserve: "+format+"\n", args...) // best effort
 }
 
 func (a *app) warn(warnings []string) {

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// timeRange is a time between two others that a command is given.
+// timeRange holds the --from and --to flags.
 type timeRange struct{ from, to string }
 
 func (p *timeRange) flags(cmd *cobra.Command) {
@@ -35,7 +35,7 @@ func (p *timeRange) read(cmd *cobra.Command) (from, to time.Time, err error) {
 	return from, to, err
 }
 
-// readText is read for requests, which have times as text. Empty is none.
+// readText is like read but returns RFC 3339 strings. An unset bound is empty.
 func (p *timeRange) readText(cmd *cobra.Command) (from, to string, err error) {
 	text := func(at time.Time) string {
 		if at.IsZero() {

@@ -19,26 +19,26 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// hostSocket is where a node from the package answers root on its machine.
+// hostSocket is the local administration socket in a packaged installation.
 const hostSocket = wire.NodeSocket
 
-// progressInterval is how often it says why it waits. Most restarts take less.
+// progressInterval is the minimum time between "waiting" messages. Most restarts finish sooner.
 const progressInterval = 10 * time.Second
 
-// errUnhealthy is an upgrade that waits for a person.
+// errUnhealthy means that an upgrade cannot continue without operator action.
 var errUnhealthy = errors.New("the upgrade has stopped")
 
-// upgrade restarts nodes into the program that is installed on their machines. It remembers nothing that the nodes do not know, so that it
-// goes on wherever it was cut off.
+// upgrade restarts nodes into their installed version. It derives all progress from the nodes, so an interrupted
+// upgrade can be resumed by running it again.
 type upgrade struct {
 	app       *app
 	interrupt bool
 	wait      time.Duration
 
 	done         []wire.UpgradedNode
-	since        time.Time // of the last progress
-	lastReason   string    // why it waits
-	lastProgress time.Time // when that was
+	since        time.Time // when the last node was restarted
+	lastReason   string    // last reported reason for waiting
+	lastProgress time.Time // when lastReason was reported
 }
 
 func (a *app) upgradeCommand() *cobra.Command {
@@ -87,7 +87,7 @@ can run on several machines at once.`,
 	return cmd
 }
 
-// upgradeCluster upgrades the nodes of a cluster, or only one of them.
+// upgradeCluster upgrades every node, or a single node if only is its ID.
 func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only string) error {
 	for {
 		s, err := callWithTimeout(ctx, u.app, c, (*client.Client).Cluster)
@@ -121,8 +121,8 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 	}
 }
 
-// restartBlocker says why no node of a cluster may restart now; empty is nothing. Of those that cannot tell what is installed only the one that is
-// meant counts.
+// restartBlocker returns the reason why no node can safely restart now, or "" if there is none. An unknown installed
+// version blocks only if that node is selected for the upgrade.
 func restartBlocker(s *wire.Cluster, only string) string {
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -147,7 +147,7 @@ func restartBlocker(s *wire.Cluster, only string) string {
 	return ""
 }
 
-// nextOutdatedNode returns a node that does not run what is installed, the one that leads last; nil is none.
+// nextOutdatedNode returns a node that is not running its installed version, or nil. The leader is chosen last.
 func nextOutdatedNode(s *wire.Cluster, only string) (next *wire.ClusterMember) {
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -161,7 +161,7 @@ func nextOutdatedNode(s *wire.Cluster, only string) (next *wire.ClusterMember) {
 	return next
 }
 
-// upgradeLocal upgrades the node of this machine.
+// upgradeLocal upgrades the node on this host.
 func (u *upgrade) upgradeLocal(ctx context.Context, socket string) error {
 	var before wire.State
 	_ = callHostSocket(ctx, socket, http.MethodGet, "/state", nil, &before) // the next request reports a failure
@@ -206,7 +206,7 @@ func (u *upgrade) upgradeLocal(ctx context.Context, socket string) error {
 	}
 }
 
-// callHostSocket asks the node of this machine.
+// callHostSocket sends a request to the local node's Unix socket.
 func callHostSocket(ctx context.Context, socket, method, path string, body, answer any) error {
 	raw, err := json.Marshal(body)
 	if err != nil {
@@ -224,7 +224,7 @@ func callHostSocket(ctx context.Context, socket, method, path string, body, answ
 	if err != nil {
 		return &client.ConnectError{Server: socket, Err: err}
 	}
-	defer func() { _ = resp.Body.Close() }() // it was read, or is not worth keeping
+	defer func() { _ = resp.Body.Close() }() // read-only
 	if resp.StatusCode == http.StatusOK {
 		return json.NewDecoder(resp.Body).Decode(answer)
 	}
@@ -235,14 +235,15 @@ func callHostSocket(ctx context.Context, socket, method, path string, body, answ
 	return &client.Error{Status: resp.StatusCode, Code: p.Code, Detail: p.Detail}
 }
 
-// noteRestart notes that a node restarts.
+// noteRestart records and reports a node's restart.
 func (u *upgrade) noteRestart(name string, done wire.UpgradedNode) {
 	u.done, u.since, u.lastReason = append(u.done, done), time.Now(), ""
 	u.lastProgress = u.since
 	u.app.note("%s goes from %s to %s", stripControlChars(name), stripControlChars(done.From), stripControlChars(done.To))
 }
 
-// pause waits before the next look. It returns what nobody mends by waiting, and after a while also why nothing goes on.
+// pause sleeps before the next poll. It returns an error if err is not transient or the upgrade has been blocked for
+// longer than --wait.
 func (u *upgrade) pause(ctx context.Context, why string, err error) error {
 	if err != nil {
 		refused, isRefused := errors.AsType[*client.Error](err)
@@ -264,14 +265,14 @@ func (u *upgrade) pause(ctx context.Context, why string, err error) error {
 		u.app.note("waiting: %s", stripControlChars(why))
 	}
 	select {
-	case <-time.After(time.Second/2 + rand.N(time.Second)): //nolint:gosec // so that two machines do not ask at the same time for ever
+	case <-time.After(time.Second/2 + rand.N(time.Second)): //nolint:gosec // jitter keeps concurrent upgrades out of lockstep
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// finish says what was done, and what is left of the upgrade.
+// finish prints the upgraded nodes and any remaining step.
 func (u *upgrade) finish(left string) error {
 	if len(u.done) == 0 {
 		u.app.note("nothing to do: what is installed runs")

@@ -25,7 +25,7 @@ func userView(u wire.User) table {
 	}
 }
 
-// userID returns the id of a user, given their id or name.
+// userID resolves a user name or ID to an ID.
 func userID(c *client.Client, ctx context.Context, named string) (string, error) {
 	if strings.HasPrefix(named, "user_") {
 		return named, nil
@@ -202,7 +202,7 @@ within seven days.`,
 	return cmd
 }
 
-// codeFileBytes is the longest file with the code of an invitation.
+// codeFileBytes limits the size of an invitation code file.
 const codeFileBytes = 1024
 
 func (a *app) invitationAcceptCommand() *cobra.Command {

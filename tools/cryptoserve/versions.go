@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// versionCommands are the commands of key that move versions through their life.
+// versionCommands returns the key subcommands that manage the lifecycle of key versions.
 func (a *app) versionCommands() []*cobra.Command {
 	return []*cobra.Command{
 		a.keyVersionsCommand(),
@@ -117,7 +117,8 @@ func versionView(v wire.Version) table {
 	}
 }
 
-// changeVersionCommand is a command that changes one version; act is what it takes away, if anything.
+// changeVersionCommand returns a command that changes the state of one key version. act names the destructive operation
+// to confirm, or is empty.
 func (a *app) changeVersionCommand(
 	name, act, short, long string, change func(c *client.Client, ctx context.Context, keyID, reason string) (wire.Version, error),
 ) *cobra.Command {
@@ -167,7 +168,7 @@ It asks first, on a terminal, and needs --yes elsewhere.`,
 	return a.requireConfirmation("key.destroy", true, targetFromArg, cmd)
 }
 
-// minVersionCommand is the command that closes old versions of a context, or of a key.
+// minVersionCommand returns the command that sets the minimum usable version of a context or named key.
 func (a *app) minVersionCommand(
 	of string, set func(c *client.Client, ctx context.Context, name string, version uint32) (wire.MinimumVersion, error),
 ) *cobra.Command {

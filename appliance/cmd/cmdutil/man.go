@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-// ManCommand returns the hidden command `man DIR`, which writes a page for each command of the program that it is added to. Section is
-// the manual's: 1 for everybody's programs, 8 for those of administrators. The date of the pages is that of SOURCE_DATE_EPOCH, if set.
+// ManCommand returns the hidden command "man DIR", which writes a man page for each command of the program. section is
+// 1 for user commands or 8 for administration commands. The pages are dated SOURCE_DATE_EPOCH if it is set.
 func ManCommand(section string) *cobra.Command {
 	return &cobra.Command{
 		Use:    "man DIR",
@@ -25,10 +25,10 @@ func ManCommand(section string) *cobra.Command {
 	}
 }
 
-// columns are lines that help texts indent by two spaces.
+// columns matches help lines that are indented by two spaces.
 var columns = regexp.MustCompile(`(?m)^ {2}(\S)`)
 
-// prepare has the generator, which reads Markdown, leave indented lines as they are.
+// prepare turns indented help lines into Markdown code blocks, so that the generator preserves their layout.
 func prepare(cmd *cobra.Command) {
 	cmd.Long = columns.ReplaceAllString(cmd.Long, "    $1")
 	for _, sub := range cmd.Commands() {

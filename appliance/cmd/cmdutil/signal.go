@@ -1,4 +1,4 @@
-// Package cmdutil holds what the cryptoserved and cryptoserve commands share: signal handling and man pages.
+// Package cmdutil provides signal handling and documentation generators for the cryptoserve and cryptoserved commands.
 package cmdutil
 
 import (

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/appliance"
 )
 
-// certificateCommand is for nodes whose clients trust the CA of their company.
+// certificateCommand groups the commands for API certificates issued by an external CA.
 func certificateCommand() *cobra.Command {
 	c := &cobra.Command{Use: "certificate", Short: "Have your company's CA issue the certificate that clients see"}
 	c.AddCommand(certificateRequestCommand(), certificateInstallCommand())

@@ -44,7 +44,7 @@ func newRootCommand(out, errOut io.Writer) *cobra.Command {
 	return root
 }
 
-// rejectUnknownCommand refuses what is left of a command line when no command was found in it.
+// rejectUnknownCommand returns a usage error if a command group is given an argument that is not a subcommand.
 func rejectUnknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -53,7 +53,7 @@ func rejectUnknownCommand(c *cobra.Command, args []string) error {
 		c.CommandPath())}
 }
 
-// exactArgs wants n arguments and names them when they are not there.
+// exactArgs requires exactly n arguments. Its error includes the usage line.
 func exactArgs(n int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != n {
@@ -63,7 +63,7 @@ func exactArgs(n int) cobra.PositionalArgs {
 	}
 }
 
-// withConfig gives a command the flag --config, which it requires, and runs it with what the file says.
+// withConfig adds a required --config flag to c and calls run with the loaded configuration.
 func withConfig(c *cobra.Command, run func(c *cobra.Command, config appliance.Config) error) *cobra.Command {
 	var file string
 	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
@@ -136,7 +136,7 @@ Not for production without --config: the PIN of the token then lies beside the t
 				return usageError{errors.New("--dir DIR is required")}
 			}
 			if d.Config != "" && !c.Flags().Changed("listen") {
-				d.Listen = "" // the file has it
+				d.Listen = "" // use the address in the file
 			}
 			log, err := appliance.NewLog(c.ErrOrStderr(), level)
 			if err != nil {

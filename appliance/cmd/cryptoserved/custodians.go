@@ -9,7 +9,7 @@ import (
 	"cryptoserve/appliance"
 )
 
-// custodiansCommand is for those who hold shares of the recovery key.
+// custodiansCommand groups the key ceremony commands.
 func custodiansCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "custodians", Short: "Give the keys of a cluster to people who can bring them back together",
@@ -104,7 +104,8 @@ The keys are in the memory of this machine meanwhile. It must have no network an
 	return c
 }
 
-// loadConfigAndLog reads the config file of a command that wants arguments, too.
+// loadConfigAndLog loads the configuration and creates a logger, for commands that take arguments and therefore cannot
+// use withConfig.
 func loadConfigAndLog(c *cobra.Command, file string) (config appliance.Config, log *slog.Logger, err error) {
 	if file == "" {
 		return config, nil, usageError{errors.New("--config FILE is required")}

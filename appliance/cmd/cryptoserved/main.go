@@ -1,4 +1,4 @@
-// Command cryptoserved is the daemon of the CryptoServe appliance.
+// Command cryptoserved is the server for the CryptoServe Appliance.
 package main
 
 import (
@@ -12,28 +12,28 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// Exit codes, the same for both programs.
+// Exit codes. They match those of the cryptoserve command.
 const (
 	exitError  = 1
 	exitUsage  = 2
-	exitDenied = 3 // the token refused the PIN: starting again would use up another try
+	exitDenied = 3 // the HSM rejected the PIN; a restart would use up another attempt
 )
 
-// Where the supervisor sets restartVariable it starts the program that is installed whenever this one ends with
-// exitUpgrade; the unit of the package does. Anywhere else the program goes on as the installed one by itself.
+// A supervisor, such as the packaged systemd unit, sets restartVariable to indicate that it starts the installed
+// version when this process exits with exitUpgrade. Otherwise the process executes the installed version itself.
 const (
 	restartVariable = "CRYPTOSERVE_STARTS_AGAIN"
 	exitUpgrade     = 75
 )
 
 func main() {
-	ctx, stop := cmdutil.SignalContext(len(os.Args) > 1 && os.Args[1] == "serve") // which reads its configuration again
+	ctx, stop := cmdutil.SignalContext(len(os.Args) > 1 && os.Args[1] == "serve") // serve reloads on SIGHUP
 	root := newRootCommand(os.Stdout, os.Stderr)
 	root.AddCommand(cmdutil.ManCommand("8"))
 	err := root.ExecuteContext(ctx)
 	stop()
-	if errors.Is(err, appliance.ErrSealed) { // a new process in the same place: nothing of this one's memory is left
-		err = syscall.Exec("/proc/self/exe", os.Args, os.Environ()) // #nosec G204 G702 -- this program itself
+	if errors.Is(err, appliance.ErrSealed) { // re-execute so that no key material remains in memory
+		err = syscall.Exec("/proc/self/exe", os.Args, os.Environ()) // #nosec G204 G702 -- re-executes this binary
 	}
 	if errors.Is(err, appliance.ErrUpgrade) {
 		if os.Getenv(restartVariable) != "" {
@@ -60,5 +60,5 @@ func exitCode(err error) int {
 	}
 }
 
-// usageError is a mistake in how the program was called.
+// usageError is an invalid command line.
 type usageError struct{ error }
