@@ -28,8 +28,9 @@ type credentialsOption struct {
 }
 
 func (o *credentialsOption) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.dir, "out-dir", "", "write the tokens to APP-ID.json (mode 0600) in a `folder` instead of printing them")
-	cmd.Flags().BoolVar(&o.save, "save", false, "the same in ~/.cryptoserve/apps, or apps in the folder of CRYPTOSERVE_HOME")
+	cmd.Flags().StringVar(&o.dir, "out-dir", "", "write the tokens to APP-ID.json (mode 0600) in this `directory` "+
+		"instead of printing them")
+	cmd.Flags().BoolVar(&o.save, "save", false, "save the tokens in ~/.cryptoserve/apps or $CRYPTOSERVE_HOME/apps")
 }
 
 // open prepares the token file before the request is sent, so that tokens are never issued without a place to store
@@ -48,15 +49,15 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 		dir = a.store().AppsDir()
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the folder %s: %w", dir, withoutPath(err))
+		return nil, fmt.Errorf("create directory %s: %w", dir, withoutPath(err))
 	}
 	const others = 0o077
 	if info, err := os.Stat(dir); err == nil && info.Mode().Perm()&others != 0 {
-		a.note("others may look into %s; the files in it are for its owner only", dir)
+		a.note("directory %s is accessible to other users; token files are readable only by their owner", dir)
 	}
 	to, err := newFileSink(filepath.Join(dir, "new.json"), true)
 	if err != nil {
-		return nil, fmt.Errorf("write into %s: %w", dir, withoutPath(err))
+		return nil, fmt.Errorf("write to %s: %w", dir, withoutPath(err))
 	}
 	return to, nil
 }
@@ -67,7 +68,7 @@ var applicationIDPattern = regexp.MustCompile(`^app_[a-z0-9-]*_[0-9a-f]{16}$`)
 // saveApp writes an application's tokens to a file. If forSDK is set, it also writes a file for the upstream SDK.
 func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forSDK bool) error {
 	if !applicationIDPattern.MatchString(c.AppID) {
-		return fmt.Errorf("%w: it names no application", client.ErrAnswer)
+		return fmt.Errorf("%w: invalid application ID", client.ErrAnswer)
 	}
 	from, err := a.connection(false)
 	if err != nil {
@@ -81,10 +82,10 @@ func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forS
 	if err := to.Commit(); err != nil {
 		return err
 	}
-	a.note("the tokens are in %s", to.Path())
+	a.note("tokens saved to %s", to.Path())
 	if forSDK {
 		if err := a.saveForUpstreamSDK(ctx, filepath.Dir(to.Path()), c); err != nil {
-			a.note("the SDK of the public original has no file of its own there: %v", err)
+			a.note("failed to save credentials for the upstream CryptoServe SDK: %v", err)
 		}
 	}
 	return nil
@@ -110,7 +111,7 @@ func issueTokens[T any](
 	of, access, refresh := tokens(&answer)
 	switch {
 	case to != nil && *access == "":
-		a.note("there are no tokens: the application is disabled, or keeps its key itself")
+		a.note("no tokens were issued: the application is disabled or manages its own key")
 	case to != nil:
 		of.AccessToken, of.RefreshToken = *access, *refresh
 		if err := a.saveApp(cmd.Context(), to, of, forSDK); err != nil {
@@ -134,11 +135,12 @@ func (a *app) appCreateCommand() *cobra.Command {
 	var key clientKeyOption
 	var grants, encrypts, decrypts []string
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Make an application",
-		Long: ` and print its tokens, which are not shown again. With --public-key it
-signs its own tokens, and with --certificate it needs none: then there are no tokens here.
-Where several tenants share the appliance, either needs --private-key, which stays here and
-shows that the key is yours, or --proof.`,
+		Use: "create NAME", Short: "Create an application",
+		Long: `Create an application and print its tokens. The tokens are shown only once.
+
+No tokens are issued with --public-key (the application signs its own tokens) or
+--certificate (it uses mTLS). On a multi-tenant appliance, both require proof of
+possession: pass --private-key, which is used only locally, or --proof.`,
 		Example: `  cryptoserve app create shop --team web --environment production --grant user-pii --save
   cryptoserve app create intake --encrypt user-pii --certificate intake.crt --private-key intake.key`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -165,12 +167,13 @@ shows that the key is yours, or --proof.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&req.Team, "team", "", "`name` of the team it belongs to")
-	flags.StringVar(&req.Environment, "environment", "", "`name` of where it runs, such as production")
-	flags.StringVar(&req.Description, "description", "", "what it is for, as `text`")
-	flags.StringSliceVar(&grants, "grant", nil, "`name` of a context that it may use; can be repeated")
-	flags.StringSliceVar(&encrypts, "encrypt", nil, "`name` of a context that it may only encrypt in; can be repeated")
-	flags.StringSliceVar(&decrypts, "decrypt", nil, "`name` of a context that it may only decrypt in; can be repeated")
+	flags.StringVar(&req.Team, "team", "", "`name` of the owning team")
+	flags.StringVar(&req.Environment, "environment", "", "`name` of the deployment environment, such as production")
+	flags.StringVar(&req.Description, "description", "", "description `text`")
+	flags.StringSliceVar(&grants, "grant", nil, "grant encryption and decryption in the context with this `name` "+
+		"(repeatable)")
+	flags.StringSliceVar(&encrypts, "encrypt", nil, "grant only encryption in the context with this `name` (repeatable)")
+	flags.StringSliceVar(&decrypts, "decrypt", nil, "grant only decryption in the context with this `name` (repeatable)")
 	key.register(cmd)
 	to.register(cmd)
 	return cmd
@@ -180,9 +183,10 @@ func (a *app) appRotateCommand() *cobra.Command {
 	var to credentialsOption
 	var key clientKeyOption
 	cmd := &cobra.Command{
-		Use: "rotate APPLICATION", Short: "Give an application another key and new tokens",
-		Long: `Give an application another key, so that all tokens that it has end at once, and print new
-ones. An application that keeps its key itself needs --public-key or --certificate.`,
+		Use: "rotate APPLICATION", Short: "Rotate an application's key and issue new tokens",
+		Long: `Replace an application's key and print new tokens. All existing tokens are revoked
+immediately. An application that manages its own key requires --public-key or
+--certificate.`,
 		Example: "  cryptoserve app rotate app_shop_0123456789abcdef --save",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			own, err := key.read()
@@ -208,10 +212,10 @@ func (a *app) appRegisterCommand() *cobra.Command {
 	var req wire.RegisterRequest
 	var o credentialsOption
 	cmd := &cobra.Command{
-		Use: "register NAME", Short: "Find or make the application that a program of yours is",
-		Long: `Find the application that you have made under this name in the environment, or make it, and
-print new tokens. The tokens that it has go on working. One that exists gets no further
-contexts.`,
+		Use: "register NAME", Short: "Register an application",
+		Long: `Print new tokens for your application with this name and environment, creating the
+application if necessary. An existing application keeps its tokens and is not granted
+additional contexts.`,
 		Example: `  cryptoserve app register my-service --context user-pii --save`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.AppName = args[0]
@@ -224,10 +228,10 @@ contexts.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&req.Team, "team", "", "`name` of the team it belongs to (default \"default\")")
-	flags.StringVar(&req.Environment, "environment", "", "`name` of where it runs (default \"development\")")
-	flags.StringSliceVar(&req.Contexts, "context", nil, "`name` of a context that it uses; can be repeated (default \"default\")")
-	flags.StringVar(&req.Description, "description", "", "what it is for, as `text`")
+	flags.StringVar(&req.Team, "team", "", "`name` of the owning team (default \"default\")")
+	flags.StringVar(&req.Environment, "environment", "", "`name` of the deployment environment (default \"development\")")
+	flags.StringSliceVar(&req.Contexts, "context", nil, "`name` of a context to grant (repeatable; default \"default\")")
+	flags.StringVar(&req.Description, "description", "", "description `text`")
 	o.register(cmd)
 	return cmd
 }
@@ -236,10 +240,12 @@ contexts.`,
 type clientKeyOption struct{ public, certificate, private, proof string }
 
 func (o *clientKeyOption) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.public, "public-key", "", "`file` with the Ed25519 key that verifies the tokens it signs itself (PEM)")
-	cmd.Flags().StringVar(&o.certificate, "certificate", "", "`file` with the client certificate it authenticates with (PEM)")
-	cmd.Flags().StringVar(&o.private, "private-key", "", "`file` with the private key (PEM): it shows that the key is yours, and is not sent")
-	cmd.Flags().StringVar(&o.proof, "proof", "", "`file` with a certificate request that shows it, made where the private key is")
+	cmd.Flags().StringVar(&o.public, "public-key", "", "PEM `file` with the Ed25519 public key that verifies the "+
+		"application's self-signed tokens")
+	cmd.Flags().StringVar(&o.certificate, "certificate", "", "PEM `file` with the application's client certificate")
+	cmd.Flags().StringVar(&o.private, "private-key", "", "PEM `file` with the private key, used locally for proof "+
+		"of possession")
+	cmd.Flags().StringVar(&o.proof, "proof", "", "`file` with a certificate signing request as proof of possession")
 }
 
 // clientKey is the key material read from the files in a clientKeyOption.
@@ -283,7 +289,7 @@ func (o *clientKeyOption) read() (key clientKey, err error) {
 		key.PublicKey = string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}))
 	}
 	if key.PublicKey == "" && key.ClientCertificate == "" {
-		return key, errors.New("a private key that is not Ed25519 needs its --certificate too")
+		return key, errors.New("--certificate is required unless the private key is Ed25519")
 	}
 	return key, nil
 }
@@ -309,7 +315,7 @@ func readPublicPEM(what, name, label string) (string, error) {
 		}
 	}
 	if blocks == nil {
-		return "", fmt.Errorf("read the %s from %s: it holds no PEM block %s", what, name, label)
+		return "", fmt.Errorf("read the %s from %s: no %s PEM block found", what, name, label)
 	}
 	return string(blocks), nil
 }
@@ -318,7 +324,7 @@ func readPublicPEM(what, name, label string) (string, error) {
 func parseSigner(text []byte) (crypto.Signer, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, errors.New("it holds no key in PEM")
+		return nil, errors.New("no PEM-encoded key found")
 	}
 	defer clear(block.Bytes)
 	var key any
@@ -333,7 +339,7 @@ func parseSigner(text []byte) (crypto.Signer, error) {
 	}
 	signer, ok := key.(crypto.Signer)
 	if err != nil || !ok {
-		return nil, errors.New("it holds no private key that can sign; convert it with 'openssl pkcs8 -topk8 -nocrypt'")
+		return nil, errors.New("not a supported signing key; convert it with 'openssl pkcs8 -topk8 -nocrypt'")
 	}
 	return signer, nil
 }

@@ -13,9 +13,9 @@ import (
 )
 
 func (a *app) applicationCommand() *cobra.Command {
-	return groupCommand("app", "Make applications, say what they may do, and manage their tokens", []*cobra.Command{
+	return groupCommand("app", "Manage applications, grants and tokens", []*cobra.Command{
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List the applications of the tenant", Long: ", in order of id.", Example: "  cryptoserve app list --output json",
+			Use: "list", Short: "List applications", Long: `List the tenant's applications, sorted by ID.`, Example: "  cryptoserve app list --output json",
 		}, true, (*client.Client).AllApplications, []any{"ID", "NAME", "TEAM", "ENVIRONMENT", "STATUS", "CONTEXTS"}, func(p wire.Application) []any {
 			var contexts []string
 			for _, g := range p.Grants {
@@ -26,44 +26,50 @@ func (a *app) applicationCommand() *cobra.Command {
 		a.appCreateCommand(),
 		a.appRegisterCommand(),
 		{
-			Use: "show APPLICATION", Short: "Show an application and what it may do",
-			Long:    ".\nWith what it authenticates, and up to when its tokens were revoked.",
+			Use: "show APPLICATION", Short: "Show an application and its grants",
+			Long: `Show an application, its grants, its authentication methods and when its tokens were last
+revoked.`,
 			Example: "  cryptoserve app show app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).Application), applicationView),
 		},
 		a.appGrantCommand(),
 		a.requireConfirmation("application.revoke-grant", false, grantTarget, &cobra.Command{
-			Use: "revoke-grant APPLICATION CONTEXT", Short: "Take a context away from an application", Long: ", at once and on every node.",
+			Use: "revoke-grant APPLICATION CONTEXT", Short: "Revoke an application's access to a context", Long: `Revoke an application's grant for a context. The revocation takes effect immediately on
+all nodes.`,
 			Example: "  cryptoserve app revoke-grant app_shop_0123456789abcdef user-pii",
 			RunE:    a.revokeGrant,
 		}),
 		a.requireConfirmation("application.disable", false, targetByLookup(applicationID), &cobra.Command{
-			Use: "disable APPLICATION", Short: "Take every right of an application",
-			Long:    ".\nNothing is lost: 'cryptoserve app enable' gives them back.",
+			Use: "disable APPLICATION", Short: "Disable an application",
+			Long: `Deny all requests from an application until you run 'cryptoserve app enable'. Its grants
+are preserved.`,
 			Example: "  cryptoserve app disable app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).DisableApplication), applicationView),
 		}),
 		{
-			Use: "enable APPLICATION", Short: "Give a disabled application its rights back", Long: ".\nIts tokens are as they were before.",
+			Use: "enable APPLICATION", Short: "Enable a disabled application", Long: `Enable a disabled application. Its grants and tokens are unchanged.`,
 			Example: "  cryptoserve app enable app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).EnableApplication), applicationView),
 		},
 		a.requireConfirmation("application.delete", false, targetByLookup(applicationID), &cobra.Command{
 			Use: "delete APPLICATION", Short: "Delete an application and its tokens",
-			Long:    ".\nWhat it has encrypted stays readable for others that are granted the context.",
+			Long: `Delete an application and its tokens. Other applications with a grant for the same context
+can still decrypt its data.`,
 			Example: "  cryptoserve app delete app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, applicationStatusChange("deleted", (*client.Client).DeleteApplication), applicationStatusView),
 		}),
 		{
-			Use: "tokens APPLICATION", Short: "Tell of the tokens of an application what is not secret",
-			Long:    ": how long they live, and which\nrefresh tokens can be used.",
+			Use: "tokens APPLICATION", Short: "Show token metadata",
+			Long: `Show an application's token lifetimes and active refresh tokens. The tokens themselves are
+not shown.`,
 			Example: "  cryptoserve app tokens app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).ApplicationTokens), tokensView),
 		},
 		a.appRotateCommand(),
 		a.requireConfirmation("token.revoke-all", false, targetByLookup(applicationID), &cobra.Command{
-			Use: "revoke APPLICATION", Short: "End all tokens of an application",
-			Long:    ".\nIts key and its certificate stay. 'cryptoserve app rotate' gives it another key and new\ntokens.",
+			Use: "revoke APPLICATION", Short: "Revoke all of an application's tokens",
+			Long: `Revoke all of an application's tokens. Its key and client certificate remain valid. To
+replace the key and issue new tokens, run 'cryptoserve app rotate'.`,
 			Example: "  cryptoserve app revoke app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, applicationStatusChange("without tokens", (*client.Client).RevokeTokens), applicationStatusView),
 		}),
@@ -94,12 +100,12 @@ func applicationID(c *client.Client, ctx context.Context, named string) (string,
 func uniqueID(what, named string, ids, places []string, hint string) (string, error) {
 	switch len(ids) {
 	case 0:
-		return "", &hintError{err: fmt.Errorf("there is no %s %q", what, stripControlChars(named)), hint: hint}
+		return "", &hintError{err: fmt.Errorf("%s %q not found", what, stripControlChars(named)), hint: hint}
 	case 1:
 		return ids[0], nil
 	default:
 		return "", &hintError{
-			err: fmt.Errorf("%d %ss are named %q", len(ids), what, stripControlChars(named)), hint: "give the id of one: " + strings.Join(places, ", "),
+			err: fmt.Errorf("%d %ss are named %q", len(ids), what, stripControlChars(named)), hint: "specify one by ID: " + strings.Join(places, ", "),
 		}
 	}
 }
@@ -120,7 +126,7 @@ func applicationStatusView(p map[string]string) table {
 func applicationView(p wire.Application) table {
 	view := table{
 		{"id", p.ID}, {"name", p.Name}, {"team", p.Team}, {"environment", p.Environment}, {"description", p.Description},
-		{"status", p.Status}, {"key id", p.KeyID}, {"authenticates with", authMethodText(p)}, {"created", p.CreatedAt}, {"created by", p.CreatedBy},
+		{"status", p.Status}, {"key id", p.KeyID}, {"authentication", authMethodText(p)}, {"created", p.CreatedAt}, {"created by", p.CreatedBy},
 	}.addIfSet("tokens revoked", p.TokensRevokedAt)
 	for _, g := range p.Grants {
 		view = append(view, []any{"grant", grantText(g)})
@@ -132,12 +138,12 @@ func authMethodText(p wire.Application) []string {
 	var list []string
 	switch {
 	case p.KeptHere:
-		list = append(list, "tokens of the appliance")
+		list = append(list, "appliance-issued tokens")
 	case len(p.PublicKey) > 0:
-		list = append(list, "tokens of its own")
+		list = append(list, "self-signed tokens")
 	}
 	if p.CertificateKey != "" {
-		list = append(list, "client certificate of key "+p.CertificateKey)
+		list = append(list, "client certificate with key "+p.CertificateKey)
 	}
 	return list
 }
@@ -160,11 +166,11 @@ func grantText(g wire.Grant) string {
 
 func tokensView(t wire.TokensResponse) table {
 	view := table{
-		{"algorithm", t.Algorithm}, {"key id", t.KeyID}, {"key kept here", t.KeptHere},
-		{"access tokens live", fmt.Sprintf("%d s", t.AccessSeconds)}, {"refresh tokens live", fmt.Sprintf("%d s", t.RefreshSeconds)},
+		{"algorithm", t.Algorithm}, {"key id", t.KeyID}, {"appliance-managed key", t.KeptHere},
+		{"access token lifetime", fmt.Sprintf("%d s", t.AccessSeconds)}, {"refresh token lifetime", fmt.Sprintf("%d s", t.RefreshSeconds)},
 	}.addIfSet("tokens revoked", t.TokensRevokedAt)
 	for _, f := range t.RefreshFamilies {
-		view = append(view, []any{"refresh token", fmt.Sprintf("since %s, until %s, refreshed %d times", f.CreatedAt, f.ExpiresAt, f.Refreshed)})
+		view = append(view, []any{"refresh token", fmt.Sprintf("created %s, expires %s, refreshed %d times", f.CreatedAt, f.ExpiresAt, f.Refreshed)})
 	}
 	return view
 }
@@ -191,15 +197,16 @@ func (a *app) appGrantCommand() *cobra.Command {
 	var g wire.Grant
 	var budget wire.GrantBudget
 	cmd := &cobra.Command{
-		Use: "grant APPLICATION CONTEXT", Short: "Let an application use a context",
-		Long: `: to encrypt and to decrypt, unless one of --encrypt and
---decrypt is given. It replaces what the application was granted there before. Budgets and
---compromised are for administrators to give.`,
+		Use: "grant APPLICATION CONTEXT", Short: "Grant an application access to a context",
+		Long: `Allow an application to encrypt and decrypt in a context. Use --encrypt or --decrypt to
+allow only one operation. The grant replaces any existing grant for the context. Only
+administrators can set a decryption budget or --compromised.`,
 		Example: `  cryptoserve app grant app_shop_0123456789abcdef user-pii --encrypt
   cryptoserve app grant app_shop_0123456789abcdef cards --budget-records 1000 --budget-seconds 3600`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (budget.Records != 0 || budget.Bytes != 0) != (budget.Seconds != 0) {
-				return commandUsageError(cmd, "a budget needs --budget-seconds, and --budget-records or --budget-bytes")
+				return commandUsageError(cmd, "a budget requires --budget-seconds and at least one of "+
+					"--budget-records and --budget-bytes")
 			}
 			if budget.Seconds != 0 {
 				g.Budget = &budget
@@ -218,12 +225,12 @@ func (a *app) appGrantCommand() *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&g.Encrypt, "encrypt", false, "to encrypt, and not to decrypt unless that is named too")
-	flags.BoolVar(&g.Decrypt, "decrypt", false, "to decrypt, and not to encrypt unless that is named too")
-	flags.BoolVar(&g.Compromised, "compromised", false, "to decrypt with key versions that are marked as compromised")
-	flags.Uint64Var(&budget.Records, "budget-records", 0, "decrypt at most `n` records in --budget-seconds")
-	flags.Uint64Var(&budget.Bytes, "budget-bytes", 0, "decrypt at most `n` bytes in --budget-seconds")
-	flags.Uint32Var(&budget.Seconds, "budget-seconds", 0, "length of the window in `seconds`")
+	flags.BoolVar(&g.Encrypt, "encrypt", false, "allow encryption (and decryption only with --decrypt)")
+	flags.BoolVar(&g.Decrypt, "decrypt", false, "allow decryption (and encryption only with --encrypt)")
+	flags.BoolVar(&g.Compromised, "compromised", false, "allow decryption with compromised key versions")
+	flags.Uint64Var(&budget.Records, "budget-records", 0, "decrypt at most `n` records per budget window")
+	flags.Uint64Var(&budget.Bytes, "budget-bytes", 0, "decrypt at most `n` bytes per budget window")
+	flags.Uint32Var(&budget.Seconds, "budget-seconds", 0, "length of the budget window in `seconds`")
 	return cmd
 }
 
@@ -237,7 +244,7 @@ func (a *app) revokeGrant(cmd *cobra.Command, args []string) error {
 		i := indexOfGrant(list, args[1])
 		if i < 0 {
 			return nil, &hintError{
-				err: fmt.Errorf("the application has no grant for the context %s", args[1]), hint: "'cryptoserve app show' lists its grants",
+				err: fmt.Errorf("the application has no grant for context %s", args[1]), hint: "list its grants with 'cryptoserve app show'",
 			}
 		}
 		return slices.Delete(list, i, i+1), nil

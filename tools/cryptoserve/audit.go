@@ -12,7 +12,7 @@ import (
 
 // auditCommand queries the audit logs of all nodes through the API. 'cryptoserved audit' reads one node's files.
 func (a *app) auditCommand() *cobra.Command {
-	return groupCommand("audit", "Read the audit log, keep records of it, and watch it", []*cobra.Command{
+	return groupCommand("audit", "Search, export and verify the audit log", []*cobra.Command{
 		a.auditSearchCommand(), a.auditExportCommand(), a.auditReportCommand(), a.auditVerifyCommand(), a.auditProofCommand(), a.auditPolicyCommand(), a.auditUsageCommand(),
 		a.auditHoldCommand(), a.auditWatchCommand(),
 	})
@@ -23,15 +23,16 @@ func (a *app) auditSearchCommand() *cobra.Command {
 	var p timeRange
 	var since lookback
 	cmd := &cobra.Command{
-		Use: "search", Short: "Find out who did what, on all nodes",
-		Long: ", the newest records first. You see the records of your\ntenant; operators and auditors also see those about the appliance. Each search is\nin the log.",
+		Use: "search", Short: "Search the audit log",
+		Long: `Search the audit logs of all nodes, newest records first. Results cover your tenant;
+operators and auditors also see appliance-level records. Each search is itself audited.`,
 		Example: `  cryptoserve audit search --context user-pii --result denied --since 24h
   cryptoserve audit search --changes --since 7d
   cryptoserve audit search --receipt node_98a7856e1e126639/1042/9f86d0...`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if since > 0 && p.from != "" {
-				return commandUsageError(cmd, "--since goes without --from")
+				return commandUsageError(cmd, "--since and --from cannot be used together")
 			}
 			var err error
 			if q.From, q.To, err = p.readText(cmd); err != nil {
@@ -53,24 +54,24 @@ func (a *app) auditSearchCommand() *cobra.Command {
 	}
 	p.flags(cmd)
 	f := cmd.Flags()
-	f.Var(&since, "since", "only records of the last so many days, hours or minutes, such as 24h")
-	f.StringVar(&q.Subject, "subject", "", "id of an application or user")
-	f.StringVar(&q.Action, "action", "", "what was done, such as crypto.decrypt")
-	f.StringVar(&q.Context, "context", "", "name of a context")
-	f.StringVar(&q.KeyID, "key-id", "", "id of a key version")
-	f.StringVar(&q.Result, "result", "", "success, denied, failed or started")
-	f.StringVar(&q.Code, "code", "", "code of a problem, such as decrypt-failed")
-	f.BoolVar(&q.Changes, "changes", false, "only what changed something, no use of keys and no reading")
-	f.BoolVar(&q.Missed, "missed", false, "only changes by others since your session before this one began")
-	f.StringVar(&q.RequestID, "request-id", "", "id of a request")
-	f.StringVar(&q.Receipt, "receipt", "", "Audit-Receipt of an answer")
-	f.IntVar(&q.Limit, "limit", 0, "how many records, 1 to 1000; 0 is 50")
-	f.StringVar(&q.After, "after", "", "go on where a search ended")
+	f.Var(&since, "since", "search only this recent period, such as 24h or 7d")
+	f.StringVar(&q.Subject, "subject", "", "filter by application or user ID")
+	f.StringVar(&q.Action, "action", "", "filter by action, such as crypto.decrypt")
+	f.StringVar(&q.Context, "context", "", "filter by context name")
+	f.StringVar(&q.KeyID, "key-id", "", "filter by key version ID")
+	f.StringVar(&q.Result, "result", "", "filter by result: success, denied, failed or started")
+	f.StringVar(&q.Code, "code", "", "filter by error code, such as decrypt-failed")
+	f.BoolVar(&q.Changes, "changes", false, "show only changes, omitting reads and key operations")
+	f.BoolVar(&q.Missed, "missed", false, "show only changes by other users since your previous login")
+	f.StringVar(&q.RequestID, "request-id", "", "filter by request ID")
+	f.StringVar(&q.Receipt, "receipt", "", "find the record for an Audit-Receipt response header")
+	f.IntVar(&q.Limit, "limit", 0, "maximum number of records, 1 to 1000 (default 50)")
+	f.StringVar(&q.After, "after", "", "pagination cursor from a previous search")
 	return cmd
 }
 
 func (a *app) printAudit(found *wire.AuditResponse) error {
-	view := table{{"TIME", "WHO", "ACTION", "ON", "RESULT", "FROM", "RECEIPT"}}
+	view := table{{"TIME", "SUBJECT", "ACTION", "RESOURCE", "RESULT", "SOURCE", "RECEIPT"}}
 	for i := range found.Records {
 		r := &found.Records[i]
 		result := r.Result
@@ -84,18 +85,19 @@ func (a *app) printAudit(found *wire.AuditResponse) error {
 	}
 	a.warnMissingNodes(found.Missing)
 	if found.Since != "" {
-		a.note("your last session began at %s", stripControlChars(found.Since))
+		a.note("your previous session started at %s", stripControlChars(found.Since))
 	}
 	if found.SearchedTo != "" {
-		a.note("searched back to %s; there was no time or room for more", stripControlChars(found.SearchedTo))
+		a.note("the search reached its time or size limit at %s; older records were not searched", stripControlChars(found.SearchedTo))
 	}
 	if found.Next != "" {
-		a.note("there is more: --after %s", stripControlChars(found.Next))
+		a.note("more results are available; continue with --after %s", stripControlChars(found.Next))
 	}
 	if found.Absent != "" {
 		return &hintError{
-			err:  fmt.Errorf("there is no such record: %s", stripControlChars(found.Absent)),
-			hint: "if the receipt is that of an answer, have 'cryptoserved audit verify' look through the log of its node",
+			err: fmt.Errorf("audit record not found: %s", stripControlChars(found.Absent)),
+			hint: "if the receipt came from an API response, check the issuing node's log with 'cryptoserved " +
+				"audit verify'",
 		}
 	}
 	return nil
@@ -103,7 +105,7 @@ func (a *app) printAudit(found *wire.AuditResponse) error {
 
 func (a *app) warnMissingNodes(missing []wire.AuditMissing) {
 	for _, m := range missing {
-		a.note("the log of %s was not searched: %s", stripControlChars(m.Node), stripControlChars(m.Reason))
+		a.note("the audit log of %s was not searched: %s", stripControlChars(m.Node), stripControlChars(m.Reason))
 	}
 }
 
@@ -111,16 +113,16 @@ func (a *app) auditUsageCommand() *cobra.Command {
 	var q wire.AuditUsageQuery
 	var asCSV bool
 	cmd := &cobra.Command{
-		Use: "usage", Short: "Show who had the appliance do how much, by month",
-		Long: `: operations
-with data of your tenant, counted from the audit logs of all nodes. Operators see with
---tenants how much each tenant did, and not by whom.`,
+		Use: "usage", Short: "Show monthly usage",
+		Long: `Show your tenant's cryptographic operations per month and subject, counted from the audit
+logs of all nodes. With --tenants, operators see totals per tenant without individual
+subjects.`,
 		Example: `  cryptoserve audit usage --month 2026-12
   cryptoserve audit usage --tenants --csv > usage.csv`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if asCSV && a.output == outputJSON {
-				return commandUsageError(cmd, "--csv and --output json exclude each other")
+				return commandUsageError(cmd, "--csv and --output json cannot be used together")
 			}
 			c, err := a.client()
 			if err != nil {
@@ -130,7 +132,7 @@ with data of your tenant, counted from the audit logs of all nodes. Operators se
 			if err != nil {
 				return err
 			}
-			view := table{{"MONTH", "WHO", "ID", "OPERATION", "CALLS", "BATCH ITEMS", "REFUSED"}}
+			view := table{{"MONTH", "NAME", "ID", "OPERATION", "CALLS", "BATCH ITEMS", "REJECTED"}}
 			for i := range found.Usage {
 				u := &found.Usage[i]
 				who, id := u.Name, u.Subject
@@ -148,14 +150,14 @@ with data of your tenant, counted from the audit logs of all nodes. Operators se
 			}
 			a.warnMissingNodes(found.Missing)
 			if found.Since != "" {
-				a.note("counted from %s on", stripControlChars(found.Since))
+				a.note("counts start at %s", stripControlChars(found.Since))
 			}
 			return nil
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&q.Month, "month", "", "only this month, such as 2026-12")
-	f.BoolVar(&q.Tenants, "tenants", false, "each tenant as a whole")
-	f.BoolVar(&asCSV, "csv", false, "write CSV for a spreadsheet")
+	f.StringVar(&q.Month, "month", "", "show only this month, such as 2026-12")
+	f.BoolVar(&q.Tenants, "tenants", false, "show totals per tenant")
+	f.BoolVar(&asCSV, "csv", false, "write CSV")
 	return cmd
 }

@@ -22,7 +22,7 @@ type exportOptions struct {
 
 func (o *exportOptions) flags(cmd *cobra.Command) {
 	o.timeRange.flags(cmd)
-	cmd.Flags().StringVarP(&o.out, "out", "o", "", "`folder` to write to; it is made if it is not there")
+	cmd.Flags().StringVarP(&o.out, "out", "o", "", "output `directory`, created if necessary")
 	markRequired(cmd, "out")
 }
 
@@ -30,14 +30,14 @@ func (a *app) auditExportCommand() *cobra.Command {
 	var o exportOptions
 	var format string
 	cmd := &cobra.Command{
-		Use: "export", Short: "Take the audit logs into a folder that anybody can verify",
-		Long: ` without
-the appliance: the lines of all nodes as they were written, the checkpoints that the nodes
-signed, and the keys. An export that was interrupted goes on where it ended, by the same
-command. Records that you may not see have only their hashes.
+		Use: "export", Short: "Export the audit logs for offline verification",
+		Long: `Export the original audit records of all nodes with their signed checkpoints and public
+keys. The export can be verified without the appliance. Records that you are not allowed
+to read are exported as hashes. To resume an interrupted export, run the same command
+again.
 
-The lines are JSON. --format csv or json adds a table of the records of all nodes, in the
-order of their times.`,
+Records are written as JSON lines. --format csv or json adds a chronological table of the
+records from all nodes.`,
 		Example: `  cryptoserve audit export --from 2026-10-01 --to 2027-01-01 --out q4
   cryptoserve audit verify q4`,
 		Args: cobra.NoArgs,
@@ -46,7 +46,7 @@ order of their times.`,
 			if form := evidence.Table(format); slices.Contains([]evidence.Table{evidence.CSV, evidence.JSON}, form) {
 				e.Tables = []evidence.Table{form}
 			} else if format != "native" {
-				return commandUsageError(cmd, "--format is native, csv or json")
+				return commandUsageError(cmd, "--format must be native, csv or json")
 			}
 			return a.exportAudit(cmd, &o, e, func(ctx context.Context, from evidence.Records, dir string, e evidence.Export) (*evidence.Manifest, error) {
 				return evidence.Write(ctx, from, dir, e)
@@ -54,7 +54,7 @@ order of their times.`,
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().StringVar(&format, "format", "native", "native, csv or json")
+	cmd.Flags().StringVar(&format, "format", "native", "export format: native, csv or json")
 	return cmd
 }
 
@@ -75,7 +75,7 @@ func (a *app) exportAudit(
 	e.Progress = func(of string, have, all uint64) {
 		if of != node {
 			shown.finish()
-			shown, node, before = a.newProgressCounter("records of "+stripControlChars(of), int64(all)), of, 0 // #nosec G115 -- sequence numbers
+			shown, node, before = a.newProgressCounter("records from "+stripControlChars(of), int64(all)), of, 0 // #nosec G115 -- sequence numbers
 		}
 		shown.add(int64(have - before)) // #nosec G115 -- sequence numbers
 		before = have
@@ -86,7 +86,7 @@ func (a *app) exportAudit(
 		return withExportHint(err)
 	}
 	if err == nil && m.Kept {
-		a.note("%s had all of this already, and stays as it was: name another folder for what is new", stripControlChars(o.out))
+		a.note("%s already contains this export and was not changed; use another directory to export newer records", stripControlChars(o.out))
 	}
 	return cmp.Or(a.verifyExport(o.out, evidence.Check{}), err)
 }
@@ -98,10 +98,10 @@ func withExportHint(err error) error {
 	case errors.Is(err, evidence.ErrFolder):
 		return err
 	case answered && refused.Status == http.StatusForbidden:
-		return &hintError{err: err, hint: "sign in as somebody who may search the audit log, such as an auditor or an owner"}
+		return &hintError{err: err, hint: "log in as a user who can search the audit log, such as an auditor or owner"}
 	case answered && refused.Status < http.StatusInternalServerError:
 		return err
 	default:
-		return &hintError{err: err, hint: "run the same command again: it goes on where it ended"}
+		return &hintError{err: err, hint: "run the same command again to resume the export"}
 	}
 }

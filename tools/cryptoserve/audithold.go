@@ -8,19 +8,21 @@ import (
 )
 
 func (a *app) auditHoldCommand() *cobra.Command {
-	return groupCommand("hold", "Keep audit records for a case, past the time that they are kept otherwise", []*cobra.Command{
+	return groupCommand("hold", "Manage legal holds on audit records", []*cobra.Command{
 		a.auditHoldSetCommand(),
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List the holds on audit records",
-			Long:    ". Operators and auditors see those of all\ntenants, since each takes room on the disks of all nodes.",
+			Use: "list", Short: "List legal holds",
+			Long: `List legal holds. Operators and auditors see the holds of all tenants, because each hold
+uses disk space on every node.`,
 			Example: "  cryptoserve audit hold list",
 		}, false, (*client.Client).AllAuditHolds, []any{"NAME", "FROM", "TO", "REASON", "SET BY", "SET AT", "TENANT", "ID"}, func(h wire.AuditHold) []any {
 			return []any{h.Name, h.From, orUnbounded(h.To), h.Reason, h.SetBy, h.SetAt, h.Tenant, h.ID}
 		}),
 		a.requireConfirmation("audit.hold-release", false, targetFromArg, &cobra.Command{
-			Use: "release NAME", Short: "End a hold",
-			Long: `. Within a minute each node removes what no other hold keeps and
-is past audit.keep. An auditor releases the holds of other tenants by their ids.`,
+			Use: "release NAME", Short: "Release a legal hold",
+			Long: `Release a legal hold. Within a minute, each node deletes the records that are older than
+audit.keep and not covered by another hold. Auditors can release another tenant's hold by
+ID.`,
 			Example: "  cryptoserve audit hold release case-17",
 			RunE:    printResultOfArg(a, withoutResult((*client.Client).ReleaseAuditHold), printDone("released")),
 		}),
@@ -39,15 +41,15 @@ func (a *app) auditHoldSetCommand() *cobra.Command {
 	var p timeRange
 	var since lookback
 	cmd := &cobra.Command{
-		Use: "set NAME --reason TEXT", Short: "Keep audit records for a case",
-		Long: ` until the hold is released. It is for all
-records of a time, on all nodes. Without --to it goes on with those that are yet to come.`,
-		Example: `  cryptoserve audit hold set case-17 --from 2026-11-01 --to 2026-12-01 \
-    --reason 'court order 4711'
-  cryptoserve audit hold set odd-logins --since 48h --reason 'we look into them'`,
+		Use: "set NAME --reason TEXT", Short: "Place a legal hold on audit records",
+		Long: `Preserve all audit records in a time range, on all nodes, until the hold is released.
+Without --to, the hold also covers future records.`,
+		Example: "  cryptoserve audit hold set case-17 --from 2026-11-01 --to 2026-12-01 --reason 'court order " +
+			"4711'\n  cryptoserve audit hold set odd-logins --since 48h --reason 'under investigation'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (since > 0) == (p.from != "") {
-				return commandUsageError(cmd, "either --from or --since is required: a time such as 2026-12-24T18:00:00Z, or 48h for the last two days")
+				return commandUsageError(cmd, "specify either --from, such as 2026-12-24T18:00:00Z, or --since, "+
+					"such as 48h")
 			}
 			var err error
 			if req.From, req.To, err = p.readText(cmd); err != nil {
@@ -72,8 +74,8 @@ records of a time, on all nodes. Without --to it goes on with those that are yet
 	}
 	p.flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&req.Reason, "reason", "", "why, as `text` for those who look back (required)")
-	f.Var(&since, "since", "keep the records of the last so many days, hours or minutes, such as 48h")
+	f.StringVar(&req.Reason, "reason", "", "`text` stating the reason for the hold (required)")
+	f.Var(&since, "since", "start the hold this long ago, such as 48h or 7d")
 	markRequired(cmd, "reason")
 	return cmd
 }

@@ -11,11 +11,10 @@ import (
 func (a *app) auditProofCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
-		Use: "proof RECEIPT", Short: "Get the proof that a record is in the audit log",
-		Long: `, for the
-Audit-Receipt of an answer. It leads from the record to a checkpoint that the nodes have
-signed, and can be checked without the appliance: its format is c2sp.org/tlog-proof.
-Applications may ask for it, too.`,
+		Use: "proof RECEIPT", Short: "Get an inclusion proof for an audit record",
+		Long: `Get an inclusion proof for the record identified by an Audit-Receipt response header. The
+proof links the record to a checkpoint signed by the nodes and can be verified offline. It
+uses the c2sp.org/tlog-proof format. Applications can also request proofs.`,
 		Example: "  cryptoserve audit proof node_98a7856e1e126639/1042/9f86d0... --out payment-17.tlog-proof",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -29,10 +28,10 @@ Applications may ask for it, too.`,
 func (a *app) auditPolicyCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
-		Use: "policy", Short: "Get the keys that proofs and exports are checked with",
-		Long: `, as a
-file of c2sp.org/tlog-policy: whose signatures count for the audit logs. Get it once and
-keep it where nobody who runs the appliance can change it.`,
+		Use: "policy", Short: "Get the public keys that verify proofs and exports",
+		Long: `Get the trust policy for the audit logs in c2sp.org/tlog-policy format. It lists the keys
+whose signatures are trusted. Download it once and store it where appliance operators
+cannot modify it.`,
 		Example: "  cryptoserve audit policy --out audit.policy",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

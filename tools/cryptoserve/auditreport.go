@@ -9,11 +9,11 @@ import (
 func (a *app) auditReportCommand() *cobra.Command {
 	var o exportOptions
 	cmd := &cobra.Command{
-		Use: "report", Short: "Make an evidence pack for an audit",
-		Long: `: who may do what,
-key versions with their states, approvals, changes, what was refused, and the signed logs
-themselves. report.html in it says which part answers what PCI DSS, ISO 27001, SOC 2, DORA
-and NIS2 ask for. What your role may not see is left out: auditors see all of their tenant.`,
+		Use: "report", Short: "Create a compliance evidence pack",
+		Long: `Create an evidence pack with permissions, key versions and their states, approvals,
+changes, denied requests and the signed audit logs. Its report.html maps the evidence to
+PCI DSS, ISO 27001, SOC 2, DORA and NIS2 requirements. Data that your role cannot read is
+omitted; auditors can read everything in their tenant.`,
 		Example: `  cryptoserve audit report --from 2026-10-01 --to 2027-01-01 --out q4
   cryptoserve audit verify q4 --policy audit.policy`,
 		Args: cobra.NoArgs,

@@ -15,20 +15,20 @@ import (
 )
 
 // errVerificationFailed is returned when verification reports findings.
-var errVerificationFailed = errors.New("not everything is as it was written")
+var errVerificationFailed = errors.New("audit verification failed")
 
 func (a *app) auditVerifyCommand() *cobra.Command {
 	var policy string
 	var want evidence.Check
 	cmd := &cobra.Command{
-		Use: "verify PATH", Short: "Verify an export of the audit logs, a node's audit folder, or a proof",
-		Long: `,
-without the appliance: that no record was changed, removed, added or moved since the nodes
-signed it. It names the first bad record of each log, and what could not be proven.
+		Use: "verify PATH", Short: "Verify an audit export, audit directory or inclusion proof",
+		Long: `Verify offline that no audit record was modified, removed, inserted or reordered after the
+nodes signed it. The report lists the first invalid record in each log and anything that
+could not be verified.
 
---policy has the keys that count, from 'cryptoserve audit policy'. Without it those that
-came with an export are taken, which somebody who made another export can have changed.
---receipt is the Audit-Receipt of an answer: its record has to be there, and is shown.`,
+--policy supplies the trusted keys from 'cryptoserve audit policy'. Without it, the keys
+in the export are used, and an attacker who forged the export could have replaced them.
+--receipt requires the record for an Audit-Receipt header to be present, and prints it.`,
 		Example: `  cryptoserve audit verify q4 --policy audit.policy
   cryptoserve audit verify q4 --receipt node_98a7856e1e126639/1042/9f86d0...
   cryptoserve audit verify payment-17.tlog-proof --policy audit.policy
@@ -51,13 +51,13 @@ came with an export are taken, which somebody who made another export can have c
 				return a.verifyExport(args[0], want)
 			}
 			if policy != "" || want.Receipt != "" {
-				return commandUsageError(cmd, "a node's audit folder is verified without --policy and --receipt")
+				return commandUsageError(cmd, "--policy and --receipt cannot be used with a node's audit directory")
 			}
 			return a.verifyAuditDir(args[0])
 		},
 	}
-	cmd.Flags().StringVar(&policy, "policy", "", "`file` with the keys that count")
-	cmd.Flags().StringVar(&want.Receipt, "receipt", "", "`receipt` of an answer")
+	cmd.Flags().StringVar(&policy, "policy", "", "`file` with the trusted keys")
+	cmd.Flags().StringVar(&want.Receipt, "receipt", "", "`receipt` from an Audit-Receipt response header")
 	return cmd
 }
 
@@ -72,7 +72,8 @@ func (a *app) verifyExport(dir string, want evidence.Check) error {
 
 func (a *app) verifyProof(cmd *cobra.Command, name string, want evidence.Check) error {
 	if want.Policy == nil {
-		return commandUsageError(cmd, "a proof needs --policy FILE: 'cryptoserve audit policy' gets it")
+		return commandUsageError(cmd, "verifying a proof requires --policy FILE; get the file with 'cryptoserve "+
+			"audit policy'")
 	}
 	file, err := os.ReadFile(name) // #nosec G304 -- user-supplied path
 	if err != nil {

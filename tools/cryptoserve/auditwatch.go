@@ -39,20 +39,21 @@ type auditWatch struct {
 func (a *app) auditWatchCommand() *cobra.Command {
 	var w auditWatch
 	cmd := &cobra.Command{
-		Use: "watch", Short: "Be a witness that the audit logs only grow",
-		Long: `, on a
-machine that is not the appliance's. The nodes show it how far their logs have come, and it
-cosigns that if it goes on from what it saw before. When a log was rolled back or forked, it
-prints a line and keeps both signed checkpoints as evidence.
+		Use: "watch", Short: "Run an audit log witness",
+		Long: `Run a witness that verifies that the audit logs are append-only. Use a host that is
+independent of the appliance. Nodes submit checkpoints, and the witness cosigns each one
+that is consistent with the previous one. If a log was rolled back or forked, the witness
+prints an alarm and saves both signed checkpoints as evidence.
 
-It needs no account at the appliance. Its key is made at the first start and stays in --dir
-with all that it saw. It answers everybody, but only about the logs that --log names. The
-protocol is c2sp.org/tlog-witness, so it can watch other logs, too.`,
+The witness needs no appliance account. It generates its key on the first start and stores
+the key and its state in --dir. It accepts requests from any client, but only for the logs
+given with --log. It implements c2sp.org/tlog-witness, so it also works with other
+transparency logs.`,
 		Example: `  cryptoserve audit watch --dir /var/lib/witness --listen 192.0.2.7:8444 \
     --log cryptoserve/bank/node-1+8c2e1f5a+AW... --log cryptoserve/bank/node-2+07d1b2c4+AX...`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if (w.certFile == "") != (w.keyFile == "") {
-				return commandUsageError(cmd, "--tls-cert and --tls-key go together")
+				return commandUsageError(cmd, "--tls-cert and --tls-key must be used together")
 			}
 			keys, err := w.keys()
 			if err != nil {
@@ -62,12 +63,14 @@ protocol is c2sp.org/tlog-witness, so it can watch other logs, too.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&w.dir, "dir", "", "`folder` for the key and for what the witness saw")
-	f.StringVar(&w.listen, "listen", "", "`address` to listen at, such as 192.0.2.7:8444")
-	f.StringSliceVar(&w.logs, "log", nil, "verifier `key` of a log, NAME+ID+BASE64, as the lines 'log' of 'cryptoserve audit policy' have it; can be repeated, also for several keys of one log")
-	f.StringVar(&w.name, "name", "", "`name` of the witness in its signatures, chosen at the first start (default: that of the machine)")
-	f.StringVar(&w.certFile, "tls-cert", "", "PEM `file` with a certificate, for HTTPS; a new one is taken without a restart")
-	f.StringVar(&w.keyFile, "tls-key", "", "PEM `file` with its private key")
+	f.StringVar(&w.dir, "dir", "", "`directory` for the witness key and state")
+	f.StringVar(&w.listen, "listen", "", "listen `address`, such as 192.0.2.7:8444")
+	f.StringSliceVar(&w.logs, "log", nil, "verifier `key` (NAME+ID+BASE64) from a 'log' line of 'cryptoserve "+
+		"audit policy' (repeatable, also for one log)")
+	f.StringVar(&w.name, "name", "", "witness `name` used in signatures, set on the first start (default: "+
+		"HOSTNAME/witness)")
+	f.StringVar(&w.certFile, "tls-cert", "", "PEM `file` with the HTTPS certificate, reloaded automatically")
+	f.StringVar(&w.keyFile, "tls-key", "", "PEM `file` with the HTTPS private key")
 	markRequired(cmd, "dir", "listen", "log")
 	return cmd
 }
@@ -114,7 +117,8 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 		Recovered: func(origin string) {
 			printing.Lock()
 			defer printing.Unlock()
-			a.printEvent("NOTE", fmt.Sprintf("the log %q goes on from where this witness knew it: somebody had repeated older checkpoints, or it was put right", origin))
+			a.printEvent("NOTE", fmt.Sprintf("log %q is consistent again: older checkpoints were replayed, or the "+
+				"log was repaired", origin))
 		},
 	})
 	if err != nil {
@@ -182,19 +186,19 @@ func serveUntil(ctx context.Context, server *http.Server, listener net.Listener)
 }
 
 func (r *watchReport) write(w io.Writer) error {
-	view := table{{"witness", r.Key}, {"listens at", r.URL}}
+	view := table{{"witness", r.Key}, {"listening on", r.URL}}
 	for _, l := range r.Logs {
-		state := "nothing seen yet"
+		state := "no checkpoint yet"
 		if l.Records > 0 {
-			state = fmt.Sprintf("seen up to record %d", l.Records)
+			state = fmt.Sprintf("cosigned up to record %d", l.Records)
 		}
-		view = append(view, []any{"watches", l.Name + ", " + state})
+		view = append(view, []any{"log", l.Name + ", " + state})
 	}
 	if err := view.write(w); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w, `
-For the configuration file of each node, if it reaches this machine by that address:
+Add this to each node's configuration file, with a URL that the node can reach:
 
 audit:
   witnesses:
@@ -222,7 +226,7 @@ func (a *app) printEvent(kind, text string) {
 // cosigner loads the witness key, generating it on the first start.
 func (w *auditWatch) cosigner() (*checkpoint.Cosigner, error) {
 	if err := os.MkdirAll(w.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the folder of the witness: %w", err)
+		return nil, fmt.Errorf("create witness directory: %w", err)
 	}
 	path := filepath.Join(w.dir, "witness-key")
 	secret, err := os.ReadFile(path)
@@ -230,19 +234,20 @@ func (w *auditWatch) cosigner() (*checkpoint.Cosigner, error) {
 		return w.newCosigner(path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the key of the witness: %w", err)
+		return nil, fmt.Errorf("read witness key: %w", err)
 	}
 	c, err := checkpoint.ReadCosigner(strings.TrimSpace(string(secret)))
 	if err != nil {
 		return nil, &hintError{
-			err:  fmt.Errorf("%s: %w", path, err),
-			hint: "put a copy of the file back, or remove it: the witness then makes a new key, which the configuration of the nodes needs",
+			err: fmt.Errorf("%s: %w", path, err),
+			hint: "restore the file from a backup, or delete it to generate a new key and add that key to each " +
+				"node's configuration",
 		}
 	}
 	if w.name != "" && w.name != c.Name() {
 		return nil, &hintError{
-			err:  fmt.Errorf("the witness in %s has the name %q", w.dir, c.Name()),
-			hint: "leave --name away, or choose another folder for a witness with another name",
+			err:  fmt.Errorf("the witness in %s is named %q", w.dir, c.Name()),
+			hint: "omit --name, or use another --dir for a witness with a different name",
 		}
 	}
 	return c, nil
@@ -253,7 +258,7 @@ func (w *auditWatch) newCosigner(path string) (*checkpoint.Cosigner, error) {
 	if name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return nil, &hintError{err: fmt.Errorf("name of this machine: %w", err), hint: "name the witness with --name"}
+			return nil, &hintError{err: fmt.Errorf("get hostname: %w", err), hint: "set the witness name with --name"}
 		}
 		name = host + "/witness"
 	}
@@ -263,16 +268,16 @@ func (w *auditWatch) newCosigner(path string) (*checkpoint.Cosigner, error) {
 	}
 	c, err := checkpoint.NewCosigner(name, key)
 	if err != nil {
-		return nil, &hintError{err: err, hint: "name the witness with --name, such as witness.example/audit"}
+		return nil, &hintError{err: err, hint: "set the witness name with --name, such as witness.example/audit"}
 	}
 	// O_EXCL prevents two concurrent starts from overwriting each other's key.
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("keep the key of the witness: %w", err)
+		return nil, fmt.Errorf("save witness key: %w", err)
 	}
 	_, err = f.WriteString(c.Secret() + "\n")
 	if err := errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
-		return nil, errors.Join(fmt.Errorf("keep the key of the witness: %w", err), os.Remove(path))
+		return nil, errors.Join(fmt.Errorf("save witness key: %w", err), os.Remove(path))
 	}
 	return c, nil
 }
@@ -280,7 +285,8 @@ func (w *auditWatch) newCosigner(path string) (*checkpoint.Cosigner, error) {
 func (w *auditWatch) listener() (net.Listener, error) {
 	listener, err := net.Listen("tcp", w.listen)
 	if err != nil {
-		return nil, &hintError{err: err, hint: "give --listen a free port at an address of this machine, such as 192.0.2.7:8444"}
+		return nil, &hintError{err: err, hint: "set --listen to a local address and a free port, such as " +
+			"192.0.2.7:8444"}
 	}
 	if w.certFile == "" {
 		return listener, nil
@@ -290,7 +296,7 @@ func (w *auditWatch) listener() (net.Listener, error) {
 		return &certificate, err
 	}
 	if _, err := load(nil); err != nil {
-		return nil, errors.Join(fmt.Errorf("certificate for HTTPS: %w", err), listener.Close())
+		return nil, errors.Join(fmt.Errorf("load HTTPS certificate: %w", err), listener.Close())
 	}
 	return tls.NewListener(listener, &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: load}), nil
 }

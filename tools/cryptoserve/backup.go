@@ -19,7 +19,7 @@ import (
 const backupTimeout = 30 * time.Minute
 
 func (a *app) backupCommand() *cobra.Command {
-	return groupCommand("backup", "Make backups of the appliance's state, look at them, and restore them", []*cobra.Command{
+	return groupCommand("backup", "Create, verify and restore backups", []*cobra.Command{
 		a.backupCreateCommand(), a.backupListCommand(), a.backupRehearseCommand(), a.backupDownloadCommand(), a.backupScheduleCommand(),
 		a.backupRestoreCommand(),
 	})
@@ -39,7 +39,7 @@ func callLongRunning[T any](cmd *cobra.Command, a *app, doing string, request fu
 		for {
 			select {
 			case <-tick.C:
-				a.note("%s, for %s by now", doing, time.Since(began).Round(time.Second))
+				a.note("%s (%s elapsed)", doing, time.Since(began).Round(time.Second))
 			case <-done:
 				return
 			}
@@ -51,11 +51,12 @@ func callLongRunning[T any](cmd *cobra.Command, a *app, doing string, request fu
 func (a *app) backupCreateCommand() *cobra.Command {
 	var req wire.CreateBackupRequest
 	cmd := &cobra.Command{
-		Use: "create", Short: "Make a backup now",
-		Long:    "Make a backup of the whole replicated state now, and tell its id. The roles operator\nand backup may do it. Audit logs are in no backup.",
+		Use: "create", Short: "Create a backup",
+		Long: `Back up the replicated state and print the backup ID. This requires the operator or backup
+role. Backups do not include audit logs.`,
 		Example: "  cryptoserve backup create --target offsite",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			run, err := callLongRunning(cmd, a, "the backup is being written", withArg((*client.Client).CreateBackup, req))
+			run, err := callLongRunning(cmd, a, "writing the backup", withArg((*client.Client).CreateBackup, req))
 			if err != nil {
 				return err
 			}
@@ -63,25 +64,25 @@ func (a *app) backupCreateCommand() *cobra.Command {
 				a.warn([]string{run.Warning})
 			}
 			return a.print(run, table{
-				{"backup", run.Backup}, {"target", run.Target}, {"bytes", run.Bytes}, {"log index", run.Index}, {"took", fmt.Sprintf("%d ms", run.TookMS)},
+				{"backup", run.Backup}, {"target", run.Target}, {"bytes", run.Bytes}, {"log index", run.Index}, {"duration", fmt.Sprintf("%d ms", run.TookMS)},
 			})
 		},
 	}
-	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of the place, from the node's configuration (default the only one, or the schedule's)")
+	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of a configured backup target (default: the only "+
+		"target, or the scheduled one)")
 	return cmd
 }
 
 func (a *app) backupListCommand() *cobra.Command {
 	var runs bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the backups, or with --runs how they were made",
-		Long: `List the backups in the targets of the node that is asked, and those that lie in directories
-of other nodes, the newest first. With --runs,
-list the newest backups, rehearsals and restores that were made or tried, and why they
-failed.`,
+		Use: "list", Short: "List backups or backup runs",
+		Long: `List backups, newest first. The list covers the targets of the queried node and the
+directory targets of other nodes. With --runs, list recent backup, rehearsal and restore
+attempts and the reasons for any failures.`,
 		Example: "  cryptoserve backup list\n  cryptoserve backup list --runs",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := callLongRunning(cmd, a, "the targets are being read", (*client.Client).Backups)
+			list, err := callLongRunning(cmd, a, "reading the backup targets", (*client.Client).Backups)
 			if err != nil {
 				return err
 			}
@@ -99,12 +100,12 @@ failed.`,
 			return a.print(list, backupsView(list.Backups))
 		},
 	}
-	cmd.Flags().BoolVar(&runs, "runs", false, "list what was made or tried")
+	cmd.Flags().BoolVar(&runs, "runs", false, "list backup, rehearsal and restore attempts")
 	return cmd
 }
 
 func backupsView(list []wire.Backup) table {
-	view := table{{"ID", "TARGET", "MADE", "BYTES", "INDEX", "CLUSTER", "REHEARSED", "PROBLEM"}}
+	view := table{{"ID", "TARGET", "CREATED", "BYTES", "INDEX", "CLUSTER", "REHEARSED", "PROBLEM"}}
 	for _, b := range list {
 		var made, index, cluster any = "", "", ""
 		if m := b.Manifest; m != nil {
@@ -116,7 +117,7 @@ func backupsView(list []wire.Backup) table {
 		}
 		target := b.Target
 		if b.Node != "" {
-			target += " of " + b.Node
+			target += " on " + b.Node
 		}
 		view = append(view, []any{b.ID, target, made, b.Bytes, index, cluster, rehearsed, b.Problem})
 	}
@@ -124,9 +125,9 @@ func backupsView(list []wire.Backup) table {
 }
 
 func backupRunsView(list []wire.BackupRun) table {
-	view := table{{"AT", "KIND", "STATE", "BY", "TARGET", "BACKUP", "NODE", "TOOK", "REASON"}}
+	view := table{{"TIME", "KIND", "STATE", "TRIGGER", "TARGET", "BACKUP", "NODE", "DURATION", "REASON"}}
 	for _, r := range list {
-		by := "asked for"
+		by := "manual"
 		if r.Scheduled {
 			by = "scheduled"
 		}
@@ -138,15 +139,15 @@ func backupRunsView(list []wire.BackupRun) table {
 func (a *app) backupRehearseCommand() *cobra.Command {
 	var req wire.RehearseBackupRequest
 	cmd := &cobra.Command{
-		Use: "rehearse BACKUP", Short: "Read a backup as a restore does, and change nothing",
-		Long: `Read a backup to its end as a restore does, prove every byte of it, compute the digest of
-the state again, and look whether everything fits together. Nothing is changed.
+		Use: "rehearse BACKUP", Short: "Test a backup without restoring it",
+		Long: `Read a backup as a restore would: authenticate all of its data, recompute the state digest
+and check that the records are consistent. Nothing is changed.
 
 The exit code is 1 if records are inconsistent or the node's HSM lacks a master key that
 the backup needs.`,
 		Example: "  cryptoserve backup rehearse backup_20260304t050607z_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			report, err := callLongRunning(cmd, a, "the backup is being read", withArgs((*client.Client).RehearseBackup, args[0], req))
+			report, err := callLongRunning(cmd, a, "reading the backup", withArgs((*client.Client).RehearseBackup, args[0], req))
 			if err != nil {
 				return err
 			}
@@ -156,16 +157,16 @@ the backup needs.`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of the place (default looks in all)")
+	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of the backup target (default: search all targets)")
 	return cmd
 }
 
 func backupReportView(r wire.BackupReport) table {
 	m := r.Manifest
 	view := table{
-		{"backup", r.Backup}, {"cluster", m.ClusterID}, {"made", m.CreatedAt + " by " + m.NodeID}, {"log index", m.Index},
+		{"backup", r.Backup}, {"cluster", m.ClusterID}, {"created", m.CreatedAt + " by " + m.NodeID}, {"log index", m.Index},
 		{"state", "SHA-256 " + m.StateDigest}, {"master key", "check value " + m.MasterKCV},
-		{"program", fmt.Sprintf("%s, commands of version %d", m.ProgramVersion, m.CommandVersion)}, {"records", r.Records},
+		{"version", fmt.Sprintf("%s, cluster protocol version %d", m.ProgramVersion, m.CommandVersion)}, {"records", r.Records},
 	}
 	for _, t := range r.Tables {
 		if t.Records > 0 {
@@ -174,24 +175,25 @@ func backupReportView(r wire.BackupReport) table {
 	}
 	view = append(view, []any{"problems", r.ProblemsFound}).addAll("", r.Problems)
 	if r.ChangedFound > 0 {
-		view = append(view, []any{"a restore changes", fmt.Sprintf("%d records of today", r.ChangedFound)}).addAll("", r.Changed)
+		view = append(view, []any{"changed by restore", fmt.Sprintf("%d current records", r.ChangedFound)}).addAll("", r.Changed)
 	}
 	if r.KeptFound > 0 {
-		view = append(view, []any{"a restore keeps", fmt.Sprintf("%d safeguards and keys of today that the backup lacks", r.KeptFound)}).addAll("", r.Kept)
+		view = append(view, []any{"preserved by restore", fmt.Sprintf("%d current safeguards and keys that are not in the backup", r.KeptFound)}).addAll("", r.Kept)
 	}
 	if r.Before != "" {
-		view = append(view, []any{"state before", "is in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})
+		view = append(view, []any{"previous state", "saved in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})
 	}
-	view = view.addIfSet("opened by", r.Tokens)
-	return append(view, []any{"took", fmt.Sprintf("%d ms", r.TookMS)})
+	view = view.addIfSet("HSM redundancy", r.Tokens)
+	return append(view, []any{"duration", fmt.Sprintf("%d ms", r.TookMS)})
 }
 
 func (a *app) backupDownloadCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
-		Use: "download BACKUP", Short: "Copy a backup to a file",
-		Long: `, as the role backup. It stays sealed: only a token with the master
-key opens it. The file appears when all of it has come.`,
+		Use: "download BACKUP", Short: "Download a backup",
+		Long: `Download a backup to a file. This requires the backup role. The backup stays encrypted,
+and only an HSM with the master key can decrypt it. The file is created only after the
+download completes.`,
 		Example: "  cryptoserve backup download backup_20260304t050607z_0123456789abcdef --out /mnt/safe/b.csbackup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if out == "" {
@@ -216,12 +218,12 @@ key opens it. The file appears when all of it has come.`,
 				err = sink.Commit()
 			}
 			if err == nil {
-				a.note("%d bytes in %s", n, out)
+				a.note("wrote %d bytes to %s", n, out)
 			}
 			return err
 		},
 	}
-	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` to write")
+	cmd.Flags().StringVarP(&out, "out", "o", "", "output `file`")
 	return cmd
 }
 
@@ -229,10 +231,10 @@ func (a *app) backupScheduleCommand() *cobra.Command {
 	var s wire.BackupSchedule
 	var every, rehearse time.Duration
 	cmd := &cobra.Command{
-		Use: "schedule", Short: "Show or change when backups are made by themselves",
-		Long: `Without options, show when backups are made by themselves and which are kept. With
-options, change what they name. --every 0 ends it. The newest good backup always stays,
-and what cannot be read, or is of another cluster, is never deleted.`,
+		Use: "schedule", Short: "Show or change the backup schedule",
+		Long: `Without flags, show the backup schedule and retention policy. With flags, change only the
+given settings; --every 0 disables scheduled backups. Retention never deletes the latest
+good backup, unreadable backups or another cluster's backups.`,
 		Example: "  cryptoserve backup schedule --every 1h --target offsite --keep 24 --days 7 --months 12 --rehearse 24h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every%time.Minute != 0 || rehearse%time.Minute != 0 || every < 0 || rehearse < 0 {
@@ -257,13 +259,14 @@ and what cannot be read, or is of another cluster, is never deleted.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.DurationVar(&every, "every", 0, "how often, in whole minutes; 0 is never")
-	flags.DurationVar(&rehearse, "rehearse", 0, "how often the newest is rehearsed, in whole minutes; 0 is never")
-	flags.StringVar(&s.Target, "target", "", "`name` of the place, from the nodes' configuration")
-	flags.Uint32Var(&s.Keep, "keep", 0, "how many of the newest stay")
-	flags.Uint32Var(&s.Days, "days", 0, "of how many days one stays")
-	flags.Uint32Var(&s.Weeks, "weeks", 0, "of how many weeks one stays")
-	flags.Uint32Var(&s.Months, "months", 0, "of how many months one stays")
+	flags.DurationVar(&every, "every", 0, "backup interval in whole minutes; 0 disables")
+	flags.DurationVar(&rehearse, "rehearse", 0, "rehearsal interval for the latest backup, in whole minutes; 0 "+
+		"disables")
+	flags.StringVar(&s.Target, "target", "", "`name` of a configured backup target")
+	flags.Uint32Var(&s.Keep, "keep", 0, "number of most recent backups to retain")
+	flags.Uint32Var(&s.Days, "days", 0, "number of daily backups to retain")
+	flags.Uint32Var(&s.Weeks, "weeks", 0, "number of weekly backups to retain")
+	flags.Uint32Var(&s.Months, "months", 0, "number of monthly backups to retain")
 	return cmd
 }
 
@@ -276,24 +279,25 @@ func scheduleView(s wire.BackupSchedule) table {
 	}
 	return table{
 		{"backups", often(s.EveryMinutes)}, {"rehearsals", often(s.RehearseMinutes)}, {"target", s.Target},
-		{"kept", fmt.Sprintf("%d newest, one of %d days, %d weeks and %d months", s.Keep, s.Days, s.Weeks, s.Months)},
+		{"retention", fmt.Sprintf("%d latest, %d daily, %d weekly, %d monthly", s.Keep, s.Days, s.Weeks, s.Months)},
 	}
 }
 
-var errRestoreArguments = errors.New("a restore replaces everything: repeat the command with --confirm and the same backup's id")
+var errRestoreArguments = errors.New("a restore replaces the cluster state; to proceed, add --confirm with the " +
+	"same backup ID")
 
 func (a *app) backupRestoreCommand() *cobra.Command {
 	var req wire.RestoreBackupRequest
 	var confirm string
 	cmd := &cobra.Command{
-		Use: "restore BACKUP", Short: "Put the state of a backup in the place of the present one",
-		Long: `, on all nodes. Ask the node that
-leads. The whole backup is proved first, and the state that is there is backed up first.
+		Use: "restore BACKUP", Short: "Restore the cluster state from a backup",
+		Long: `Replace the state on all nodes with a backup. Send the request to the leader, which first
+verifies the backup and backs up the current state.
 
-Everybody signs in again afterwards, also who asked for it, with the accounts of the
-backup. Key versions that were destroyed since stay destroyed. --new-cluster is for a
-cluster that was made in the place of one that is gone: its token must hold the same keys.
-When every node is lost, use 'cryptoserved restore'.`,
+Afterward all users, including you, must log in again with the accounts in the backup. Key
+versions destroyed since the backup stay destroyed. Use --new-cluster on a replacement for
+a lost cluster; its HSM must hold the same keys. If every node is lost, use
+'cryptoserved restore'.`,
 		Example: "  cryptoserve backup restore B --confirm B --reason 'contexts were deleted by mistake'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -306,19 +310,20 @@ When every node is lost, use 'cryptoserved restore'.`,
 			case confirm != args[0]:
 				return commandUsageError(cmd, "%w", errRestoreArguments)
 			}
-			report, err := callLongRunning(cmd, a, "the backup is being restored", withArgs((*client.Client).RestoreBackup, args[0], req))
+			report, err := callLongRunning(cmd, a, "restoring the backup", withArgs((*client.Client).RestoreBackup, args[0], req))
 			if err != nil {
 				return err
 			}
-			a.note("restored; sign in again with an account of the backup")
+			a.note("restore complete; log in again with an account from the backup")
 			return a.print(report, backupReportView(report))
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&req.Target, "target", "", "`name` of the place (default looks in all)")
-	flags.StringVar(&req.Reason, "reason", "", "`why`, for the node's log (required)")
-	flags.StringVar(&confirm, "confirm", "", "the `id` of the backup once more (asked for where there is a terminal)")
-	flags.BoolVar(&req.Force, "force", false, "also over a newer state, a second time, or with problems")
-	flags.BoolVar(&req.NewCluster, "new-cluster", false, "the backup is of another cluster, which is gone")
+	flags.StringVar(&req.Target, "target", "", "`name` of the backup target (default: search all targets)")
+	flags.StringVar(&req.Reason, "reason", "", "`text` stating the reason, for the node's log (required)")
+	flags.StringVar(&confirm, "confirm", "", "repeat the backup `id` to confirm (default: prompt on a terminal)")
+	flags.BoolVar(&req.Force, "force", false, "restore even if the state is newer, the backup was already "+
+		"restored or it has problems")
+	flags.BoolVar(&req.NewCluster, "new-cluster", false, "restore a backup from another cluster that no longer exists")
 	return cmd
 }

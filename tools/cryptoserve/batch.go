@@ -34,8 +34,9 @@ type batchOptions struct {
 func (o *batchOptions) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&o.context, "context", "", "`name` of the context (required)")
-	flags.StringVarP(&o.out, "out", "o", "", "write the results to a `file` (replaced in one step; mode 0600 if it is new) instead of standard output")
-	flags.BoolVarP(&o.quiet, "quiet", "q", false, "show no progress")
+	flags.StringVarP(&o.out, "out", "o", "", "write the results to a `file` (replaced atomically; mode 0600 if "+
+		"new) instead of standard output")
+	flags.BoolVarP(&o.quiet, "quiet", "q", false, "hide the progress bar")
 	markRequired(cmd, "context")
 }
 
@@ -74,7 +75,7 @@ func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar,
 	}
 	if err := scanner.Err(); err != nil {
 		if errors.Is(err, bufio.ErrTooLong) {
-			err = fmt.Errorf("line %d has more than %d bytes", number+1, lineBytes)
+			err = fmt.Errorf("line %d exceeds %d bytes", number+1, lineBytes)
 		}
 		return fmt.Errorf("read %s: %w", name, withoutPath(err))
 	}
@@ -94,32 +95,31 @@ func (t *batchCounts) err() error {
 	}
 	return &hintError{
 		err:  fmt.Errorf("%d of %d items failed", t.failed, t.succeeded+t.failed),
-		hint: "the results say which and why; send those again",
+		hint: "check the error field of each result and resend the failed items",
 	}
 }
 
-const batchHelp = `The input has a JSON object on each line, and the output one for each, in the same order:
-
-`
+const batchHelp = "Input and output are JSON lines, with one result per item in input order:\n\n"
 
 func (a *app) batchCommand() *cobra.Command {
-	return groupCommand("batch", "Encrypt and decrypt many items", []*cobra.Command{a.batchEncryptCommand(), a.batchDecryptCommand()})
+	return groupCommand("batch", "Encrypt and decrypt in batches", []*cobra.Command{a.batchEncryptCommand(), a.batchDecryptCommand()})
 }
 
 func (a *app) batchEncryptCommand() *cobra.Command {
 	var o batchOptions
 	cmd := &cobra.Command{
-		Use: "encrypt --context NAME [FILE]", Short: "Encrypt a plaintext on each line",
-		Long: `Encrypt each item of FILE, or of standard input, in a context.
+		Use: "encrypt --context NAME [FILE]", Short: "Encrypt one item per line",
+		Long: `Encrypt each item in FILE or standard input.
 
 ` + batchHelp + `  in   {"reference":"row 17","plaintext":"BASE64","associated_data":"BASE64"}
   out  {"reference":"row 17","ciphertext":"BASE64","algorithm":"...","key_id":"...",
         "format":4}
        {"reference":"row 18","error":{"code":"...","detail":"..."}}
 
-Only plaintext is needed. The reference is text or a number, and comes back as text.
-Unknown names are refused. Items go to the server up to 1000 at once, any number in all.
-The exit code is 1 when an item failed; the others are written all the same.`,
+Only plaintext is required, and unknown fields are rejected. The reference can be a string
+or a number and is returned as a string. Any number of items can be given; they are sent
+in batches of up to 1000. If an item fails, the other results are still written and the
+exit code is 1.`,
 		Example: `  cryptoserve batch encrypt --context user-pii rows.jsonl -o rows.enc.jsonl
   jq -c '{reference: .id, plaintext: (.name | @base64)}' people.json | cryptoserve batch encrypt --context user-pii`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -137,16 +137,16 @@ The exit code is 1 when an item failed; the others are written all the same.`,
 func (a *app) batchDecryptCommand() *cobra.Command {
 	var o batchOptions
 	cmd := &cobra.Command{
-		Use: "decrypt --context NAME [FILE]", Short: "Decrypt a ciphertext on each line",
-		Long: `Decrypt each item of FILE, or of standard input, in a context.
+		Use: "decrypt --context NAME [FILE]", Short: "Decrypt one item per line",
+		Long: `Decrypt each item in FILE or standard input.
 
 ` + batchHelp + `  in   {"reference":"row 17","ciphertext":"BASE64","associated_data":"BASE64"}
   out  {"reference":"row 17","plaintext":"BASE64","key_id":"..."}
        {"reference":"row 18","error":{"code":"decrypt-failed","detail":"..."}}
 
-Only ciphertext is needed, so what batch encrypt wrote can be the input. Items go to the
-server up to 1000 at once, any number in all. The exit code is 1 when an item failed; the
-others are written all the same.`,
+Only ciphertext is required, so the output of 'cryptoserve batch encrypt' is valid input.
+Any number of items can be given; they are sent in batches of up to 1000. If an item
+fails, the other results are still written and the exit code is 1.`,
 		Example: "  cryptoserve batch decrypt --context user-pii rows.enc.jsonl | jq -r '.plaintext | @base64d'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runBatch(cmd, a, &o, args, decryptItem, func(c *client.Client, ctx context.Context, items []wire.BatchDecryptItem) ([]any, int, error) {
@@ -200,7 +200,7 @@ func runBatch[T, R any](
 		defer cancel()
 		results, failed, err := send(c, ctx, items)
 		if err != nil {
-			return fmt.Errorf("lines from %d: %w", first, err)
+			return fmt.Errorf("batch starting at line %d: %w", first, err)
 		}
 		count.failed += failed
 		count.succeeded += len(results) - failed
@@ -251,7 +251,7 @@ func (r *reference) UnmarshalJSON(text []byte) error {
 		*r = reference(text)
 		return nil
 	default:
-		return errors.New("it is neither text nor a number")
+		return errors.New("must be a string or a number")
 	}
 }
 
@@ -285,7 +285,7 @@ func (l *batchLine) associatedData() []byte {
 	return *l.AssociatedData
 }
 
-const batchHint = "see 'cryptoserve batch encrypt --help' for the form of a line"
+const batchHint = "see 'cryptoserve batch encrypt --help' for the input format"
 
 // encryptItem parses the input line with the given number. A missing plaintext is an error, because it usually means
 // that the field is misnamed.

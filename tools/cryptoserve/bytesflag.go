@@ -40,7 +40,8 @@ func (o *bytesOption) explain(err error) error {
 	if o.formatWarning == "" || problemCode(err) != "decrypt-failed" {
 		return err
 	}
-	return &hintError{err: err, hint: fmt.Sprintf("%s %s, which counts as part of the %s: was it so for encrypt, too?", o.file, o.formatWarning, o.description)}
+	return &hintError{err: err, hint: fmt.Sprintf("%s %s, which is part of the %s; check that encryption used the "+
+		"same bytes", o.file, o.formatWarning, o.description)}
 }
 
 // readRequestInput reads the given options, then the input as a.input does.
@@ -63,12 +64,12 @@ type resultOption struct {
 
 func (o *resultOption) register(cmd *cobra.Command) {
 	o.registerOut(cmd)
-	cmd.Flags().BoolVar(&o.raw, "raw", false, "write the bytes themselves instead of base64")
+	cmd.Flags().BoolVar(&o.raw, "raw", false, "write raw bytes instead of base64")
 }
 
 func (o *resultOption) registerOut(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&o.out, "out", "o", "",
-		"write the result to a `file` (replaced in one step; mode 0600 if it is new) instead of standard output")
+		"write the result to a `file` (replaced atomically; mode 0600 if new) instead of standard output")
 }
 
 // check validates the flags before any I/O.

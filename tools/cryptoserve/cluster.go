@@ -17,17 +17,18 @@ import (
 )
 
 func (a *app) clusterCommand() *cobra.Command {
-	return groupCommand("cluster", "Show the nodes of the cluster, let nodes join, and remove them, as an operator", []*cobra.Command{
+	return groupCommand("cluster", "Manage cluster membership, master keys and the CA", []*cobra.Command{
 		a.clusterStatusCommand(),
 		{
-			Use: "members", Short: "List the nodes of the cluster, and those that were removed",
-			Long:    "List the nodes of the cluster with their leases, and those that were removed.",
+			Use: "members", Short: "List current and removed nodes",
+			Long:    `List the cluster's nodes and their leases, including removed nodes.`,
 			Example: "  cryptoserve cluster members --output json",
 			RunE:    printResult(a, (*client.Client).Cluster, func(s wire.Cluster) table { return membersView(s, true) }),
 		},
 		{
-			Use: "ca", Short: "Print the certificate of the cluster CA, which programs trust",
-			Long:    ", in PEM. Give it to\nprograms before the one that they have ends: 'cryptoserve status' tells in time.",
+			Use: "ca", Short: "Print the cluster CA certificate",
+			Long: `Print the cluster CA certificate in PEM format. Distribute it to clients before their copy
+expires; 'cryptoserve status' warns in advance.`,
 			Example: "  cryptoserve cluster ca > ca.pem",
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				s, err := call(cmd.Context(), a, (*client.Client).Cluster)
@@ -45,13 +46,13 @@ func (a *app) clusterCommand() *cobra.Command {
 		},
 		a.clusterInviteCommand(),
 		configureList(a, &cobra.Command{
-			Use: "invitations", Short: "List the invitations to join that can still be used", Long: ". Their codes are not shown again.",
+			Use: "invitations", Short: "List open join invitations", Long: `List the join invitations that are still valid. Their codes are not shown.`,
 			Example: "  cryptoserve cluster invitations",
-		}, false, (*client.Client).AllJoinInvitations, []any{"ID", "MADE BY", "MADE", "EXPIRES"}, func(i wire.JoinInvitation) []any {
+		}, false, (*client.Client).AllJoinInvitations, []any{"ID", "CREATED BY", "CREATED", "EXPIRES"}, func(i wire.JoinInvitation) []any {
 			return []any{i.ID, i.CreatedBy, i.CreatedAt, i.ExpiresAt}
 		}),
 		{
-			Use: "uninvite INVITATION", Short: "Take an invitation to join back", Long: ". It is named by its id, not by its code.",
+			Use: "uninvite INVITATION", Short: "Revoke a join invitation", Long: `Revoke a join invitation. INVITATION is the invitation's ID, not its code.`,
 			Example: "  cryptoserve cluster uninvite joincode_0123456789abcdef",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				_, err := call(cmd.Context(), a, withArg(withoutResult((*client.Client).DropJoinInvitation), args[0]))
@@ -59,25 +60,26 @@ func (a *app) clusterCommand() *cobra.Command {
 			},
 		},
 		configureList(a, &cobra.Command{
-			Use: "joins", Short: "List the nodes that asked to join",
-			Long: `, with their fingerprints. Approve one only when the
-fingerprint is the one that the new node itself shows. It gets the keys of the cluster:
-whoever has it and the PIN of its token can decrypt the data of all tenants. So where
-there are two operators, one invites it and the other one approves it.`,
+			Use: "joins", Short: "List join requests",
+			Long: `List join requests and their fingerprints. Approve a request only if its fingerprint
+matches the one displayed on the new node.
+
+An approved node receives the cluster's keys, so anyone with that node and its HSM PIN can
+decrypt the data of all tenants. If there are two operators, one must invite the node and
+the other must approve it.`,
 			Example: "  cryptoserve cluster joins",
 		}, false, (*client.Client).AllJoins, []any{"ID", "NAME", "STATE", "ADDRESS", "METHOD", "EXPIRES", "FINGERPRINT"}, func(j wire.Join) []any {
 			return []any{j.ID, j.Name, j.State, j.Address, j.Method, j.ExpiresAt, j.Fingerprint}
 		}),
 		{
-			Use: "approve JOIN FINGERPRINT", Short: "Let a node join whose fingerprint you have compared",
-			Long: `Let a node join. FINGERPRINT is what the new node itself shows, not what
-'cryptoserve cluster joins' shows: all of it, or at least its first 16 hexadecimal
-digits. Blanks do not count.
+			Use: "approve JOIN FINGERPRINT", Short: "Approve a join request",
+			Long: `Approve a join request. Take FINGERPRINT from the new node's own output, not from
+'cryptoserve cluster joins'. Enter at least the first 16 hexadecimal digits; spaces are
+ignored.
 
-With the method wrap a token of the cluster wraps its keys for the token of the node.
-Nothing proves that the key for which they are wrapped is in a token.
-
-Where there are two operators, one invites the node and the other one approves it.`,
+With the wrap method, a member's HSM wraps the cluster's keys for the new node's HSM. The
+cluster cannot verify that the recipient key is stored in an HSM. If there are two
+operators, one must invite the node and the other must approve it.`,
 			Example: "  cryptoserve cluster approve join_0123456789abcdef 0123 4567 89ab cdef",
 			Args:    cobra.MinimumNArgs(2), // spaces split a fingerprint into several arguments
 			RunE: func(cmd *cobra.Command, args []string) error {
@@ -90,14 +92,15 @@ Where there are two operators, one invites the node and the other one approves i
 			},
 		},
 		{
-			Use: "deny JOIN", Short: "Refuse a node that asked to join", Long: ". It gets no keys; to ask again it needs a new code.",
+			Use: "deny JOIN", Short: "Deny a join request", Long: `Deny a join request. The node receives no keys and needs a new invitation to try again.`,
 			Example: "  cryptoserve cluster deny join_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).DenyJoin, joinView),
 		},
 		a.clusterRemoveCommand(),
 		{
-			Use: "transfer [NODE]", Short: "Have another node lead",
-			Long: `: the one that is named, by its name or id, or any that is up to
-date. Do it before work on the node that leads; a clean stop does it by itself.`,
+			Use: "transfer [NODE]", Short: "Transfer leadership to another node",
+			Long: `Transfer leadership to NODE (a name or ID), or to any up-to-date node if NODE is omitted.
+Use this before maintenance on the leader. A graceful shutdown transfers leadership
+automatically.`,
 			Example: "  cryptoserve cluster transfer node_0123456789abcdef",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				_, err := call(cmd.Context(), a, withArg(byID(memberID, withoutResult((*client.Client).TransferLeadership)), strings.Join(args, "")))
@@ -109,10 +112,10 @@ date. Do it before work on the node that leads; a clean stop does it by itself.`
 		a.confirmClockCommand(),
 		a.clusterDigestCommand(),
 		a.requireConfirmation("cluster.finalise", false, noTarget, &cobra.Command{
-			Use: "finalise VERSION", Short: "Let the cluster write commands of a new version after an upgrade",
-			Long: `Let the cluster write commands of a new version, which the programs of all nodes must know:
-'cryptoserve cluster status' shows what they know. Until then every node can go back to
-the program before; afterwards none can.`,
+			Use: "finalise VERSION", Short: "Finalize an upgrade by raising the cluster protocol version",
+			Long: `Raise the cluster protocol version. Every node must support VERSION;
+'cryptoserve cluster status' shows the versions they support. After this step, nodes can
+no longer be rolled back to the previous release.`,
 			Example: "  cryptoserve cluster finalise 3",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				version, err := strconv.ParseUint(args[0], 10, 32)
@@ -123,14 +126,14 @@ the program before; afterwards none can.`,
 				if err != nil {
 					return err
 				}
-				return a.print(wire.FinaliseResponse{CommandVersion: now}, table{{"commands", fmt.Sprintf("version %d", now)}})
+				return a.print(wire.FinaliseResponse{CommandVersion: now}, table{{"cluster protocol", fmt.Sprintf("version %d", now)}})
 			},
 		}),
 		{
-			Use: "master-key", Short: "Show the master keys of the cluster, who has them and what needs them",
-			Long: `Show the master keys of the cluster, and what needs those before the active one, under
-which new keys are made. Each generation stays in the tokens until nothing needs it and
-'cryptoserve cluster retire-master-key' deletes it.`,
+			Use: "master-key", Short: "Show master key generations and their dependents",
+			Long: `Show each master key generation, the nodes that hold it and the objects that still depend
+on it. New keys are created under the active generation. Older generations stay in the
+HSMs until nothing depends on them and you run 'cryptoserve cluster retire-master-key'.`,
 			Example: "  cryptoserve cluster master-key", RunE: printResult(a, (*client.Client).MasterKeys, masterKeysView),
 		},
 		a.rotateMasterKeyCommand(),
@@ -142,11 +145,11 @@ which new keys are made. Each generation stays in the tokens until nothing needs
 
 func (a *app) clusterStatusCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show how the cluster is, and how many nodes may fail",
-		Long: `Show how the cluster is, as the node that is asked sees it: which node leads, how each of
-them is, how long its lease still lasts, and how many may fail.
+		Use: "status", Short: "Show cluster health and fault tolerance",
+		Long: `Show the cluster as seen by the queried node: the leader, each node's health and remaining
+lease time, and how many nodes can fail.
 
-The exit code is 4 when so many nodes are away that nothing can be written.`,
+The exit code is 4 if too few nodes are available to commit writes.`,
 		Example: "  cryptoserve cluster status",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := call(cmd.Context(), a, (*client.Client).Cluster)
@@ -154,13 +157,13 @@ The exit code is 4 when so many nodes are away that nothing can be written.`,
 				return err
 			}
 			view := table{
-				{"fault tolerance", s.FaultTolerance}, {"cluster", s.ID}, {"leader", cmp.Or(s.Leader, "none now")}, {"asked", s.Node},
-				{"commands", fmt.Sprintf("version %d", s.CommandVersion)}, {"master key", "check value " + s.MasterKCV},
+				{"fault tolerance", s.FaultTolerance}, {"cluster", s.ID}, {"leader", cmp.Or(s.Leader, "none")}, {"queried node", s.Node},
+				{"cluster protocol", fmt.Sprintf("version %d", s.CommandVersion)}, {"master key", "check value " + s.MasterKCV},
 				{"cluster CA", "SHA-256 " + s.CAFingerprint},
-			}.addIfSet("backups", s.Backups).addIfSet("tokens", s.Tokens).addIfSet("upgrade", s.Upgrade).addReasons("notice", s.Notices)
+			}.addIfSet("backups", s.Backups).addIfSet("HSM redundancy", s.Tokens).addIfSet("upgrade", s.Upgrade).addReasons("notice", s.Notices)
 			err = a.print(s, slices.Concat(view, table{nil}, membersView(s, false), table{nil}, certificatesView(s), nodeHSMsView(s)))
 			if err == nil && s.CanFail < 0 {
-				err = &hintError{err: fmt.Errorf("%w: too few nodes are healthy", errNotReady), hint: "start or mend the others"}
+				err = &hintError{err: fmt.Errorf("%w: too few nodes are healthy", errNotReady), hint: "start or repair the unavailable nodes"}
 			}
 			return err
 		},
@@ -169,7 +172,7 @@ The exit code is 4 when so many nodes are away that nothing can be written.`,
 
 // certificatesView lists the certificate expiry times of each node.
 func certificatesView(s wire.Cluster) table {
-	view := table{{"ID", "CLUSTER CA UNTIL", "FORMER CA UNTIL", "CA OF THE API UNTIL", "CLUSTER PORT UNTIL", "API UNTIL"}}
+	view := table{{"ID", "CLUSTER CA EXPIRY", "PREVIOUS CA EXPIRY", "API CA EXPIRY", "PEER CERT EXPIRY", "API CERT EXPIRY"}}
 	for _, m := range s.Members {
 		until := map[string]string{}
 		for _, c := range s.Certificates {
@@ -186,7 +189,7 @@ func certificatesView(s wire.Cluster) table {
 
 // nodeHSMsView lists the HSM status of each node.
 func nodeHSMsView(s wire.Cluster) table {
-	view := table{nil, {"ID", "TOKEN", "ANSWERS", "KEYS", "SESSIONS BUSY", "HALF OF CALLS", "99 OF 100", "KEEPS NO KEYS OF"}}
+	view := table{nil, {"ID", "HSM", "REACHABLE", "KEYS", "SESSIONS BUSY", "P50", "P99", "UNSUPPORTED ALGORITHMS"}}
 	for i := range s.Members {
 		t := s.Members[i].Token
 		if t == nil {
@@ -209,7 +212,7 @@ func nodeHSMsView(s wire.Cluster) table {
 
 // membersView lists the nodes, including removed nodes if all is set.
 func membersView(s wire.Cluster, all bool) table {
-	view := table{{"ID", "NAME", "STATE", "ADDRESS", "LEASE", "APPLIED", "COMMANDS", "PROGRAM", "REASON"}}
+	view := table{{"ID", "NAME", "STATE", "ADDRESS", "LEASE", "APPLIED", "PROTOCOL", "VERSION", "REASON"}}
 	var removed table
 	for _, m := range s.Members {
 		switch n := m.Now; {
@@ -218,7 +221,7 @@ func membersView(s wire.Cluster, all bool) table {
 		case all:
 			view = append(view, []any{m.ID, m.Name, m.Status, m.Address, "", "", "", "", "removed at " + m.RemovedAt})
 			if m.StillKnows != "" {
-				removed = table{nil, {"of a removed node: " + m.StillKnows}}
+				removed = table{nil, {"warning (removed node): " + m.StillKnows}}
 			}
 		}
 	}
@@ -230,28 +233,28 @@ func versionText(m *wire.ClusterMember) string {
 	if m.Installed == "" || m.Installed == m.Program {
 		return m.Program
 	}
-	return m.Program + ", " + m.Installed + " is installed"
+	return m.Program + ", " + m.Installed + " installed"
 }
 
 func memberState(n *wire.MemberState) string {
 	switch {
 	case !n.Reachable:
-		return "away"
+		return "unreachable"
 	case !n.Healthy:
-		return "not healthy"
+		return "unhealthy"
 	case n.Leader:
-		return "leads"
+		return "leader"
 	case !n.Voter:
 		return "catching up"
 	default:
-		return "follows"
+		return "follower"
 	}
 }
 
 func leaseText(ms int64) string {
 	switch {
 	case ms < 0:
-		return "without end"
+		return "unlimited"
 	case ms == 0:
 		return "none"
 	default:
@@ -262,11 +265,12 @@ func leaseText(ms int64) string {
 func (a *app) clusterInviteCommand() *cobra.Command {
 	var req wire.InviteMemberRequest
 	cmd := &cobra.Command{
-		Use: "invite", Short: "Print a code with which one node may ask to join",
-		Long: `. It is good once, for an hour or
---expires-minutes, and is not shown again. On the new machine: cryptoserve join CODE.
-Whoever has the code can ask; nobody joins before 'cryptoserve cluster
-approve'.`,
+		Use: "invite", Short: "Create a join invitation",
+		Long: `Print a single-use invitation code for a new node. The code is shown only once and is
+valid for one hour unless you set --expires-minutes.
+
+Run 'cryptoserve join CODE' on the new host. Anyone with the code can request to join, but
+the node is admitted only after 'cryptoserve cluster approve'.`,
 		Example: "  cryptoserve cluster invite --expires-minutes 15",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("expires-minutes") && req.ExpiresMinutes < 1 {
@@ -279,12 +283,12 @@ approve'.`,
 			// Print the code on its own line so that it is easy to copy.
 			err = a.print(i, table{{i.Code}})
 			if err == nil && a.output != outputJSON {
-				a.note("invitation %s, good until %s; on the new node: cryptoserve join CODE", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
+				a.note("invitation %s expires at %s; on the new node, run: cryptoserve join CODE", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
 			}
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&req.ExpiresMinutes, "expires-minutes", 0, "how many `minutes` the code is good (default 60, at most 1440)")
+	cmd.Flags().IntVar(&req.ExpiresMinutes, "expires-minutes", 0, "validity of the code in `minutes` (default 60, maximum 1440)")
 	return cmd
 }
 
@@ -327,14 +331,14 @@ func memberID(c *client.Client, ctx context.Context, named string) (string, erro
 func (a *app) clusterRemoveCommand() *cobra.Command {
 	var req wire.RemoveMemberRequest
 	cmd := &cobra.Command{
-		Use: "remove NODE --yes", Short: "Remove a node from the cluster for good",
-		Long: `Remove a node, named as 'cluster status' shows it, from the cluster for good. The answer
-comes when no node honours it any more. It comes back only as a new node, with a new code
-and new keys.
+		Use: "remove NODE --yes", Short: "Remove a node permanently",
+		Long: `Permanently remove a node, given by name or ID. The command returns once no remaining node
+trusts it. The host can rejoin only as a new node, with a new invitation and new keys.
 
-It is refused for the last node, and when the rest could not write then. With --force only
-the last node is refused: use it when the others never come back.`,
-		Example: "  cryptoserve cluster remove node_0123456789abcdef --yes --reason 'its disk is dead'",
+The request is rejected if the remaining nodes could not commit writes. Use --force to
+override this check when the unavailable nodes are permanently lost. The last node cannot
+be removed.`,
+		Example: "  cryptoserve cluster remove node_0123456789abcdef --yes --reason 'disk failure'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			remove := func(c *client.Client, ctx context.Context, id string) (wire.ClusterMember, error) {
 				return c.RemoveMember(ctx, id, req)
@@ -344,19 +348,19 @@ the last node is refused: use it when the others never come back.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&req.Force, "force", false, "even if the rest cannot write then")
-	cmd.Flags().StringVar(&req.Reason, "reason", "", "why, as `text`, for the log of the node")
+	cmd.Flags().BoolVar(&req.Force, "force", false, "remove the node even if the remaining nodes cannot commit writes")
+	cmd.Flags().StringVar(&req.Reason, "reason", "", "`text` stating the reason, for the node's log")
 	return a.requireConfirmation("cluster.remove", true, targetByLookup(memberID), cmd)
 }
 
-var errDigestMismatch = errors.New("nodes have different states at one index")
+var errDigestMismatch = errors.New("state digests differ at the same log index")
 
 func (a *app) clusterDigestCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "digest", Short: "Compare the states of the nodes",
-		Long: ` by their digests at one index. Different ones must never be:
-then the exit code is 1, and the node that differs may have keys that no other has.
-Unknown means that not all nodes told theirs at one index.`,
+		Use: "digest", Short: "Compare state digests across nodes",
+		Long: `Compare the nodes' state digests at the same log index. They must always match. If they
+differ, the exit code is 1, and the divergent node may hold keys that no other node has.
+The result is "unknown" if not all nodes reported a digest for the same index.`,
 		Example: "  cryptoserve cluster digest",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			answer, err := call(cmd.Context(), a, (*client.Client).ClusterDigest)
@@ -372,7 +376,8 @@ Unknown means that not all nodes told theirs at one index.`,
 			})
 			if err == nil && answer.Agreement == "different" {
 				err = &hintError{
-					err: errDigestMismatch, hint: "first decrypt, through the node that differs, what only it can open; then remove it, and let it join again",
+					err: errDigestMismatch, hint: "use the divergent node to decrypt any data that only it can " +
+						"decrypt, then remove the node and join it again",
 				}
 			}
 			return err

@@ -11,7 +11,7 @@ import (
 
 // groupCommand returns a command that only groups subcommands.
 func groupCommand(name, short string, commands []*cobra.Command) *cobra.Command {
-	cmd := &cobra.Command{Use: name, Short: short, Example: commands[0].Example}
+	cmd := &cobra.Command{Use: name, Short: short, Long: short + ".", Example: commands[0].Example}
 	for _, sub := range commands {
 		completeCommand(sub)
 		cmd.AddCommand(sub)
@@ -35,12 +35,6 @@ func completeCommand(cmd *cobra.Command) {
 			return &usageError{err: err, command: cmd.CommandPath()}
 		}
 		return nil
-	}
-	if cmd.Long == "" {
-		cmd.Long = "."
-	}
-	if cmd.Long[0] < 'A' || cmd.Long[0] > 'Z' {
-		cmd.Long = cmd.Short + cmd.Long
 	}
 	cmd.SuggestionsMinimumDistance = 2
 	acceptDays(cmd.Flags())
@@ -80,9 +74,9 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	message := fmt.Sprintf("there is no command %q", args[0])
+	message := fmt.Sprintf("unknown command %q", args[0])
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		message += ", did you mean " + strings.Join(near, " or ") + "?"
+		message += "; did you mean " + strings.Join(near, " or ") + "?"
 	}
 	return errors.New(message)
 }

@@ -18,7 +18,7 @@ func (a *app) hashCommand() *cobra.Command {
 	var req wire.HashRequest
 	cmd := &cobra.Command{
 		Use: "hash [FILE]", Short: "Compute a digest",
-		Long:    "Compute the digest of FILE, or of standard input. It is shown in hex, as sha256sum does.",
+		Long:    `Compute the digest of FILE or standard input and print it in hex, as sha256sum does.`,
 		Example: "  cryptoserve hash letter.txt\n  cryptoserve hash --algorithm SHAKE256 --bytes 64 letter.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(o.check(a, cmd), requireMinimum(cmd, "bytes", req.OutputBytes)); err != nil {
@@ -48,8 +48,9 @@ func (a *app) randomCommand() *cobra.Command {
 	var o resultOption
 	var asHex bool
 	cmd := &cobra.Command{
-		Use: "random N", Short: "Get random bytes of the token",
-		Long:    "Get N random bytes (1 to 65536) of the node's token, in base64, or with --hex or --raw.",
+		Use: "random N", Short: "Get random bytes from the HSM",
+		Long: `Get N random bytes (1 to 65536) from the node's HSM. The output is base64 unless you use
+--hex or --raw.`,
 		Example: "  cryptoserve random 32 --raw -o key.bin",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := strconv.Atoi(args[0])
@@ -84,19 +85,20 @@ func (a *app) kdfCommand() *cobra.Command {
 	var salt, info, label, kdfContext bytesOption
 	cmd := &cobra.Command{
 		Use: "kdf --algorithm NAME --bytes N --secret-file FILE", Short: "Derive a key from a secret or a password",
-		Long: `Derive a key. The secret is read from a file ("-" for standard input), byte for byte.
+		Long: `Derive a key from the exact bytes of a file ("-" for standard input). Each function takes
+its own flags:
 
-  HKDF      takes --salt and --info
-  KBKDF     takes --label and --kdf-context
-  PBKDF2    takes --salt and --iterations
-  Argon2id  takes --salt, --memory-kib, --time and --parallelism
-  scrypt    takes --salt, --scrypt-n, --scrypt-r and --scrypt-p
+  HKDF      --salt and --info
+  KBKDF     --label and --kdf-context
+  PBKDF2    --salt and --iterations
+  Argon2id  --salt, --memory-kib, --time and --parallelism
+  scrypt    --salt, --scrypt-n, --scrypt-r and --scrypt-p
 
-Of a cost give all options or none.`,
+Set either all of a function's cost parameters or none.`,
 		Example: `  cryptoserve kdf --algorithm HKDF-SHA256 --bytes 32 --secret-file shared.bin --info session -o key.b64`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if req.OutputBytes < 1 {
-				return commandUsageError(cmd, "--bytes N is required, at least 1")
+				return commandUsageError(cmd, "--bytes N is required and must be at least 1")
 			}
 			if err := o.check(a, cmd); err != nil {
 				return err
@@ -115,20 +117,20 @@ Of a cost give all options or none.`,
 	}
 	o.register(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&req.Algorithm, "algorithm", "", "`name` of the function (required)")
+	flags.StringVar(&req.Algorithm, "algorithm", "", "`name` of the key derivation function (required)")
 	flags.IntVar(&req.OutputBytes, "bytes", 0, "length of the key in `bytes` (required)")
 	flags.StringVar(&secretFile, "secret-file", "", "`file` with the secret or password (required)")
 	salt.register(cmd, &req.Salt, "salt", "salt", "")
 	info.register(cmd, &req.Info, "info", "info", "")
 	label.register(cmd, &req.Label, "label", "label", "")
 	kdfContext.register(cmd, &req.Context, "kdf-context", "context", "")
-	flags.IntVar(&cost.Iterations, "iterations", 0, "`number` of iterations of PBKDF2")
-	flags.IntVar(&cost.MemoryKiB, "memory-kib", 0, "memory of Argon2id in `KiB`")
-	flags.IntVar(&cost.Time, "time", 0, "`number` of passes of Argon2id")
-	flags.IntVar(&cost.Parallelism, "parallelism", 0, "`number` of lanes of Argon2id")
-	flags.IntVar(&cost.N, "scrypt-n", 0, "`N` of scrypt")
-	flags.IntVar(&cost.R, "scrypt-r", 0, "`r` of scrypt")
-	flags.IntVar(&cost.P, "scrypt-p", 0, "`p` of scrypt")
+	flags.IntVar(&cost.Iterations, "iterations", 0, "`number` of PBKDF2 iterations")
+	flags.IntVar(&cost.MemoryKiB, "memory-kib", 0, "Argon2id memory in `KiB`")
+	flags.IntVar(&cost.Time, "time", 0, "`number` of Argon2id passes")
+	flags.IntVar(&cost.Parallelism, "parallelism", 0, "`number` of Argon2id lanes")
+	flags.IntVar(&cost.N, "scrypt-n", 0, "scrypt cost parameter `N`")
+	flags.IntVar(&cost.R, "scrypt-r", 0, "scrypt block size `r`")
+	flags.IntVar(&cost.P, "scrypt-p", 0, "scrypt parallelism `p`")
 	markRequired(cmd, "algorithm", "secret-file")
 	return cmd
 }

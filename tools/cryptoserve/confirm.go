@@ -43,7 +43,7 @@ const operationAnnotation = "takes"
 func (a *app) requireConfirmation(act string, must bool, target targetResolver, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.Annotations = map[string]string{operationAnnotation: act}
-	cmd.Flags().Bool("yes", false, "do not ask")
+	cmd.Flags().Bool("yes", false, "skip the confirmation prompt")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := a.confirmOperation(cmd, act, must, target, args); err != nil {
 			return err
@@ -61,7 +61,7 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 	}
 	if !isTerminal(a.stdin) {
 		if must {
-			return commandUsageError(cmd, "--yes is required without a terminal: add --yes if it is meant")
+			return commandUsageError(cmd, "--yes is required without a terminal")
 		}
 		return nil
 	}
@@ -107,11 +107,11 @@ func operationPlanText(w io.Writer, p *wire.ActPlan) {
 	}
 }
 
-var errNotConfirmed = errors.New("not confirmed: nothing was changed")
+var errNotConfirmed = errors.New("not confirmed; nothing was changed")
 
 // promptForWord asks the user to type word exactly. It returns early if ctx is canceled.
 func (a *app) promptForWord(ctx context.Context, word string) error {
-	_, _ = fmt.Fprintf(a.stderr, "To do this, type %s: ", stripControlChars(word)) // best effort
+	_, _ = fmt.Fprintf(a.stderr, "Type %s to confirm: ", stripControlChars(word)) // best effort
 	line := make(chan string, 1)
 	go func() {
 		text, _ := bufio.NewReader(io.LimitReader(a.stdin, 1024)).ReadString('\n') // a read error counts as a mismatch

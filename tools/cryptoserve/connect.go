@@ -141,7 +141,7 @@ func (a *app) token() (token client.TokenSource, tokens string, err error) {
 			return client.StaticToken(one), "", nil
 		}
 	}
-	return nil, "", fmt.Errorf("read the file that %s names: %w", from, err)
+	return nil, "", fmt.Errorf("read the file given in %s: %w", from, err)
 }
 
 // isTokenFile reports whether text is an application token file, as written by --save and --out-dir.

@@ -13,44 +13,46 @@ import (
 )
 
 func (a *app) contextCommand() *cobra.Command {
-	return groupCommand("context", "Make, list, change and rotate contexts", []*cobra.Command{
+	return groupCommand("context", "Manage encryption contexts", []*cobra.Command{
 		a.contextCreateCommand(),
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List the contexts that the token may use", Long: ", in order of name.",
+			Use: "list", Short: "List contexts", Long: `List the contexts that you have access to, sorted by name.`,
 			Example: "  cryptoserve context list --output json",
 		}, true, (*client.Client).AllContexts, []any{"NAME", "ALGORITHM", "FORMAT", "STATUS", "VERSION", "KEY ID", "DESCRIPTION"}, func(c wire.Context) []any {
 			return []any{c.Name, c.Algorithm, c.Format, c.Status, c.Version, c.KeyID, c.Description}
 		}),
 		{
-			Use: "rotate NAME", Short: "Make a new key version protect in a context",
-			Long:    ". What was encrypted before stays readable;\n'cryptoserve rewrap' moves it to the new version.",
+			Use: "rotate NAME", Short: "Rotate a context's key",
+			Long: `Create a new active key version for a context. Existing ciphertexts can still be
+decrypted; 'cryptoserve rewrap' re-encrypts them under the new version.`,
 			Example: "  cryptoserve context rotate user-pii",
 			RunE: printResultOfArg(a, (*client.Client).Rotate, func(r wire.RotateResponse) table {
 				return table{{"context", r.Context}, {"version", r.Version}, {"key id", r.KeyID}, {"previous key id", r.Previous}}
 			}),
 		},
 		{
-			Use: "show NAME", Short: "Show a context, and what follows from its layers",
-			Long:    "Show a context, its versions, newest first, and what follows from its layers and why.",
+			Use: "show NAME", Short: "Show a context",
+			Long: `Show a context, its key versions (newest first) and the requirements derived from its
+classification layers, with the rationale.`,
 			Example: "  cryptoserve context show user-pii", RunE: printResultOfArg(a, (*client.Client).Context, contextView),
 		},
 		a.contextChangeCommand(),
 		a.requireConfirmation("context.disable", false, targetFromArg, &cobra.Command{
-			Use: "disable NAME", Short: "Make a context serve nothing until it is enabled",
-			Long:    ".\nNothing is encrypted or decrypted in it then. Nothing is lost.",
+			Use: "disable NAME", Short: "Disable a context",
+			Long:    `Block encryption and decryption in a context until it is enabled. No keys are deleted.`,
 			Example: "  cryptoserve context disable invoices", RunE: printResultOfArg(a, (*client.Client).DisableContext, contextView),
 		}),
 		{
-			Use: "enable NAME", Short: "Make a disabled context serve again", Long: ".\nIts key versions are as they were before it was disabled.",
+			Use: "enable NAME", Short: "Enable a disabled context", Long: `Enable a disabled context. Its key versions are unchanged.`,
 			Example: "  cryptoserve context enable invoices", RunE: printResultOfArg(a, (*client.Client).EnableContext, contextView),
 		},
 		a.minVersionCommand("context", (*client.Client).SetContextMinimum),
-		a.deleteCommand("context", "Delete a context that is empty", `.
-Empty means that every version of its key is destroyed, that it has no key and that no
-application may use it.`, (*client.Client).DeleteContext),
+		a.deleteCommand("context", "Delete an empty context", `Delete a context. All of its key versions must be destroyed, and it must have no named
+keys and no application grants.`, (*client.Client).DeleteContext),
 		{
-			Use: "explain FILE", Short: "Tell what layers resolve to, without making a context",
-			Long: `Tell what layers resolve to and why, without making a context. The file holds JSON:
+			Use: "explain FILE", Short: "Preview the requirements derived from classification layers",
+			Long: `Show the algorithm and requirements that a data classification leads to, with the
+rationale, without creating a context. FILE contains the classification layers as JSON:
 
   {"data_identity": {"category": "health", "sensitivity": "critical", "phi": true},
    "regulatory": {"frameworks": ["HIPAA"]},
@@ -90,10 +92,10 @@ func contextView(c wire.ContextDetail) table {
 
 func derivedView(d *wire.Derived) table {
 	return table{
-		{"layers ask for", d.Algorithm}, {"bits", d.MinimumSecurityBits}, {"quantum-resistant", d.QuantumResistant},
-		{"new keys every", fmt.Sprintf("%d days", d.RotationDays)}, {"audit level", d.AuditLevel},
-		{"other keys", []string{d.Suite.Signing, d.Suite.MAC, d.Suite.KDF, d.Suite.Hash}},
-	}.addAll("because", d.Rationale)
+		{"recommended algorithm", d.Algorithm}, {"minimum security bits", d.MinimumSecurityBits}, {"quantum-resistant", d.QuantumResistant},
+		{"recommended rotation", fmt.Sprintf("%d days", d.RotationDays)}, {"audit level", d.AuditLevel},
+		{"other algorithms", []string{d.Suite.Signing, d.Suite.MAC, d.Suite.KDF, d.Suite.Hash}},
+	}.addAll("rationale", d.Rationale)
 }
 
 // contextOptions holds the flags shared by 'context create' and 'context change'.
@@ -107,21 +109,25 @@ type contextOptions struct {
 
 func (o *contextOptions) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&o.Description, "description", "", "what it is for, as `text`")
-	flags.StringVar(&o.Algorithm, "algorithm", "", "`name` of its algorithm, see 'cryptoserve algorithms'")
+	flags.StringVar(&o.Description, "description", "", "description `text`")
+	flags.StringVar(&o.Algorithm, "algorithm", "", "algorithm `name`; see 'cryptoserve algorithms'")
 	flags.IntVar(&o.Format, "format", 0, "ciphertext `format`, 3 or 4 (default 4)")
-	flags.StringVar(&o.policy.Enforcement, "enforcement", "none", "`none, warn or enforce`")
-	flags.StringSliceVar(&o.policy.AllowedAlgorithms, "allow", nil, "`name` of an algorithm that requests may choose; can be repeated")
-	flags.StringSliceVar(&o.policy.AllowedCiphers, "allow-cipher", nil, "`cipher` of algorithms that requests may choose: AES, ChaCha20; can be repeated")
-	flags.StringSliceVar(&o.policy.AllowedModes, "allow-mode", nil, "`mode` of such algorithms: gcm, gcm-siv, ccm, cbc, ctr, poly1305; can be repeated")
-	flags.IntVar(&o.policy.MinimumBits, "minimum-bits", 0, "least `bits` of security")
-	flags.BoolVar(&o.policy.RequireQuantumSafe, "require-quantum-safe", false, "only algorithms that withstand quantum computers")
-	flags.StringVar(&o.layersFile, "layers", "", "what its data is, as JSON in a `file`")
-	flags.IntVar(&o.rotationDays, "rotation-days", 0, "rotate automatically after so many `days`; 0 never (default: as the layers ask)")
-	flags.Uint32Var(&o.RotateAfter, "rotate-after", 0, "rotate automatically after so many `messages`; 0 never")
-	flags.BoolVar(&o.SelfService, "self-service", false, "developers may grant it to applications of their own")
-	flags.StringVar(&o.Consistency, "consistency", "lease", "`lease or strict`: strict asks the cluster before each answer")
-	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "how many `seconds` applications may use a message key by themselves; 0 never")
+	flags.StringVar(&o.policy.Enforcement, "enforcement", "none", "`mode` of the algorithm policy: none, warn or enforce")
+	flags.StringSliceVar(&o.policy.AllowedAlgorithms, "allow", nil, "`name` of an algorithm that requests may select (repeatable)")
+	flags.StringSliceVar(&o.policy.AllowedCiphers, "allow-cipher", nil, "`cipher` that requests may select: AES or ChaCha20 (repeatable)")
+	flags.StringSliceVar(&o.policy.AllowedModes, "allow-mode", nil, "cipher `mode` that requests may select: gcm, "+
+		"gcm-siv, ccm, cbc, ctr or poly1305 (repeatable)")
+	flags.IntVar(&o.policy.MinimumBits, "minimum-bits", 0, "minimum security strength in `bits`")
+	flags.BoolVar(&o.policy.RequireQuantumSafe, "require-quantum-safe", false, "allow only post-quantum-secure algorithms")
+	flags.StringVar(&o.layersFile, "layers", "", "JSON `file` with the data classification layers")
+	flags.IntVar(&o.rotationDays, "rotation-days", 0, "rotate the key after this many `days`; 0 disables "+
+		"(default: derived from the layers)")
+	flags.Uint32Var(&o.RotateAfter, "rotate-after", 0, "rotate the key after this many `messages`; 0 disables")
+	flags.BoolVar(&o.SelfService, "self-service", false, "allow developers to grant the context to their own applications")
+	flags.StringVar(&o.Consistency, "consistency", "lease", "read consistency `mode`: lease, or strict to check "+
+		"with the cluster on every request")
+	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "`seconds` for which applications may use a "+
+		"message key locally; 0 disables")
 }
 
 // algorithmPolicyFlags lists the flags that define an algorithm policy.
@@ -139,7 +145,7 @@ func readLayers(name string) (*wire.Layers, error) {
 	var layers wire.Layers
 	if err := userfile.JSON(text, &layers); err != nil {
 		return nil, &hintError{
-			err: fmt.Errorf("%s holds no layers: %w", name, err), hint: "see 'cryptoserve context explain --help' for an example",
+			err: fmt.Errorf("invalid layers file %s: %w", name, err), hint: "see 'cryptoserve context explain --help' for an example",
 		}
 	}
 	return &layers, nil
@@ -149,14 +155,15 @@ func (a *app) contextCreateCommand() *cobra.Command {
 	var o contextOptions
 	var derivation string
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Make a context with a first key version",
-		Long: `. Only its name is needed.
+		Use: "create NAME", Short: "Create a context",
+		Long: `Create a context and its first key version. Only NAME is required.
 
-Without --algorithm it encrypts with what the file of --layers resolves to, else with
-AES-256-GCM, or with --require-quantum-safe with a hybrid. --enforcement says what happens
-when a request names an algorithm other than --allow, --allow-cipher, --allow-mode,
---minimum-bits and --require-quantum-safe tell: none, warn or enforce.`,
-		Example: `  cryptoserve context create invoices --description "what customers owe"
+Without --algorithm, the algorithm is derived from --layers. Otherwise the default is
+AES-256-GCM, or a hybrid algorithm with --require-quantum-safe.
+
+--allow, --allow-cipher, --allow-mode, --minimum-bits and --require-quantum-safe define
+the algorithm policy. --enforcement controls what happens when a request violates it.`,
+		Example: `  cryptoserve context create invoices --description "customer invoices"
   cryptoserve context create archive --require-quantum-safe --enforcement enforce
   cryptoserve context create cards --allow AES-256-GCM --minimum-bits 256 --enforcement enforce`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -192,19 +199,19 @@ when a request names an algorithm other than --allow, --allow-cipher, --allow-mo
 		},
 	}
 	o.register(cmd)
-	cmd.Flags().StringVar(&derivation, "derivation", "", "`salted` (default) or deterministic")
+	cmd.Flags().StringVar(&derivation, "derivation", "", "key derivation `mode`: salted (default) or deterministic")
 	return cmd
 }
 
 func (a *app) contextChangeCommand() *cobra.Command {
 	var o contextOptions
 	cmd := &cobra.Command{
-		Use: "change NAME", Short: "Change what a context is",
-		Long: `: only what an option names. If somebody else changed it in
-between, nothing happens and the exit code is 5.
+		Use: "change NAME", Short: "Update a context",
+		Long: `Update the settings given by flags and leave the others unchanged. If the context was
+modified concurrently, nothing is changed and the exit code is 5.
 
-A new algorithm or format makes a new key version. What was encrypted before stays
-readable.`,
+Changing the algorithm or format creates a new key version. Existing ciphertexts can still
+be decrypted.`,
 		Example: `  cryptoserve context change invoices --rotation-days 90
   cryptoserve context change invoices --layers invoices.json --enforcement enforce`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {

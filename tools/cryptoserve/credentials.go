@@ -24,7 +24,7 @@ func (a *app) store() credentials.Store {
 }
 
 var errNoHome = &hintError{
-	err: errors.New("there is no folder for the credentials"), hint: "set CRYPTOSERVE_HOME to a folder of your own",
+	err: errors.New("cannot determine the credentials directory"), hint: "set CRYPTOSERVE_HOME to a directory that you own",
 }
 
 // loadSession returns the session of the last login, or nil if there is none.
@@ -34,10 +34,10 @@ func (a *app) loadSession() (*credentials.Session, error) {
 		return userfile.Read(context.Background(), path, credentialsBytes)
 	})
 	if _, ok := errors.AsType[*credentials.ModeError](err); ok {
-		return nil, &hintError{err: err, hint: "run 'chmod 600' on it, or log in again"}
+		return nil, &hintError{err: err, hint: "run 'chmod 600' on the file, or log in again"}
 	}
 	if _, ok := errors.AsType[*credentials.FormatError](err); ok || session != nil && !session.Complete() {
-		return nil, &hintError{err: fmt.Errorf("%s holds no credentials", store.SessionPath()), hint: "log in again"}
+		return nil, &hintError{err: fmt.Errorf("%s contains no valid credentials", store.SessionPath()), hint: "log in again"}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", store.SessionPath(), withoutPath(err))
@@ -72,14 +72,14 @@ func (a *app) saveSession(to connection, s wire.SessionResponse) error {
 		return errNoHome
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make the folder %s: %w", dir, withoutPath(err))
+		return fmt.Errorf("create directory %s: %w", dir, withoutPath(err))
 	}
 	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // G302: a directory
-		return fmt.Errorf("make the folder %s: %w", dir, withoutPath(err))
+		return fmt.Errorf("set permissions of %s: %w", dir, withoutPath(err))
 	}
 	out, err := newFileSink(a.store().SessionPath(), true)
 	if err != nil {
-		return fmt.Errorf("write into %s: %w", dir, withoutPath(err))
+		return fmt.Errorf("write to %s: %w", dir, withoutPath(err))
 	}
 	defer out.Discard()
 	c := credentials.Session{
@@ -111,7 +111,7 @@ func (a *app) saveForUpstreamSDK(ctx context.Context, dir string, of credentials
 	}
 	answer, err := call(ctx, a, withArg((*client.Client).Register, wire.RegisterRequest{AppName: of.AppName, Environment: of.Environment}))
 	if err != nil {
-		return fmt.Errorf("get tokens for the SDK's own file: %w", err)
+		return fmt.Errorf("request tokens: %w", err)
 	}
 	file, err := newFileSink(filepath.Join(dir, name), true)
 	if err != nil {

@@ -22,24 +22,22 @@ func (a *app) decryptCommand() *cobra.Command {
 	var span string
 	cmd := &cobra.Command{
 		Use: "decrypt --context NAME [FILE]", Short: "Decrypt a file or standard input",
-		Long: `Decrypt FILE, or standard input if there is none or it is "-".
+		Long: `Decrypt FILE, or standard input if FILE is omitted or "-".
 
-The input is what encrypt wrote: base64 in any alphabet, line breaks allowed, the JSON of
---output json, or a binary frame or stream, which may have gone through base64. Its first
-bytes tell which; --raw says that it is binary in any case. The
-result is the plaintext, byte for byte. With --output json it is the key id and the
-plaintext in base64.
+The input format is detected automatically: base64 (any alphabet, with optional line
+breaks), the JSON from 'encrypt --output json', or a binary frame or stream, optionally
+base64-encoded. --raw forces binary. The output is the exact plaintext, or with --output
+json, the key ID and the base64-encoded plaintext.
 
-A binary input may have any size and takes little memory. With --out the file appears
-when all of it is there and authentic; a stream that is cut leaves no file. On standard
-output a plaintext of more than 8 MiB begins to appear before its end is known: each
-byte is authentic, but only exit code 0 says that nothing is missing (in a shell, set
--o pipefail).
+Binary input can be any size and uses little memory. With --out, the file is created only
+after all data is authenticated, so a truncated stream leaves no file. On standard output,
+plaintext over 8 MiB is written incrementally: every byte is authenticated, but only exit
+code 0 guarantees that the output is complete. In a shell, use 'set -o pipefail'.
 
---range A-B gives the bytes A to B of the plaintext, counted from 0 and both included,
-A- all from A. It says nothing about what follows the range.`,
+--range A-B returns plaintext bytes A through B, counting from 0, and A- returns
+everything from A. Data after the range is not verified.`,
 		Example: `  cryptoserve decrypt --context user-pii letter.enc -o letter.txt
-  cryptoserve decrypt --context general folder.tar.enc | tar x
+  cryptoserve decrypt --context general photos.tar.enc | tar x
   cryptoserve decrypt --context general --range 0-1023 film.enc -o beginning
   cryptoserve decrypt --context payment-data --aad order-17 < card.enc`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,8 +56,8 @@ A- all from A. It says nothing about what follows the range.`,
 			return o.aad.explain(a.decrypt(cmd.Context(), j, &o, part))
 		},
 	}
-	o.register(cmd, "the input is binary, whatever its first bytes look like")
-	cmd.Flags().StringVar(&span, "range", "", "give only the bytes `A-B` of the plaintext")
+	o.register(cmd, "treat the input as binary instead of detecting its format")
+	cmd.Flags().StringVar(&span, "range", "", "decrypt only plaintext bytes `A-B`")
 	return cmd
 }
 
@@ -78,7 +76,7 @@ func parseRange(s string) (*byteRange, error) {
 	}
 	switch {
 	case err != nil || !dash:
-		return nil, errors.New("--range must be A-B or A-, with the numbers of bytes counted from 0")
+		return nil, errors.New("--range must be A-B or A-, with byte offsets counted from 0")
 	case to == "":
 		return &byteRange{int64(first), -1}, nil
 	case last < first:
@@ -115,8 +113,9 @@ func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part 
 	if o.raw || isBinaryCiphertext(j.input.head) {
 		if part != nil && j.input.size < 0 {
 			return &hintError{
-				err:  errors.New("a range of a large ciphertext cannot be taken from a pipe, for where it ends is not known"),
-				hint: "name a FILE",
+				err: errors.New("--range cannot be used with a large ciphertext from a pipe, because its size is " +
+					"unknown"),
+				hint: "pass the ciphertext as a FILE argument",
 			}
 		}
 		src, err := j.input.reader()
@@ -127,14 +126,15 @@ func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part 
 	}
 	if isTranscodedStream(j.input.head) {
 		return &hintError{
-			err:  errors.New("the input was a binary stream until something took it for text, as '>' does in PowerShell; it cannot be restored"),
-			hint: "encrypt again, and write the result with --out",
+			err: errors.New("the ciphertext was irreversibly corrupted by a text conversion, such as '>' in " +
+				"PowerShell"),
+			hint: "encrypt the data again and write the result with --out",
 		}
 	}
 	if !j.input.whole {
 		if stream, err := j.input.textStream(); err != nil || stream != nil {
 			if err == nil && part != nil {
-				err = &hintError{err: errors.New("a range cannot be taken from a stream in base64"), hint: "decode it with 'base64 -d' first"}
+				err = &hintError{err: errors.New("--range cannot be used with a base64-encoded stream"), hint: "decode it with 'base64 -d' first"}
 			}
 			if err != nil {
 				return err
@@ -142,8 +142,9 @@ func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part 
 			return a.decryptStream(ctx, j, o, stream, nil)
 		}
 		return &hintError{
-			err:  fmt.Errorf("the input is no binary ciphertext, and as base64 it has more than the %d bytes allowed", inputBytes),
-			hint: "check that it is what encrypt wrote; large data is encrypted as a stream",
+			err: fmt.Errorf("the input is not a binary ciphertext and exceeds the base64 limit of %d bytes", inputBytes),
+			hint: "check that the input is the output of 'cryptoserve encrypt'; large data is encrypted as a " +
+				"binary stream",
 		}
 	}
 	ciphertext, err := decodeText(j.input.head)
@@ -192,6 +193,6 @@ func (a *app) showPlaintext(j *cryptoJob, answer wire.DecryptResponse) error {
 
 func (a *app) noteRewrap(older bool) {
 	if older {
-		a.note("this ciphertext is under an older key version; rewrap or encrypt the data again to move it to the present one")
+		a.note("this ciphertext uses an older key version; rewrap or re-encrypt it to use the active version")
 	}
 }

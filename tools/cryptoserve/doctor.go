@@ -21,19 +21,17 @@ const daemonConfig = "/etc/cryptoserve/config.yaml"
 // urgencyNotice marks findings that need no immediate action.
 const urgencyNotice = "notice"
 
-var errDoctorFailed = errors.New("something is wrong")
+var errDoctorFailed = errors.New("problems were found")
 
 func (a *app) doctorCommand() *cobra.Command {
 	var config string
 	cmd := &cobra.Command{
-		Use: "doctor", Short: "Look for what is wrong with a node, and say what to do",
-		Long: `Look for what is wrong with a node and its cluster, and say what to do about each thing.
+		Use: "doctor", Short: "Diagnose a node and suggest fixes",
+		Long: `Check a node and its cluster for problems and suggest a fix for each. With --config, also
+check this host's clock, disks and certificates; the node does not need to be running.
 
-With --config, the configuration file of a node on this machine, it also looks at the
-machine: the clock, the disks, the certificates. The node need not run for that.
-
-The exit code is 0 when nothing is wrong, 1 when something is, and 4 when the node does
-not serve or cannot be reached.`,
+The exit code is 0 if no problems are found, 1 if there are problems and 4 if the node is
+not serving or is unreachable.`,
 		Example: `  cryptoserve doctor --server https://node-1:8443 --ca ca.pem
   cryptoserve doctor --config ` + daemonConfig,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,21 +44,21 @@ not serve or cannot be reached.`,
 			}
 			state, err := a.nodeState(cmd.Context(), to)
 			if err != nil {
-				return &hintError{err: err, hint: "on the machine of the node, run 'cryptoserve doctor --config " + daemonConfig + "'"}
+				return &hintError{err: err, hint: "on the node's host, run 'cryptoserve doctor --config " + daemonConfig + "'"}
 			}
-			if err := a.print(state, table{{"summary", cmp.Or(state.Summary, "The node is "+state.State+".")}}.addReasons("found", state.Reasons)); err != nil {
+			if err := a.print(state, table{{"summary", cmp.Or(state.Summary, "The node is "+state.State+".")}}.addReasons("finding", state.Reasons)); err != nil {
 				return err
 			}
 			switch {
 			case state.State != wire.StateOperational && state.State != wire.StateDegraded:
-				return &hintError{err: fmt.Errorf("%w: its state is %s", errNotReady, stripControlChars(state.State)), hint: "follow the next steps above"}
+				return &hintError{err: fmt.Errorf("%w (state: %s)", errNotReady, stripControlChars(state.State)), hint: "follow the next steps above"}
 			case slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Urgency != urgencyNotice }):
 				return &hintError{err: errDoctorFailed, hint: "follow the next steps above"}
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&config, "config", "", "look at this machine too, whose node has this configuration `file`")
+	cmd.Flags().StringVar(&config, "config", "", "also check this host, using the node's configuration `file`")
 	return a.localFlag(cmd)
 }
 
@@ -77,7 +75,7 @@ func (a *app) examineHost(ctx context.Context, config string) error {
 	cmd.Stdout, cmd.Stderr = a.stdout, a.stderr
 	err := cmd.Run()
 	if errors.Is(err, exec.ErrNotFound) {
-		return &hintError{err: errors.New("the program cryptoserved is not on this machine"), hint: "run this on the machine of the node"}
+		return &hintError{err: errors.New("cryptoserved is not installed on this host"), hint: "run this command on the node's host"}
 	}
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		return &hintError{err: errDoctorFailed, hint: "follow the next steps above"}

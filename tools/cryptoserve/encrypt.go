@@ -35,16 +35,16 @@ type cryptoOptions struct {
 func (o *cryptoOptions) register(cmd *cobra.Command, rawUsage string) {
 	flags := cmd.Flags()
 	flags.StringVar(&o.context, "context", "", "`name` of the context (required)")
-	o.aad.register(cmd, &o.associated, "aad", "associated data", "; decrypt needs the same as encrypt")
+	o.aad.register(cmd, &o.associated, "aad", "associated data", "; must be identical for encryption and decryption")
 	o.registerOut(cmd)
 	flags.BoolVar(&o.raw, "raw", false, rawUsage)
-	flags.BoolVarP(&o.quiet, "quiet", "q", false, "show no progress")
+	flags.BoolVarP(&o.quiet, "quiet", "q", false, "hide the progress bar")
 }
 
 // check validates the flags before any I/O.
 func (o *cryptoOptions) check(cmd *cobra.Command) error {
 	if o.context == "" {
-		return commandUsageError(cmd, "no context is named: add --context NAME")
+		return commandUsageError(cmd, "--context NAME is required")
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (a *app) copyStream(j *cryptoJob, s *client.Stream, what string, quiet bool
 		return j.out.Commit()
 	}
 	if held, ok := j.out.(*streamSink); ok && held.started {
-		return fmt.Errorf("what was written is not the whole: %w", withoutPath(err))
+		return fmt.Errorf("the output is incomplete: %w", withoutPath(err))
 	}
 	return fmt.Errorf("nothing was written: %w", withoutPath(err))
 }
@@ -102,21 +102,21 @@ func (a *app) encryptCommand() *cobra.Command {
 	var stream bool
 	cmd := &cobra.Command{
 		Use: "encrypt --context NAME [FILE]", Short: "Encrypt a file or standard input",
-		Long: `Encrypt FILE, or standard input if there is none or it is "-", in a context.
+		Long: `Encrypt FILE, or standard input if FILE is omitted or "-", in a context.
 
-An input of up to 8 MiB becomes one ciphertext frame: a line of base64, or with --raw
-the frame itself. With --output json it is the server's whole answer, with algorithm
-and key id.
+Input of up to 8 MiB produces one ciphertext frame, written as a line of base64 or, with
+--raw, as binary. --output json prints the full response, including the algorithm and key
+ID.
 
-A larger input, and any with --stream, becomes a stream. It is binary, may have any
-size and takes little memory. decrypt tells the forms apart by itself. With --out the
-file appears when all of it is there; on standard output only exit code 0 says that
-nothing is missing. --timeout then bounds how long the server may do nothing.
+Larger input, or any input with --stream, produces a binary stream, which can be any size
+and uses little memory. With --out, the file is created only when the stream is complete.
+On standard output, only exit code 0 guarantees completeness. For streams, --timeout is an
+idle timeout. 'cryptoserve decrypt' detects both formats.
 
-Contexts whose key is a pair (hybrid algorithms) make no streams: up to 11 MiB become
-one frame instead, unless --stream asks for a stream.`,
+Contexts with hybrid algorithms do not support streams. For these contexts, input of up to
+11 MiB produces one frame, and --stream is an error.`,
 		Example: `  cryptoserve encrypt --context user-pii letter.txt -o letter.enc
-  tar c folder | cryptoserve encrypt --context general --stream > folder.tar.enc
+  tar c photos | cryptoserve encrypt --context general --stream > photos.tar.enc
   cryptoserve encrypt --context payment-data --aad order-17 < card.txt > card.enc`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(o.check(cmd), o.resultOption.check(a, cmd)); err != nil {
@@ -126,7 +126,8 @@ one frame instead, unless --stream asks for a stream.`,
 				return commandUsageError(cmd, "--stream and --output json cannot be used together")
 			}
 			if stream && (o.algorithm != "" || o.usage != "") {
-				return commandUsageError(cmd, "a stream is always AES-256-GCM: leave --algorithm and --usage away")
+				return commandUsageError(cmd, "--algorithm and --usage cannot be used with --stream; streams "+
+					"always use AES-256-GCM")
 			}
 			j, err := a.newCryptoJob(cmd.Context(), &o, args, requestBytes)
 			if err != nil {
@@ -140,9 +141,10 @@ one frame instead, unless --stream asks for a stream.`,
 		},
 	}
 	o.register(cmd, "write the binary frame instead of base64")
-	cmd.Flags().BoolVar(&stream, "stream", false, "make a stream, however small the input is")
-	cmd.Flags().StringVar(&o.algorithm, "algorithm", "", "`name` of the algorithm to use instead of the context's own, if its policy allows it")
-	cmd.Flags().StringVar(&o.usage, "usage", "", "what the data is for: `at_rest`, in_transit, in_use or streaming")
+	cmd.Flags().BoolVar(&stream, "stream", false, "produce a stream regardless of the input size")
+	cmd.Flags().StringVar(&o.algorithm, "algorithm", "", "`name` of an algorithm that overrides the context's "+
+		"default, if its policy allows")
+	cmd.Flags().StringVar(&o.usage, "usage", "", "intended `use` of the data: at_rest, in_transit, in_use or streaming")
 	return cmd
 }
 
@@ -159,13 +161,15 @@ func (a *app) encryptFrame(ctx context.Context, j *cryptoJob, o *cryptoOptions) 
 
 func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, asked bool) error {
 	if a.output == outputJSON {
-		return commandUsageError(cmd, "an input of more than 8 MiB becomes a stream, which has no JSON form: leave --output json away")
+		return commandUsageError(cmd, "input over 8 MiB is encrypted as a stream, which has no JSON form; omit "+
+			"--output json")
 	}
 	if o.algorithm != "" || o.usage != "" {
-		return commandUsageError(cmd, "an input of more than 8 MiB becomes a stream, which is always AES-256-GCM: leave --algorithm and --usage away")
+		return commandUsageError(cmd, "input over 8 MiB is encrypted as a stream, which always uses AES-256-GCM; "+
+			"omit --algorithm and --usage")
 	}
 	if o.out == "" && isTerminal(a.stdout) {
-		return commandUsageError(cmd, "the result is a binary stream, which is not for a terminal: add --out FILE")
+		return commandUsageError(cmd, "cannot write a binary stream to a terminal; add --out FILE")
 	}
 	src, err := j.input.reader()
 	if err != nil {
@@ -176,9 +180,10 @@ func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, 
 		if !asked && j.input.whole {
 			return a.encryptFrame(cmd.Context(), j, o)
 		}
-		hint := "contexts whose key is a pair make no streams: choose another context, or encrypt parts of at most 11 MiB"
+		hint := "hybrid contexts do not support streams; use another context, or split the data into parts of at " +
+			"most 11 MiB"
 		if j.input.whole {
-			hint = "contexts whose key is a pair make no streams: leave --stream away, or choose another context"
+			hint = "hybrid contexts do not support streams; omit --stream, or use another context"
 		}
 		return &hintError{err: err, hint: hint}
 	}

@@ -47,7 +47,7 @@ func (e *hintError) Error() string { return e.err.Error() }
 func (e *hintError) Unwrap() error { return e.err }
 
 // errNotReady means that the node is reachable but not serving requests.
-var errNotReady = errors.New("the node does not serve")
+var errNotReady = errors.New("the node is not serving requests")
 
 // exitCode maps an error to the process exit code.
 func exitCode(err error) int {
@@ -85,34 +85,43 @@ func exitCode(err error) int {
 
 // problemHints maps API error codes to hints.
 var problemHints = map[string]string{
-	"unauthenticated":        "the access token is wrong, expired or revoked: run 'cryptoserve login', or replace the token file",
-	"forbidden":              "see the line above. Keys are used by applications with a grant ('cryptoserve app grant'), so name the tokens of one with --token-file; people need a role for what they manage; a misspelt context or key is refused alike",
-	"decrypt-failed":         "give the same --context and --aad as for encrypt, and the whole ciphertext; if they are right, 'cryptoserve key versions' shows an administrator whether its key version is suspended",
-	"context-mismatch":       "give the --context that the data was encrypted in",
-	"not-found":              "check the spelling of the names",
-	"too-large":              "split the data, or make it smaller",
-	"rate-limited":           "wait a little, then try again",
-	"conflict":               "look again at what the line above names: it is not as this needs it, perhaps because something else changed it in between",
-	"key-state":              "'cryptoserve key versions' shows an administrator the state; 'key resume', 'key enable' or a rotation lets it serve again",
-	"algorithm-disallowed":   "choose another algorithm or context ('cryptoserve algorithms' lists them), or ask an administrator",
-	"algorithm-not-approved": "choose an algorithm that 'cryptoserve algorithms' shows as allowed to protect or process",
-	"hsm-unavailable":        "run 'cryptoserve status': the node cannot use its token now",
-	"audit-unavailable":      "run 'cryptoserve status': the node cannot write its audit log now, often for want of disk space",
-	"ledger-unavailable":     "run 'cryptoserve status': the cluster cannot agree now; a change may or may not have been made",
-	"stale-replica":          "try again in a moment, or on another node: this one has lost the others",
-	"not-leader":             "try again in a moment",
-	"unavailable":            "run 'cryptoserve status', then try again",
-	"internal":               "tell the operator the request id: the node's log says what happened",
+	"unauthenticated": "the access token is invalid, expired or revoked; run 'cryptoserve login', or " +
+		"replace the token file",
+	"forbidden": "key operations require an application grant ('cryptoserve app grant'), so pass " +
+		"that application's credentials with --token-file; management operations require a role; a misspelled " +
+		"context or key name returns the same error",
+	"decrypt-failed": "use the same --context and --aad as for encryption, and check that the ciphertext " +
+		"is complete; an administrator can check for a suspended key version with 'cryptoserve key versions'",
+	"context-mismatch": "set --context to the context that was used for encryption",
+	"not-found":        "check the spelling of the names",
+	"too-large":        "split the data into smaller parts",
+	"rate-limited":     "wait, then retry",
+	"conflict": "the resource already exists or its state conflicts with this request, possibly " +
+		"because of a concurrent update; check the resource named above",
+	"key-state": "an administrator can check the key state with 'cryptoserve key versions', then " +
+		"resume, enable or rotate the key",
+	"algorithm-disallowed": "choose another algorithm or context ('cryptoserve algorithms' lists them), or ask an administrator",
+	"algorithm-not-approved": "choose an algorithm that 'cryptoserve algorithms' lists as allowed in the PROTECT " +
+		"or PROCESS column",
+	"hsm-unavailable": "the node cannot use its HSM; run 'cryptoserve status'",
+	"audit-unavailable": "the node cannot write its audit log, often because the disk is full; run " +
+		"'cryptoserve status'",
+	"ledger-unavailable": "the cluster cannot commit writes, and this change may or may not have been " +
+		"applied; run 'cryptoserve status'",
+	"stale-replica": "this node has lost contact with the cluster; retry shortly or use another node",
+	"not-leader":    "retry shortly",
+	"unavailable":   "run 'cryptoserve status', then retry",
+	"internal":      "give the request ID to an operator, who can find the cause in the node's log",
 }
 
 // routeHints maps the error codes that originate in the HTTP layer to hints.
 var routeHints = map[string]string{
-	"range-not-satisfiable": "give a --range within the plaintext",
-	"length-required":       "name a file in the place of a pipe",
-	"authorization-pending": "approve the sign-in with 'cryptoserve approve-login', then try again",
-	"slow-down":             "wait a little, then try again",
-	"expired":               "begin the sign-in again",
-	"access-denied":         "ask who denied it, or begin the sign-in again",
+	"range-not-satisfiable": "use a --range within the plaintext",
+	"length-required":       "pass a file instead of a pipe",
+	"authorization-pending": "approve the login with 'cryptoserve approve-login', then retry",
+	"slow-down":             "wait, then retry",
+	"expired":               "run 'cryptoserve login' again",
+	"access-denied":         "the login was denied; ask the approver why, or run 'cryptoserve login' again",
 }
 
 // hintFor returns the suggested next step for err, or "" if there is none.
@@ -136,20 +145,22 @@ func hintFor(err error) string {
 	case errors.As(err, &problem):
 		return cmp.Or(problemHints[problem.Code], routeHints[problem.Code])
 	case errors.Is(err, client.ErrCut):
-		return "try again; if it ends early again, the input may be damaged or not whole, or the node's log says why"
+		return "retry; if the transfer is interrupted again, check the node's log and whether the input is " +
+			"corrupt or truncated"
 	case errors.As(err, &certificate) && strings.Contains(err.Error(), "has expired or is not yet valid"): // x509 reports an expired CA only in the message
-		return "compare the clocks of this machine and of the node; if both are right, the CA that --ca names has ended, or was made by a wrong clock: " +
-			"on the node's machine 'cryptoserved cluster ca --config FILE' prints the new one"
+		return "check the clocks on this host and the node; if both are correct, the CA in --ca has expired or " +
+			"was issued with an incorrect clock: get the current CA with 'cryptoserved cluster ca --config " +
+			"FILE' on the node's host"
 	case errors.As(err, &certificate):
-		return "name the CA of this node with --ca, and the host as its certificate does with --server"
+		return "set the node's CA with --ca, and use a hostname in --server that is listed in the node's certificate"
 	case errors.As(err, &connect):
 		return "check --server, the network and that the node is running"
 	case errors.Is(err, client.ErrAnswer):
-		return "check --server: something else may answer there"
+		return "check that --server points to a CryptoServe node"
 	case errors.Is(err, client.ErrNoToken):
-		return "name a file with an access token with --token-file, set CRYPTOSERVE_TOKEN_FILE, or run 'cryptoserve login'"
+		return "run 'cryptoserve login', or provide an access token with --token-file or CRYPTOSERVE_TOKEN_FILE"
 	case errors.Is(err, context.DeadlineExceeded):
-		return "check that the node is well with 'cryptoserve status', or allow more time with --timeout"
+		return "check the node with 'cryptoserve status', or increase --timeout"
 	default:
 		return ""
 	}

@@ -14,23 +14,25 @@ import (
 )
 
 func (a *app) incidentCommand() *cobra.Command {
-	cmd := groupCommand("incident", "End what a stolen token, a lost device, a person who left or a foreign hand on a node calls for",
+	cmd := groupCommand("incident", "Revoke access after a compromise or offboarding",
 		[]*cobra.Command{a.incidentApplicationCommand(), a.incidentUserCommand(), a.incidentNodeCommand(), a.incidentRecoveryCommand()})
-	cmd.Long = `One act for each incident. Each first shows what it will end, what stays, and what is left
-for you to do, and asks before it does anything. It works on all nodes at once.
+	cmd.Long = `Respond to a security incident. Each command shows what it will revoke, what is unaffected
+and which manual steps remain, then asks for confirmation. Changes apply to all nodes
+immediately.
 
-  a token of an application was stolen    cryptoserve incident application APP
-  somebody lost a laptop or a phone       cryptoserve incident person USER
-  somebody has left                       cryptoserve incident person USER --left
-  somebody else controlled a node         cryptoserve incident node NODE
-  nobody knows who recovered access       cryptoserve incident recovery NAME`
+  Stolen application token       cryptoserve incident application APP
+  Lost laptop or phone           cryptoserve incident person USER
+  Offboarding                    cryptoserve incident person USER --left
+  Compromised node               cryptoserve incident node NODE
+  Unauthorized access recovery   cryptoserve incident recovery NAME`
 	return cmd
 }
 
 const planHelp = `
 
-It shows its plan first and asks. --dry-run stops there. --plan carries out exactly the
-plan that was shown, and is refused with the new plan if anything has changed since.`
+The command shows its plan and asks for confirmation. --dry-run only shows the plan.
+--plan executes a previously shown plan; if anything has changed, it fails and prints the
+new plan.`
 
 // planOptions holds the flags that confirm an incident response.
 type planOptions struct {
@@ -39,9 +41,9 @@ type planOptions struct {
 }
 
 func (o *planOptions) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what it would end and what stays, and do nothing")
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
-	cmd.Flags().StringVar(&o.plan, "plan", "", "carry out the plan with this `digest`, which --dry-run has shown, without asking")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show the plan without executing it")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
+	cmd.Flags().StringVar(&o.plan, "plan", "", "execute the plan with this `digest` from --dry-run, without prompting")
 }
 
 // runIncidentAction shows the plan for an incident response and executes it. request returns the plan when called
@@ -50,7 +52,7 @@ func (a *app) runIncidentAction(
 	cmd *cobra.Command, o *planOptions, request func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error),
 ) error {
 	if o.dryRun && (o.yes || o.plan != "") {
-		return commandUsageError(cmd, "--dry-run does nothing, so there is nothing to confirm with --yes or --plan")
+		return commandUsageError(cmd, "--dry-run cannot be used with --yes or --plan")
 	}
 	show := func(p wire.IncidentPlan) error {
 		return a.show(&streamSink{out: a.stdout}, p, func(w io.Writer) error { return planText(w, p) })
@@ -65,7 +67,7 @@ func (a *app) runIncidentAction(
 			return err
 		}
 		if o.dryRun {
-			a.note("nothing was done; to do exactly this, repeat the command with --plan %s in place of --dry-run", stripControlChars(plan.Plan))
+			a.note("nothing was changed; to execute this plan, replace --dry-run with --plan %s", stripControlChars(plan.Plan))
 			return show(plan)
 		}
 		if !isTerminal(a.stdin) {
@@ -92,15 +94,15 @@ func (a *app) runIncidentAction(
 // planText writes a human-readable incident plan.
 func planText(w io.Writer, p wire.IncidentPlan) error {
 	var b strings.Builder
-	ends := "WILL END"
+	ends := "WILL BE REVOKED"
 	if p.Done {
-		ends = "ENDED"
+		ends = "REVOKED"
 	}
 	fmt.Fprintf(&b, "%s %s (%s)\n", p.Incident, stripControlChars(p.Name), stripControlChars(p.ID))
 	for _, part := range []struct {
 		title string
 		items []wire.IncidentItem
-	}{{ends, p.Ends}, {"STAYS", p.Stays}, {"LEFT FOR YOU TO DO", p.ToDo}} {
+	}{{ends, p.Ends}, {"UNAFFECTED", p.Stays}, {"MANUAL STEPS", p.ToDo}} {
 		if len(part.items) == 0 {
 			continue
 		}
@@ -126,9 +128,9 @@ func (a *app) incidentApplicationCommand() *cobra.Command {
 	var req wire.ApplicationIncident
 	var o planOptions
 	cmd := &cobra.Command{
-		Use: "application APP", Short: "End all tokens of an application of which one was stolen",
-		Long: `End all access tokens and refresh tokens of an application of which one was stolen. Its
-program needs new ones afterwards. APP is an id, or a name that only one application has.` + planHelp,
+		Use: "application APP", Short: "Revoke the tokens of a compromised application",
+		Long: `Revoke all access and refresh tokens of a compromised application. The application then
+needs new tokens. APP is an ID or a unique name.` + planHelp,
 		Example: `  cryptoserve incident application billing --dry-run
   cryptoserve incident application app_billing_0123456789abcdef --disable --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -141,7 +143,7 @@ program needs new ones afterwards. APP is an id, or a name that only one applica
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&req.Disable, "disable", false, "disable it too: it may do nothing until an administrator enables it")
+	cmd.Flags().BoolVar(&req.Disable, "disable", false, "also disable the application until an administrator enables it")
 	o.register(cmd)
 	return cmd
 }
@@ -151,11 +153,11 @@ func (a *app) incidentUserCommand() *cobra.Command {
 	var o planOptions
 	var heir string
 	cmd := &cobra.Command{
-		Use: "person USER", Short: "End all that a person who lost a device, or has left, can sign in with",
-		Long: `End the sessions and the password of a person who has lost a device, and everything that
-was left open with them: invitations, approvals, codes for nodes. With --left the user is
-disabled too. The applications that they created go on working unless
---revoke-applications ends their tokens.
+		Use: "person USER", Short: "Revoke a user's access after a lost device or offboarding",
+		Long: `Revoke a user's sessions, password, and open invitations, approvals and join codes. --left
+also disables the user. Applications that the user created keep working unless you add
+--revoke-applications.
+
 ` + usersHelp + planHelp,
 		Example: `  cryptoserve incident person alice --dry-run
   cryptoserve incident person alice --left --revoke-applications --hand-over bob`,
@@ -175,9 +177,9 @@ disabled too. The applications that they created go on working unless
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&req.Left, "left", false, "they have left: disable the user")
-	flags.BoolVar(&req.RevokeApplications, "revoke-applications", false, "end the tokens of the applications that they created; the programs need new ones")
-	flags.StringVar(&heir, "hand-over", "", "the `user` who takes over the applications that they created")
+	flags.BoolVar(&req.Left, "left", false, "also disable the user (offboarding)")
+	flags.BoolVar(&req.RevokeApplications, "revoke-applications", false, "also revoke the tokens of applications that the user created")
+	flags.StringVar(&heir, "hand-over", "", "transfer the user's applications to this `user`")
 	o.register(cmd)
 	return cmd
 }
@@ -186,11 +188,13 @@ func (a *app) incidentRecoveryCommand() *cobra.Command {
 	var req wire.RecoveryIncident
 	var o planOptions
 	cmd := &cobra.Command{
-		Use: "recovery NAME", Short: "End who came in by a recovery of access that nobody knows of",
-		Long: `, in any tenant: the user is
-disabled, and their sessions, what they left open and the tokens of their applications
-end. An invitation that is not used yet is withdrawn. It takes an operator. NAME is who
-'cryptoserve cluster status' names below access-recovered, or their id.` + planHelp,
+		Use: "recovery NAME", Short: "Disable a user added by an unauthorized access recovery",
+		Long: `Disable a user, in any tenant, who was added by an unauthorized access recovery. Their
+sessions, pending requests and application tokens are revoked, as is the recovery
+invitation if it is still unused. This requires the operator role.
+
+NAME is a user ID, or the name that 'cryptoserve cluster status' shows under
+access-recovered.` + planHelp,
 		Example: "  cryptoserve incident recovery eve --dry-run\n  cryptoserve incident recovery 'eve in default' --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {
@@ -207,11 +211,10 @@ func (a *app) incidentNodeCommand() *cobra.Command {
 	var req wire.NodeIncident
 	var o planOptions
 	cmd := &cobra.Command{
-		Use: "node NODE", Short: "Remove a node that somebody else may have controlled",
-		Long: `, for good, and end all
-sessions but yours, open invitations of users, and everything with which a node could
-join. Ask another node than the one in question (--server). NODE is an id, see
-'cryptoserve cluster members'.` + planHelp,
+		Use: "node NODE", Short: "Remove a compromised node",
+		Long: `Permanently remove a node that may be compromised. This also revokes all sessions except
+yours, all open user invitations, and all join invitations and requests. Use --server to
+send the request to a different node. NODE is an ID from 'cryptoserve cluster members'.` + planHelp,
 		Example: "  cryptoserve incident node node_0123456789abcdef --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {
@@ -220,7 +223,7 @@ join. Ask another node than the one in question (--server). NODE is an id, see
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&req.Force, "force", false, "even if the nodes that are left cannot write then")
+	cmd.Flags().BoolVar(&req.Force, "force", false, "remove the node even if the remaining nodes cannot commit writes")
 	o.register(cmd)
 	return cmd
 }

@@ -25,20 +25,19 @@ func (a *app) initCommand() *cobra.Command {
 	var answers, setup, out, outDir string
 	cmd := &cobra.Command{
 		Use: "init [--file FILE] [--out-dir DIR]", Short: "Set up a new node",
-		Long: `Set up the first node of a cluster: its keys, its first owners and its settings. Run it on
-the host of an unprovisioned node, as root or the service account. Without --file it
-prompts for the settings. The node validates all of them before it saves anything.
+		Long: `Set up the first node of a cluster, including its keys, initial owners and settings. Run
+this command on an unprovisioned node's host, as root or the service account. Without
+--file, it prompts for the settings. The node validates all settings before saving any.
 
 --out-dir writes one file per recipient and never overwrites a file:
 
-  ca.pem, record.txt    the CA certificate and the setup record; not secret
-  password-USER.txt     the initial password of each owner
-  share-N.txt           the recovery share of each custodian
-  invitation.txt        the invitation for the second node
+  ca.pem, record.txt   CA certificate and setup record (not secret)
+  password-USER.txt    initial password for each owner
+  share-N.txt          recovery share for each custodian
+  invitation.txt       invitation for the second node
 
-Without --out-dir all of this goes to standard output or to the file of --out, so one
-reader sees every secret. The secrets are never shown again. If init is interrupted,
-run it again.`,
+Without --out-dir, everything is written to standard output or --out, so one reader sees
+every secret. Secrets are shown only once. If the command is interrupted, run it again.`,
 		Example: `  cryptoserve init --out-dir /root/cryptoserve-setup
   cryptoserve init --file first-run.yaml --out-dir /root/cryptoserve-setup
   cryptoserve init --file first-run.yaml --out-dir setup --setup /srv/node-1/setup.json`,
@@ -56,9 +55,9 @@ run it again.`,
 			}
 			switch {
 			case access.State == wire.StateSealed:
-				return &hintError{err: fmt.Errorf("%w: this node was set up before, and is sealed", errNotReady), hint: "run 'cryptoserve unseal'"}
+				return &hintError{err: fmt.Errorf("%w: it is already set up and is sealed", errNotReady), hint: "run 'cryptoserve unseal'"}
 			case access.Code == "":
-				a.note("this node was set up before; nothing was changed")
+				a.note("this node is already set up; nothing was changed")
 				return a.awaitUnsealed(cmd.Context(), setup, nil)
 			}
 			if answers == "" && out == "" && outDir == "" {
@@ -100,8 +99,8 @@ run it again.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML (asked for where there is a terminal)")
-	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "`file` in which the node shows its setup code")
+	cmd.Flags().StringVar(&answers, "file", "", "YAML `file` with the setup answers (default: prompt)")
+	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "the node's setup.json `file`, which contains the setup code")
 	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` for the record with all secrets (default: standard output)")
 	cmd.Flags().StringVar(&outDir, "out-dir", "", "`directory` for the CA certificate, the record and each secret")
 	return cmd
@@ -164,17 +163,17 @@ func readSetupInput(ctx context.Context, name string) (in wire.FirstRun, err err
 		text, err = userfile.Config(text)
 	}
 	if err != nil {
-		return in, fmt.Errorf("read the answers in %s: %w", name, err)
+		return in, fmt.Errorf("read setup file %s: %w", name, err)
 	}
 	var tree map[string]any
 	if err := yaml.UnmarshalWithOptions(text, &tree, yaml.Strict()); err != nil {
-		return in, fmt.Errorf("read the answers in %s: %s", name, yaml.FormatError(err, false, true))
+		return in, fmt.Errorf("read setup file %s: %s", name, yaml.FormatError(err, false, true))
 	}
 	if text, err = json.Marshal(tree); err == nil {
 		err = userfile.JSON(text, &in)
 	}
 	if err != nil {
-		return in, fmt.Errorf("read the answers in %s: %w", name, err)
+		return in, fmt.Errorf("read setup file %s: %w", name, err)
 	}
 	return in, nil
 }
@@ -185,7 +184,7 @@ func provision(
 ) (wire.FirstRunRecord, error) {
 	made, err := c.FirstRun(ctx, in)
 	if problemCode(err) == "unauthenticated" {
-		err = &hintError{err: err, hint: "the node may have a new setup code by now: run the same command again"}
+		err = &hintError{err: err, hint: "the setup code may have changed; run the same command again"}
 	}
 	if err == nil {
 		err = out.Write(&made, typed)

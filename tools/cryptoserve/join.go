@@ -18,13 +18,13 @@ func (a *app) joinCommand() *cobra.Command {
 	req := wire.JoinCluster{Version: 1}
 	cmd := &cobra.Command{
 		Use: "join CODE [--file FILE]", Short: "Join this node to an existing cluster",
-		Long: `, using an invitation from
-'cryptoserve cluster invite'. Run it on the host of an unprovisioned node, as root or the
-service account. It prompts for the settings that the configuration file does not have, or
-reads them from the "config" section of --file.
+		Long: `Join this node to a cluster with an invitation from 'cryptoserve cluster invite'. Run this
+command on an unprovisioned node's host, as root or the service account. It prompts for
+settings missing from the configuration file, or reads them from the "config" section of
+--file.
 
-It then prints a fingerprint and waits until an operator has compared it and run
-'cryptoserve cluster approve'. If it is interrupted, run the same command again.`,
+The command prints a fingerprint and waits until an operator has compared it and run
+'cryptoserve cluster approve'. If it is interrupted, run it again.`,
 		Example: `  cryptoserve join csj1_...
   cryptoserve join csj1_... --file first-run.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -34,7 +34,7 @@ It then prints a fingerprint and waits until an operator has compared it and run
 				return err
 			}
 			if access.State != wire.StateUnprovisioned {
-				return &hintError{err: errors.New("this node was set up before"), hint: "run 'cryptoserve status' to see how it is"}
+				return &hintError{err: errors.New("this node is already set up"), hint: "check its state with 'cryptoserve status'"}
 			}
 			c, err := a.setupClient(cmd.Context(), &access)
 			if err != nil {
@@ -50,9 +50,9 @@ It then prints a fingerprint and waits until an operator has compared it and run
 			return a.awaitUnsealed(cmd.Context(), setup, nil)
 		},
 	}
-	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML (default: prompt)")
-	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "`file` in which the node shows its setup code")
-	cmd.Flags().StringVar(&req.Method, "method", "", "`how` the keys come into the token: wrap (the default), shared or preloaded")
+	cmd.Flags().StringVar(&answers, "file", "", "YAML `file` with the setup answers (default: prompt)")
+	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "the node's setup.json `file`, which contains the setup code")
+	cmd.Flags().StringVar(&req.Method, "method", "", "key transfer `method`: wrap (default), shared or preloaded")
 	return cmd
 }
 

@@ -18,17 +18,18 @@ import (
 type secretOutputOptions struct{ secretOut, ciphertextOut string }
 
 func (o *secretOutputOptions) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.secretOut, "secret-out", "", "write the secret, as it is, to a `file` (mode 0600) instead of standard output")
+	cmd.Flags().StringVar(&o.secretOut, "secret-out", "", "write the raw secret to a `file` (mode 0600) instead "+
+		"of standard output")
 	cmd.Flags().StringVar(&o.ciphertextOut, "ciphertext-out", "", "write the ciphertext in base64 to a `file` instead of standard output")
 }
 
 // check validates the flags before a request is sent.
 func (o *secretOutputOptions) check(a *app, cmd *cobra.Command) error {
 	if a.output == outputJSON && (o.secretOut != "" || o.ciphertextOut != "") {
-		return commandUsageError(cmd, "--output json goes to standard output: leave --secret-out and --ciphertext-out away")
+		return commandUsageError(cmd, "--output json cannot be used with --secret-out or --ciphertext-out")
 	}
 	if o.secretOut != "" && o.secretOut == o.ciphertextOut {
-		return commandUsageError(cmd, "--secret-out and --ciphertext-out must name two files")
+		return commandUsageError(cmd, "--secret-out and --ciphertext-out must be different files")
 	}
 	return nil
 }
@@ -86,9 +87,9 @@ func (a *app) kemCommand() *cobra.Command {
 func (a *app) encapsulateCommand() *cobra.Command {
 	var o secretOutputOptions
 	cmd := &cobra.Command{
-		Use: "encapsulate KEY", Short: "Make a shared secret for the owner of a key",
-		Long: ` of purpose kem, and the ciphertext that the
-owner gets it back from.`,
+		Use: "encapsulate KEY", Short: "Generate and encapsulate a shared secret",
+		Long: `Generate a shared secret and a ciphertext from which the key's owner can recover it. KEY
+must have the purpose kem.`,
 		Example: "  cryptoserve kem encapsulate session --secret-out secret.bin --ciphertext-out secret.kem",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(a, cmd); err != nil {
@@ -108,10 +109,10 @@ func (a *app) decapsulateCommand() *cobra.Command {
 	var req wire.DecapsulateRequest
 	var binaryInput bool
 	cmd := &cobra.Command{
-		Use: "decapsulate KEY [FILE]", Short: "Get the shared secret of a ciphertext",
-		Long: ` that was encapsulated for a key. FILE, or standard
-input, holds it in base64, or with --raw-input itself. A ciphertext that was not made
-for the key gives a random-looking secret and no error.`,
+		Use: "decapsulate KEY [FILE]", Short: "Recover a shared secret from a ciphertext",
+		Long: `Recover the shared secret from a KEM ciphertext in FILE or standard input. The input is
+base64, or binary with --raw-input. A ciphertext for a different key yields a pseudorandom
+secret, not an error.`,
 		Example: "  cryptoserve kem decapsulate session secret.kem --raw -o secret.bin",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if err := o.check(a, cmd); err != nil {
@@ -128,7 +129,7 @@ for the key gives a random-looking secret and no error.`,
 	}
 	o.register(cmd)
 	cmd.Flags().BoolVar(&binaryInput, "raw-input", false, "the ciphertext is binary instead of base64")
-	cmd.Flags().StringVar(&req.KeyID, "key-id", "", "`id` of the key version (default: the one that protects)")
+	cmd.Flags().StringVar(&req.KeyID, "key-id", "", "key version `id` (default: the active version)")
 	return cmd
 }
 
@@ -137,10 +138,10 @@ func (a *app) agreeCommand() *cobra.Command {
 	var req wire.AgreeRequest
 	var salt, info bytesOption
 	cmd := &cobra.Command{
-		Use: "agree KEY PEERFILE", Short: "Agree on a key with a peer",
-		Long: `: HKDF-SHA256 over the shared secret of a key of purpose agree
-and the peer's public key. PEERFILE ("-" for standard input) holds that one as PEM, or
-in base64 as the curve's standard has it.`,
+		Use: "agree KEY PEERFILE", Short: "Derive a shared key with a peer",
+		Long: `Perform key agreement with a peer and derive a key from the shared secret with
+HKDF-SHA256. KEY must have the purpose agree. PEERFILE ("-" for standard input) contains
+the peer's public key as PEM, or as base64 of the curve's standard encoding.`,
 		Example: "  cryptoserve agree exchange peer.pem --info session-17 --bytes 32 -o key.b64",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(requireMinimum(cmd, "bytes", req.Bytes), o.check(a, cmd)); err != nil {
@@ -163,7 +164,7 @@ in base64 as the curve's standard has it.`,
 		},
 	}
 	o.register(cmd)
-	cmd.Flags().StringVar(&req.KeyID, "key-id", "", "`id` of the key version (default: the one that protects)")
+	cmd.Flags().StringVar(&req.KeyID, "key-id", "", "key version `id` (default: the active version)")
 	cmd.Flags().IntVar(&req.Bytes, "bytes", 0, "length of the key in `bytes` (default 32)")
 	salt.register(cmd, &req.Salt, "salt", "salt", "")
 	info.register(cmd, &req.Info, "info", "info", "")
@@ -176,17 +177,18 @@ func (a *app) datakeyCommand() *cobra.Command {
 	var aad bytesOption
 	var wrapped bool
 	cmd := &cobra.Command{
-		Use: "datakey --context NAME", Short: "Make a random key, in clear and encrypted",
-		Long: ` in a context. Encrypt your own data with the
-clear key, keep the ciphertext beside it and forget the key; 'cryptoserve decrypt' gives
-it back. With --wrapped only the ciphertext is given.`,
+		Use: "datakey --context NAME", Short: "Generate a data key for envelope encryption",
+		Long: `Generate a random data key and return it both in plaintext and encrypted in a context.
+Encrypt your data with the plaintext key, store the encrypted key with the data, and
+discard the plaintext key. 'cryptoserve decrypt' recovers it. With --wrapped, only the
+encrypted key is returned.`,
 		Example: "  cryptoserve datakey --context general --secret-out key.bin --ciphertext-out key.enc",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.check(a, cmd); err != nil {
 				return err
 			}
 			if wrapped && o.secretOut != "" {
-				return commandUsageError(cmd, "--wrapped gives no secret: leave --secret-out away")
+				return commandUsageError(cmd, "--wrapped and --secret-out cannot be used together")
 			}
 			if err := aad.read(); err != nil {
 				return err
@@ -204,8 +206,8 @@ it back. With --wrapped only the ciphertext is given.`,
 	flags := cmd.Flags()
 	flags.StringVar(&req.Context, "context", "", "`name` of the context (required)")
 	flags.IntVar(&req.Bytes, "bytes", 0, "length of the key in `bytes`: 16, 24, 32 or 64 (default 32)")
-	flags.BoolVar(&wrapped, "wrapped", false, "give only the encrypted form")
-	aad.register(cmd, &req.AssociatedData, "aad", "associated data", "; decrypt needs the same")
+	flags.BoolVar(&wrapped, "wrapped", false, "return only the encrypted key")
+	aad.register(cmd, &req.AssociatedData, "aad", "associated data", "; must be identical for decryption")
 	markRequired(cmd, "context")
 	return cmd
 }
@@ -215,10 +217,10 @@ func (a *app) keyEncryptCommand() *cobra.Command {
 	var o resultOption
 	var info, aad bytesOption
 	cmd := &cobra.Command{
-		Use: "encrypt NAME [FILE]", Short: "Encrypt to a key of purpose encrypt",
-		Long: `Encrypt FILE, or standard input, to a key of purpose encrypt. The result is in the form of
-the algorithm's standard (HPKE, ECIES or RSA-OAEP). Who has the public half can do the
-same without the appliance.`,
+		Use: "encrypt NAME [FILE]", Short: "Encrypt with a named key",
+		Long: `Encrypt FILE or standard input with a key whose purpose is encrypt. The ciphertext uses
+the algorithm's standard format (HPKE, ECIES or RSA-OAEP), so anyone with the public key
+can also encrypt without the appliance.`,
 		Example: "  cryptoserve key encrypt letters --info order-17 letter.txt -o letter.enc",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(a, cmd); err != nil {
@@ -245,10 +247,10 @@ func (a *app) keyDecryptCommand() *cobra.Command {
 	var raw bool
 	var info, aad bytesOption
 	cmd := &cobra.Command{
-		Use: "decrypt NAME [FILE]", Short: "Decrypt what was encrypted to a key",
-		Long: `Decrypt FILE, or standard input, which was encrypted to a key of purpose encrypt, here or
-elsewhere. The input is base64, or with --raw the ciphertext itself; the result is the
-plaintext, byte for byte.`,
+		Use: "decrypt NAME [FILE]", Short: "Decrypt with a named key",
+		Long: `Decrypt FILE or standard input with a key whose purpose is encrypt. The ciphertext may
+come from the appliance or another implementation. The input is base64, or binary with
+--raw. The output is the exact plaintext.`,
 		Example: "  cryptoserve key decrypt letters --info order-17 letter.enc",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			req.Key = args[0]
@@ -267,7 +269,7 @@ plaintext, byte for byte.`,
 	}
 	out.registerOut(cmd)
 	cmd.Flags().BoolVar(&raw, "raw", false, "the input is binary instead of base64")
-	cmd.Flags().StringVar(&req.KeyID, "key-id", "", "`id` of the key version (default: try each, newest first)")
+	cmd.Flags().StringVar(&req.KeyID, "key-id", "", "key version `id` (default: try each version, newest first)")
 	info.register(cmd, &req.Info, "info", "info", " (HPKE and ECIES)")
 	aad.register(cmd, &req.AssociatedData, "aad", "associated data", "")
 	return cmd

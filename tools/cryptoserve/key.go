@@ -12,44 +12,45 @@ import (
 )
 
 func (a *app) keyCommand() *cobra.Command {
-	return groupCommand("key", "Make, import and manage key objects, and encrypt to them", append(a.versionCommands(),
+	return groupCommand("key", "Manage named keys and key versions", append(a.versionCommands(),
 		a.keyCreateCommand(),
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List the keys that the token may use", Long: ", in order of name.", Example: "  cryptoserve key list --output json",
+			Use: "list", Short: "List named keys", Long: `List the named keys that you have access to, sorted by name.`, Example: "  cryptoserve key list --output json",
 		}, true, (*client.Client).AllKeys, []any{"NAME", "CONTEXT", "PURPOSE", "ALGORITHM", "PROTECTION", "STATUS", "VERSIONS", "DESCRIPTION"}, func(k wire.Key) []any {
 			return []any{k.Name, k.Context, k.Purpose, k.Algorithm, k.Protection, k.Status, len(k.Versions), k.Description}
 		}),
 		&cobra.Command{
-			Use: "show NAME", Short: "Show a key and its versions", Long: ", newest first.", Example: "  cryptoserve key show invoices",
+			Use: "show NAME", Short: "Show a key and its versions", Long: `Show a named key and its versions, newest first.`, Example: "  cryptoserve key show invoices",
 			RunE: printResultOfArg(a, (*client.Client).Key, keyView),
 		},
 		&cobra.Command{
-			Use: "rotate NAME", Short: "Give a key a new version, which protects from now on",
-			Long:    ".\nWhat older versions signed or encrypted can still be verified and decrypted.",
+			Use: "rotate NAME", Short: "Rotate a named key",
+			Long:    `Create a new active version of a named key. Older versions can still verify and decrypt.`,
 			Example: "  cryptoserve key rotate invoices", RunE: printResultOfArg(a, (*client.Client).RotateKey, keyView),
 		},
 		a.requireConfirmation("key.disable", false, targetFromArg, &cobra.Command{
-			Use: "disable NAME", Short: "Make a key serve nothing until it is enabled",
-			Long:    ".\nIt neither protects nor processes then. Nothing is lost.",
+			Use: "disable NAME", Short: "Disable a named key",
+			Long:    `Block all use of a named key until it is enabled. No versions are deleted.`,
 			Example: "  cryptoserve key disable invoices", RunE: printResultOfArg(a, (*client.Client).DisableKey, keyView),
 		}),
 		&cobra.Command{
-			Use: "enable NAME", Short: "Make a disabled key serve again", Long: ".\nIts versions are as they were before it was disabled.",
+			Use: "enable NAME", Short: "Enable a disabled key", Long: `Enable a disabled key. Its versions are unchanged.`,
 			Example: "  cryptoserve key enable invoices", RunE: printResultOfArg(a, (*client.Client).EnableKey, keyView),
 		},
 		a.keyPublicCommand(),
 		a.keyImportCommand(),
 		configureList(a, &cobra.Command{
-			Use: "imports", Short: "List the imports that were begun and not ended",
-			Long:    ". Each ends by itself an hour after it\nbegan, or when the user begins the seventeenth after it.",
+			Use: "imports", Short: "List pending key imports",
+			Long: `List pending key imports. An import expires after one hour. Each user can have 16 pending
+imports; starting another cancels the oldest.`,
 			Example: "  cryptoserve key imports",
-		}, false, (*client.Client).AllImports, []any{"ID", "PROTECTION", "BY", "BEGAN", "UNTIL"}, func(i wire.Import) []any {
+		}, false, (*client.Client).AllImports, []any{"ID", "PROTECTION", "CREATED BY", "CREATED", "EXPIRES"}, func(i wire.Import) []any {
 			return []any{i.ImportID, i.Protection, i.CreatedBy, i.CreatedAt, i.ExpiresAt}
 		}),
 		&cobra.Command{
-			Use: "import-drop ID", Short: "Drop an import that was begun and not ended", Long: ". Keys that were imported stay.",
+			Use: "import-drop ID", Short: "Cancel a pending key import", Long: `Cancel a pending key import. Keys that were already imported are not affected.`,
 			Example: "  cryptoserve key import-drop import_0123456789abcdef",
-			RunE:    printResultOfArg(a, withoutResult((*client.Client).DropImport), printDone("dropped")),
+			RunE:    printResultOfArg(a, withoutResult((*client.Client).DropImport), printDone("canceled")),
 		},
 		a.keyEncryptCommand(),
 		a.keyDecryptCommand(),
@@ -63,7 +64,7 @@ func keyView(k wire.Key) table {
 		{"approved algorithm", k.FIPS.ApprovedAlgorithm}, {"runs in", k.FIPS.RunsIn}, {"validated module", k.FIPS.ValidatedModule},
 	}
 	for _, v := range k.Versions {
-		origin := "made here"
+		origin := "generated"
 		if v.Imported {
 			origin = "imported"
 		}
@@ -77,11 +78,13 @@ type keyOptions struct{ wire.CreateKeyRequest }
 
 func (o *keyOptions) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&o.Context, "context", "", "`name` of the context that grants its use (required)")
-	flags.StringVar(&o.Algorithm, "algorithm", "", "`name` of its algorithm, see 'cryptoserve algorithms' (required)")
-	flags.StringVar(&o.Purpose, "purpose", "", "`sign, mac, kem, agree or encrypt` (default: what the algorithm is for)")
-	flags.StringVar(&o.Protection, "protection", "", "where it is used: `host or hsm` (default host)")
-	flags.StringVar(&o.Description, "description", "", "what it is for, as `text`")
+	flags.StringVar(&o.Context, "context", "", "`name` of the context whose grants control access to the key "+
+		"(required)")
+	flags.StringVar(&o.Algorithm, "algorithm", "", "algorithm `name`; see 'cryptoserve algorithms' (required)")
+	flags.StringVar(&o.Purpose, "purpose", "", "key `purpose`: sign, mac, kem, agree or encrypt (default: derived "+
+		"from the algorithm)")
+	flags.StringVar(&o.Protection, "protection", "", "protection `level`: host (default) or hsm")
+	flags.StringVar(&o.Description, "description", "", "description `text`")
 	markRequired(cmd, "context", "algorithm")
 }
 
@@ -97,10 +100,10 @@ const protectionHSM = "hsm"
 func (a *app) keyCreateCommand() *cobra.Command {
 	var o keyOptions
 	cmd := &cobra.Command{
-		Use: "create NAME --context CONTEXT --algorithm ALGORITHM", Short: "Make a key object with a new key",
-		Long: `: to sign, for authentication codes, to encapsulate, to
-agree on keys, or to be encrypted to. The private or secret half never leaves the
-appliance. With --protection hsm it never leaves the token.`,
+		Use: "create NAME --context CONTEXT --algorithm ALGORITHM", Short: "Create a named key",
+		Long: `Generate a named key for signing, MACs, key encapsulation, key agreement or public-key
+encryption. The private or secret key never leaves the appliance. With --protection hsm,
+it never leaves the HSM.`,
 		Example: `  cryptoserve key create invoices --context general --algorithm ML-DSA-65
   cryptoserve key create web-tokens --context general --algorithm ECDSA-P256 --protection hsm`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -120,9 +123,9 @@ func (a *app) keyPublicCommand() *cobra.Command {
 	var format string
 	var version uint32
 	cmd := &cobra.Command{
-		Use: "public NAME", Short: "Write the public half of a key",
-		Long: `: as PEM (SubjectPublicKeyInfo), as a JSON Web Key, or raw
-as the algorithm's standard has it. Some algorithms have no PEM or JWK form.`,
+		Use: "public NAME", Short: "Export a public key",
+		Long: `Export a public key as PEM (SubjectPublicKeyInfo), as a JSON Web Key or in the algorithm's
+raw encoding. Some algorithms have no PEM or JWK encoding.`,
 		Example: `  cryptoserve key public invoices -o invoices.pem
   cryptoserve key public invoices --format jwk --version 1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -146,8 +149,8 @@ as the algorithm's standard has it. Some algorithms have no PEM or JWK form.`,
 		},
 	}
 	o.registerOut(cmd)
-	cmd.Flags().StringVar(&format, "format", "pem", "`pem, jwk or raw`")
-	cmd.Flags().Uint32Var(&version, "version", 0, "`number` of the version (default: the one that protects)")
+	cmd.Flags().StringVar(&format, "format", "pem", "output `format`: pem, jwk or raw")
+	cmd.Flags().Uint32Var(&version, "version", 0, "version `number` (default: the active version)")
 	return cmd
 }
 
@@ -162,7 +165,7 @@ func encodePublicKey(k wire.PublicKeyResponse, format string) ([]byte, error) {
 		return k.PublicKey, nil
 	default:
 		return nil, &hintError{
-			err: fmt.Errorf("public keys of %s have no %s form", stripControlChars(k.Algorithm), format), hint: "try another --format: pem, jwk or raw",
+			err: fmt.Errorf("%s public keys have no %s encoding", stripControlChars(k.Algorithm), format), hint: "try another --format: pem, jwk or raw",
 		}
 	}
 }

@@ -32,15 +32,15 @@ func (a *app) keyImportCommand() *cobra.Command {
 	var o keyOptions
 	var publicFile string
 	cmd := &cobra.Command{
-		Use: "import NAME FILE --context CONTEXT --algorithm ALGORITHM", Short: "Bring a key that was made elsewhere",
-		Long: `. FILE ("-" for standard input) holds a private key as
-PKCS#8, in DER or PEM and not encrypted, or the bytes of a secret key. If the key NAME
-exists already, it gets another version.
+		Use: "import NAME FILE --context CONTEXT --algorithm ALGORITHM", Short: "Import an existing key",
+		Long: `Import a key from FILE ("-" for standard input), which contains an unencrypted PKCS#8
+private key in DER or PEM, or the raw bytes of a secret key. If NAME already exists, the
+key becomes its next version.
 
-The key is wrapped on this machine with a new AES-256 key for an RSA key of the node
-(with --protection hsm: of its token), so only that one can read it. Elliptic-curve
-keys for the token need their public half too: it is computed from FILE, or read as PEM
-from --public. An RSA key that was made for one hash function only signs with that one.`,
+The key is wrapped locally with a new AES-256 key, which is encrypted to an RSA key held
+by the node or, with --protection hsm, by its HSM. HSM-protected elliptic-curve keys also
+need the public key, which is computed from FILE or read from --public. An RSA key that is
+restricted to one hash function signs only with that function.`,
 		Example: `  openssl genpkey -algorithm ED25519 | cryptoserve key import signer - --context general --algorithm Ed25519
   cryptoserve key import old-mac secret.bin --context general --algorithm HMAC-SHA256 --protection hsm`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,7 +61,8 @@ from --public. An RSA key that was made for one hash function only signs with th
 		},
 	}
 	o.register(cmd)
-	cmd.Flags().StringVar(&publicFile, "public", "", "PEM `file` with the public half of an elliptic-curve key for the token")
+	cmd.Flags().StringVar(&publicFile, "public", "", "PEM `file` with the public key of an HSM-protected "+
+		"elliptic-curve key")
 	return cmd
 }
 
@@ -74,7 +75,7 @@ func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateK
 	}
 	defer clear(key)
 	if len(key) == 0 {
-		return wire.Key{}, fmt.Errorf("read the key from %s: it is empty", file)
+		return wire.Key{}, fmt.Errorf("read the key from %s: file is empty", file)
 	}
 	key, err = pkcs8(userfile.PEM(key))
 	if err != nil {
@@ -104,14 +105,14 @@ func pkcs8(file []byte) ([]byte, error) {
 	block, _ := pem.Decode(file)
 	switch {
 	case block == nil && bytes.Contains(file, []byte("-----BEGIN ")):
-		return nil, errors.New("the key file is no whole PEM")
+		return nil, errors.New("the key file contains incomplete PEM data")
 	case block == nil:
 		return file, nil
 	case block.Type != "PRIVATE KEY":
 		clear(block.Bytes)
 		return nil, &hintError{
-			err:  fmt.Errorf("the key file holds a PEM block %q, not a PKCS#8 private key", stripControlChars(block.Type)),
-			hint: "convert it with 'openssl pkcs8 -topk8 -nocrypt', and remove the result afterwards",
+			err:  fmt.Errorf("the key file contains a %q PEM block, not a PKCS#8 private key", stripControlChars(block.Type)),
+			hint: "convert it with 'openssl pkcs8 -topk8 -nocrypt', and delete the converted file after the import",
 		}
 	}
 	n := copy(file, block.Bytes)
@@ -183,16 +184,16 @@ var idPSS = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 10}
 func wrapForImport(pair wire.ImportResponse, key []byte) ([]byte, error) {
 	block, _ := pem.Decode([]byte(pair.PublicKey))
 	if block == nil {
-		return nil, fmt.Errorf("%w: the public key of the import is no PEM", client.ErrAnswer)
+		return nil, fmt.Errorf("%w: the import's public key is not PEM-encoded", client.ErrAnswer)
 	}
 	parsed, err := x509.ParsePKIXPublicKey(block.Bytes)
 	public, ok := parsed.(*rsa.PublicKey)
 	if err != nil || !ok {
-		return nil, fmt.Errorf("%w: the public key of the import is no RSA key", client.ErrAnswer)
+		return nil, fmt.Errorf("%w: the import's public key is not an RSA key", client.ErrAnswer)
 	}
 	wrapped, err := keywrap.Wrap(public, algs.Name(pair.OAEPHash), key)
 	if err != nil {
-		return nil, &hintError{err: fmt.Errorf("wrap the key: %w", faultDetail(err)), hint: "check that the file holds the key and nothing else"}
+		return nil, &hintError{err: fmt.Errorf("wrap the key: %w", faultDetail(err)), hint: "check that the file contains only the key"}
 	}
 	return wrapped, nil
 }

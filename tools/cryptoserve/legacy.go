@@ -44,28 +44,29 @@ func (a *app) importLegacyCommand() *cobra.Command {
 	var in legacyImport
 	cmd := &cobra.Command{
 		Use:   "import-legacy --keys FILE... (--master-file FILE --salt-file FILE | --master-number N)",
-		Short: "Make what a deployment of the public original encrypted readable here",
-		Long: `Make what a deployment of the public original of CryptoServe encrypted readable here. Its
-ciphertexts can then be decrypted and rewrapped; nothing new is encrypted under its keys.
+		Short: "Import keys from upstream CryptoServe",
+		Long: `Import the keys of an upstream CryptoServe deployment so that its ciphertexts can be
+decrypted and rewrapped. Imported keys are never used for encryption.
 
---master-file holds the value of its environment variable CRYPTOSERVE_MASTER_KEY and
---salt-file that of CRYPTOSERVE_HKDF_SALT (where it was not set: cryptoserve-local-salt),
-as text, hex digits as they stand, without the line breaks at the end of each file.
-From the two HMAC-SHA256(salt, master) is computed on this machine, wrapped for the
-token and imported into it as cs-legacy-N; the strings themselves are not sent. N is
-shown: --master-number N adds keys to a master key that was imported before.
+--master-file contains the value of CRYPTOSERVE_MASTER_KEY, and --salt-file the value of
+CRYPTOSERVE_HKDF_SALT (cryptoserve-local-salt if it was unset). Both are read as text: hex
+is not decoded, and trailing line breaks are ignored. Neither string is sent.
+HMAC-SHA256(salt, master) is computed locally, wrapped and imported into the HSM as
+cs-legacy-N. The command prints N; use --master-number N to add keys later.
 
---keys are exports of the tables keys and pqc_keys of its database, of all rows, as CSV
-with the names of the columns or as JSON. Needed are id, context, tenant_id and version of
-keys, and id, context, algorithm, private_key_nonce and encrypted_private_key of pqc_keys,
-in hex or base64.
+--keys takes full exports of the keys and pqc_keys tables, as JSON or as CSV with a header
+row. Binary values are hex or base64. These columns are required:
 
---check names files with old ciphertexts, raw or in base64 with one on each line. Before
-anything is imported, each must fit its key: so a wrong master string or salt is found.
---dry-run does all checks, says what is missing, and changes nothing.
+  keys      id, context, tenant_id, version
+  pqc_keys  id, context, algorithm, private_key_nonce, encrypted_private_key
 
-Each context must exist here under the same name. Rows are sent in parts. After an error or
-a cut the same command can simply be run again: what is there already stays as it is.`,
+--check takes existing ciphertexts, binary or one base64 value per line, and tests them
+before the import to detect a wrong master key or salt. --dry-run runs all checks and
+changes nothing.
+
+Each context must already exist under the same name. Rows are sent in batches. After an
+error or interruption, run the same command again; keys that were already imported are
+left unchanged.`,
 		Example: `  cryptoserve import-legacy --master-file master.txt --salt-file salt.txt \
       --keys keys.csv --keys pqc_keys.csv --check old.txt --dry-run
   cryptoserve import-legacy --master-number 1 --keys more.json`,
@@ -76,9 +77,10 @@ a cut the same command can simply be run again: what is there already stays as i
 			case !named && in.number == 0:
 				return commandUsageError(cmd, "--master-file FILE and --salt-file FILE are required, or --master-number N")
 			case named && (in.masterFile == "" || in.saltFile == ""):
-				return commandUsageError(cmd, "--master-file and --salt-file are required together")
+				return commandUsageError(cmd, "--master-file and --salt-file must be used together")
 			case !named && len(in.checks) > 0:
-				return commandUsageError(cmd, "--check needs --master-file and --salt-file: the server does not give an imported master key out")
+				return commandUsageError(cmd, "--check requires --master-file and --salt-file, because an "+
+					"imported master key cannot be exported")
 			}
 			if in.number == 0 {
 				if err := a.readLegacyMaster(cmd.Context(), &in); err != nil {
@@ -93,26 +95,27 @@ a cut the same command can simply be run again: what is there already stays as i
 	flags := cmd.Flags()
 	flags.StringVar(&in.masterFile, "master-file", "", "`file` with the master key string")
 	flags.StringVar(&in.saltFile, "salt-file", "", "`file` with the salt string")
-	flags.Uint32Var(&in.number, "master-number", 0, "`number` of a master key that was imported before")
-	flags.StringArrayVar(&in.keys, "keys", nil, "CSV or JSON `file` with the rows of the keys; can be repeated (required)")
-	flags.StringArrayVar(&in.checks, "check", nil, "`file` with old ciphertexts that must fit; can be repeated")
-	flags.BoolVar(&in.dryRun, "dry-run", false, "check everything and change nothing")
+	flags.Uint32Var(&in.number, "master-number", 0, "`number` of a previously imported master key")
+	flags.StringArrayVar(&in.keys, "keys", nil, "CSV or JSON `file` with exported key rows (required, repeatable)")
+	flags.StringArrayVar(&in.checks, "check", nil, "`file` with existing ciphertexts to test the master key "+
+		"against (repeatable)")
+	flags.BoolVar(&in.dryRun, "dry-run", false, "run all checks without importing")
 	markRequired(cmd, "keys")
 	return cmd
 }
 
 func (a *app) readLegacyMaster(ctx context.Context, in *legacyImport) error {
 	if in.masterFile == "-" && in.saltFile == "-" {
-		return usagef("standard input cannot be both: name a file for one of them")
+		return usagef("--master-file and --salt-file cannot both be standard input")
 	}
 	master, err := a.readSecret(ctx, in.masterFile, masterBytes)
 	if err != nil {
-		return fmt.Errorf("read the file of --master-file: %w", err)
+		return fmt.Errorf("read --master-file: %w", err)
 	}
 	defer clear(master)
 	salt, err := a.readSecret(ctx, in.saltFile, masterBytes)
 	if err != nil {
-		return fmt.Errorf("read the file of --salt-file: %w", err)
+		return fmt.Errorf("read --salt-file: %w", err)
 	}
 	defer clear(salt)
 	in.master = upstream.Extract(master, salt)
@@ -142,7 +145,8 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 		return err
 	}
 	if found.verified == 0 && in.master != nil {
-		a.note("nothing shows yet that master string and salt are right: --check FILE tries them on old ciphertexts")
+		a.note("the master key and salt have not been verified; use --check FILE to test them against existing " +
+			"ciphertexts")
 	}
 	total := wire.LegacyImportResponse{Master: in.number}
 	if !in.dryRun {
@@ -153,7 +157,7 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	view := table{{"master number", total.Master}, {"keys", total.Keys}}
 	if in.dryRun {
 		view = table{
-			{"data keys", found.versions}, {"hybrid keys", found.pairs}, {"tried and right", found.verified}, {"imported", "nothing (--dry-run)"},
+			{"data keys", found.versions}, {"hybrid keys", found.pairs}, {"verified keys", found.verified}, {"imported", "nothing (--dry-run)"},
 		}
 	}
 	return a.print(total, view)
@@ -188,14 +192,14 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	}
 	if found.versions+found.pairs == 0 {
 		return nil, &hintError{
-			err:  fmt.Errorf("read the keys from %s: there are none", strings.Join(in.keys, ", ")),
-			hint: "see 'cryptoserve import-legacy --help' for the form of the file",
+			err:  fmt.Errorf("no keys found in %s", strings.Join(in.keys, ", ")),
+			hint: "see 'cryptoserve import-legacy --help' for the file format",
 		}
 	}
 	if len(old) > 0 {
 		return nil, &hintError{
-			err:  fmt.Errorf("old ciphertexts need keys that the files do not have: %s", truncatedList(slices.Sorted(maps.Keys(old)))),
-			hint: "export all rows of the tables keys and pqc_keys, of each status",
+			err:  fmt.Errorf("the --check ciphertexts use keys that are missing from the exports: %s", truncatedList(slices.Sorted(maps.Keys(old)))),
+			hint: "export all rows of the keys and pqc_keys tables, regardless of status",
 		}
 	}
 	return found, nil
@@ -231,15 +235,17 @@ func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Cipherte
 		return nil
 	case verdict == upstream.Inconclusive:
 		return &hintError{
-			err:  fmt.Errorf("the ciphertexts of key %s do not open", row.keyID),
-			hint: "--check takes such that were encrypted without associated data; if these were, master string or salt is wrong",
+			err: fmt.Errorf("cannot decrypt the ciphertexts for key %s", row.keyID),
+			hint: "--check requires ciphertexts without associated data; if these have none, the master key or " +
+				"salt is wrong",
 		}
 	}
-	hint := "compare CRYPTOSERVE_MASTER_KEY and CRYPTOSERVE_HKDF_SALT as its service had them; HKDF_SALT reaches no key"
+	hint := "compare both values with the deployment's CRYPTOSERVE_MASTER_KEY and CRYPTOSERVE_HKDF_SALT; " +
+		"HKDF_SALT does not affect any key"
 	if other, err := with(in.defaultMaster); err == nil && other == upstream.Match {
-		hint = "with the salt " + upstream.DefaultSalt + " it fits: the deployment had set none"
+		hint = "the default salt " + upstream.DefaultSalt + " matches, so the deployment did not set its own"
 	}
-	return &hintError{err: fmt.Errorf("key %s does not fit: the master string or the salt is wrong", row.keyID), hint: hint}
+	return &hintError{err: fmt.Errorf("key %s does not match: the master key or salt is wrong", row.keyID), hint: hint}
 }
 
 // readLegacyCiphertexts reads the sample ciphertexts and groups them by key ID.
@@ -251,7 +257,7 @@ func readLegacyCiphertexts(ctx context.Context, names []string) (map[string][]*u
 			err = parseLegacyCiphertexts(data, byKey)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read old ciphertexts from %s: %w", name, err)
+			return nil, fmt.Errorf("read ciphertexts from %s: %w", name, err)
 		}
 	}
 	return byKey, nil
@@ -303,11 +309,11 @@ func (a *app) requireLegacyContexts(ctx context.Context, c *client.Client, found
 		if !shellSafePattern.MatchString(name) { // untrusted input that may be pasted into a shell
 			word = "NAME"
 		}
-		a.note("missing: the context %s of %d keys; run 'cryptoserve context create %s'", stripControlChars(name), found.contexts[name], word)
+		a.note("context %s is missing (used by %d keys); run 'cryptoserve context create %s'", stripControlChars(name), found.contexts[name], word)
 	}
 	return &hintError{
-		err:  fmt.Errorf("%d contexts of the keys do not exist here: %s", len(missing), truncatedList(missing)),
-		hint: "make them, then run the same command again",
+		err:  fmt.Errorf("%d required contexts do not exist: %s", len(missing), truncatedList(missing)),
+		hint: "create the contexts, then run the same command again",
 	}
 }
 
@@ -364,7 +370,7 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 		err = send()
 	}
 	if err != nil && total.Keys > 0 {
-		a.note("the first %d of %d keys were imported, under master number %d: run the same command again for the rest", total.Keys, all, total.Master)
+		a.note("imported %d of %d keys under master number %d; run the same command again to import the rest", total.Keys, all, total.Master)
 	}
 	return total, err
 }
@@ -389,15 +395,15 @@ func (a *app) importLegacyBatch(
 }
 
 func (a *app) legacyCommand() *cobra.Command {
-	return groupCommand("legacy", "List and destroy the keys of imported deployments", []*cobra.Command{
+	return groupCommand("legacy", "Manage keys imported from upstream CryptoServe", []*cobra.Command{
 		{
-			Use: "list", Short: "List imported deployments, and whether their keys are still needed",
-			Long: `List the deployments of the public original that were imported, with their keys by context
-and how many ciphertexts these have opened. What they open was not rewrapped yet: see
-'cryptoserve rewrap'. Nodes tell of their use once a minute.`,
+			Use: "list", Short: "List imported deployments and their key usage",
+			Long: `List imported upstream CryptoServe deployments, with key and decryption counts per
+context. Recent decryptions indicate data that still needs 'cryptoserve rewrap'. Nodes
+report usage once a minute.`,
 			Example: "  cryptoserve legacy list",
 			RunE: printResult(a, (*client.Client).LegacyImports, func(list []wire.LegacyImport) table {
-				view := table{{"MASTER", "CONTEXT", "KEYS", "HYBRID KEYS", "OPENED", "LAST", "DESTROY AT"}}
+				view := table{{"MASTER", "CONTEXT", "KEYS", "HYBRID KEYS", "DECRYPTED", "LAST USED", "DESTROY AT"}}
 				for _, one := range list {
 					if len(one.Contexts) == 0 {
 						view = append(view, []any{one.Master, "-", 0, 0, 0, "never", one.DestroyAt})
@@ -414,7 +420,8 @@ and how many ciphertexts these have opened. What they open was not rewrapped yet
 		a.legacyDestroyCommand(),
 		{
 			Use: "cancel-destroy MASTER-NUMBER", Short: "Cancel the scheduled destruction of an imported master key",
-			Long:    ".\nIts keys decrypt again immediately.",
+			Long: `Cancel the scheduled destruction of an imported master key. Its keys can decrypt again
+immediately.`,
 			Example: "  cryptoserve legacy cancel-destroy 1",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				number, err := legacyNumber(cmd, args[0])
@@ -434,7 +441,7 @@ var shellSafePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
 func legacyNumber(cmd *cobra.Command, text string) (uint32, error) {
 	number, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || number == 0 {
-		return 0, commandUsageError(cmd, "MASTER-NUMBER is a number that 'cryptoserve legacy list' shows")
+		return 0, commandUsageError(cmd, "MASTER-NUMBER must be a number from 'cryptoserve legacy list'")
 	}
 	return uint32(number), nil
 }
@@ -442,13 +449,14 @@ func legacyNumber(cmd *cobra.Command, text string) (uint32, error) {
 func (a *app) legacyDestroyCommand() *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use: "destroy MASTER-NUMBER --reason TEXT", Short: "Destroy an imported master key with all of its keys",
-		Long: ` after the tenant's
-waiting period. The keys stop working immediately; 'cryptoserve legacy cancel-destroy'
-restores them until the period ends. After that, data that only they can decrypt is
-lost. The request is rejected if the keys decrypted anything within the last waiting
-period. It waits for approval if the tenant's settings require that.`,
-		Example: "  cryptoserve legacy destroy 1 --reason 'all was rewrapped'",
+		Use: "destroy MASTER-NUMBER --reason TEXT", Short: "Schedule the destruction of an imported master key",
+		Long: `Destroy an imported master key and all of its keys after the tenant's waiting period. The
+keys stop working immediately; 'cryptoserve legacy cancel-destroy' restores them until the
+period ends. After that, data encrypted under them is unrecoverable.
+
+The request is rejected if the keys decrypted anything within the last waiting period. It
+may require approval, depending on the tenant's settings.`,
+		Example: "  cryptoserve legacy destroy 1 --reason 'all data rewrapped'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			number, err := legacyNumber(cmd, args[0])
 			if err != nil {
@@ -458,7 +466,7 @@ period. It waits for approval if the tenant's settings require that.`,
 				printDone("scheduled for destruction; 'cryptoserve legacy list' shows the date"))
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, as `text` (required)")
+	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason (required)")
 	markRequired(cmd, "reason")
 	return a.requireConfirmation("legacy.destroy", true, targetFromArg, cmd)
 }

@@ -40,7 +40,7 @@ func legacyRows(ctx context.Context, name string, visit func(legacyRow) error) e
 	in := bufio.NewReader(text)
 	switch first, err := peekNonSpace(in); {
 	case errors.Is(err, io.EOF):
-		return errors.New("it is empty")
+		return errors.New("file is empty")
 	case err != nil:
 		return err
 	case first == '{' || first == '[':
@@ -137,7 +137,7 @@ func (r *rowReader) json(ctx context.Context, in io.Reader) error {
 		switch kind := token.Kind(); {
 		case kind == '{':
 			if outer, _ := decoder.StackIndex(depth - 1); outer == '{' {
-				return fmt.Errorf("row %d: the column %s is no text", r.count+1, column)
+				return fmt.Errorf("row %d: column %s must be a string", r.count+1, column)
 			}
 			open = append(open, map[string]string{})
 		case kind == '}':
@@ -150,7 +150,7 @@ func (r *rowReader) json(ctx context.Context, in io.Reader) error {
 			}
 		case kind == '[', kind == ']', kind == 'n':
 		case around != '{':
-			return fmt.Errorf("what follows row %d is no row", r.count)
+			return fmt.Errorf("expected an object after row %d", r.count)
 		case length%2 == 1: // names and values alternate
 			column = token.String()
 		default:
@@ -173,19 +173,19 @@ func parseLegacyRow(values map[string]string) (legacyRow, error) {
 	keyID, contextName := column("id", "key_id"), column("context")
 	switch {
 	case keyID == "":
-		return legacyRow{}, errors.New("it has no column id")
+		return legacyRow{}, errors.New("missing column id")
 	case contextName == "":
-		return legacyRow{}, errors.New("it has no column context")
+		return legacyRow{}, errors.New("missing column context")
 	}
 	private := column("encrypted_private_key")
 	if private == "" {
 		number, err := strconv.ParseUint(column("version"), 10, 32)
 		if err != nil || number == 0 {
-			return legacyRow{}, errors.New("its column version is no number from 1")
+			return legacyRow{}, errors.New("column version must be a positive integer")
 		}
 		tenant := column("tenant_id", "tenant")
 		if tenant == "" {
-			return legacyRow{}, errors.New("it has no column tenant_id")
+			return legacyRow{}, errors.New("missing column tenant_id")
 		}
 		return legacyRow{
 			keyID: keyID, context: contextName,
@@ -198,13 +198,13 @@ func parseLegacyRow(values map[string]string) (legacyRow, error) {
 	pair := wire.LegacyPair{KeyID: keyID, Context: contextName, Algorithm: column("algorithm"), WrapInfo: column("wrap_info")}
 	var err error
 	if pair.EncryptedPrivateKey, err = databaseBytes(private); err != nil {
-		return legacyRow{}, fmt.Errorf("its column encrypted_private_key %w", err)
+		return legacyRow{}, fmt.Errorf("column encrypted_private_key %w", err)
 	}
 	if pair.Nonce, err = databaseBytes(column("private_key_nonce", "nonce")); err != nil {
-		return legacyRow{}, fmt.Errorf("its column private_key_nonce %w", err)
+		return legacyRow{}, fmt.Errorf("column private_key_nonce %w", err)
 	}
 	if pair.Algorithm == "" {
-		return legacyRow{}, errors.New("it has no column algorithm")
+		return legacyRow{}, errors.New("missing column algorithm")
 	}
 	return legacyRow{keyID: keyID, context: contextName, pair: &pair}, nil
 }

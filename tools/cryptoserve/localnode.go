@@ -43,7 +43,8 @@ func (a *app) setupPath(ctx context.Context, named string) string {
 
 // localFlag adds --setup to a command that otherwise connects to --server.
 func (a *app) localFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&a.setup, "setup", "", "query the local node with this setup.json `file`, not --server")
+	cmd.Flags().StringVar(&a.setup, "setup", "", "query the local node described by this setup.json `file` "+
+		"instead of --server")
 	return cmd
 }
 
@@ -65,7 +66,7 @@ func noServerError(local error) error {
 	} else {
 		hint += "; to use a node on this host, start it first"
 	}
-	return &hintError{err: usagef("no server is named"), hint: hint}
+	return &hintError{err: usagef("no server specified"), hint: hint}
 }
 
 // nodeState returns the state of the selected node. An unprovisioned or sealed node has a temporary certificate that no
@@ -109,7 +110,7 @@ func (a *app) awaitUnsealed(ctx context.Context, setup string, known *wire.Setup
 	defer cancel()
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
-	var why error = &hintError{err: fmt.Errorf("%w: it has not opened yet", errNotReady), hint: "read the node's log"}
+	var why error = &hintError{err: fmt.Errorf("%w: startup has not finished", errNotReady), hint: "check the node's log"}
 	for {
 		open := known
 		if access, err := readSetup(ctx, setup); err == nil && access.Code == "" {

@@ -19,20 +19,20 @@ func (a *app) loginCommand() *cobra.Command {
 	var req wire.LoginRequest
 	var stdin bool
 	cmd := &cobra.Command{
-		Use: "login [--user NAME]", Short: "Sign in, for this and all later commands",
-		Long: `. With --user it asks for the password on the
-terminal, or reads it from standard input with --password-stdin. Without --user it
-shows a code and waits until somebody who is signed in approves it, in a browser or
-with 'cryptoserve approve-login'.
+		Use: "login [--user NAME]", Short: "Log in and save the session",
+		Long: `Log in and save the session for later commands. With --user, the password is read from the
+terminal, or from standard input with --password-stdin. Without --user, a device login
+starts: the command prints a code, which you approve in a browser or with
+'cryptoserve approve-login' from an existing session.
 
-The session, the server and the CA are kept in ~/.cryptoserve/credentials.json, which
-only you can read. CRYPTOSERVE_HOME names another folder.`,
+The session, server and CA are saved in ~/.cryptoserve/credentials.json, which only you
+can read. Set CRYPTOSERVE_HOME to use another directory.`,
 		Example: `  cryptoserve login --user alice --server https://node-1:8443 --ca ca.pem
   cryptoserve login --user alice --tenant payments --password-stdin < secret.txt
   cryptoserve login`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if req.Username == "" && (stdin || req.Tenant != "") {
-				return commandUsageError(cmd, "--tenant and --password-stdin need --user NAME")
+				return commandUsageError(cmd, "--tenant and --password-stdin require --user NAME")
 			}
 			return a.signIn(cmd.Context(), func(c *client.Client, ctx context.Context) (session wire.SessionResponse, err error) {
 				if req.Username == "" {
@@ -47,14 +47,15 @@ only you can read. CRYPTOSERVE_HOME names another folder.`,
 				}
 				session, err = callWithTimeout(ctx, a, c, withArg((*client.Client).Login, req))
 				if problemCode(err) == "unauthenticated" {
-					err = &hintError{err: err, hint: "check the user's name, --tenant and the password; an administrator can give another one"}
+					err = &hintError{err: err, hint: "check the username, --tenant and password; an administrator " +
+						"can reset the password"}
 				}
 				return session, err
 			})
 		},
 	}
 	cmd.Flags().StringVar(&req.Username, "user", "", "`name` of the user")
-	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "`name` of the user's tenant (default: default)")
+	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "`name` of the user's tenant (default \"default\")")
 	cmd.Flags().BoolVar(&stdin, "password-stdin", false, "read the password from standard input")
 	return cmd
 }
@@ -80,13 +81,14 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 		return err
 	}
 	if s.PasskeyNeeded != "" {
-		a.note("your role needs a passkey: run 'cryptoserve login' without --user, and approve it in a browser where you are signed in with yours")
+		a.note("your role requires a passkey; run 'cryptoserve login' without --user and approve the login in a " +
+			"browser session that used your passkey")
 	}
 	shown := struct {
 		User      wire.User `json:"user"`
 		ExpiresAt string    `json:"expires_at"`
 	}{s.User, s.ExpiresAt}
-	return a.print(shown, table{{"signed in as " + s.User.Name + " until " + s.ExpiresAt}})
+	return a.print(shown, table{{"logged in as " + s.User.Name + " until " + s.ExpiresAt}})
 }
 
 // slowDownIncrement is added to the polling interval after a slow_down response (RFC 8628 section 3.5).
@@ -103,9 +105,9 @@ func (a *app) deviceLogin(ctx context.Context, c *client.Client) (wire.SessionRe
 	if err != nil {
 		return none, err
 	}
-	a.note("to sign in, run where you are signed in already: cryptoserve approve-login %s", stripControlChars(d.UserCode))
+	a.note("to approve this login, run in an existing session: cryptoserve approve-login %s", stripControlChars(d.UserCode))
 	interval := time.Duration(max(d.Interval, 0)) * time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(d.ExpiresIn)*time.Second, errors.New("nobody approved the sign-in in time"))
+	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(d.ExpiresIn)*time.Second, errors.New("the login was not approved in time"))
 	defer cancel()
 	for {
 		timer := time.NewTimer(interval)
@@ -130,9 +132,9 @@ func (a *app) deviceLogin(ctx context.Context, c *client.Client) (wire.SessionRe
 
 func (a *app) logoutCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "logout", Short: "End the session and forget it",
-		Long: `End the session on the server, then forget what 'cryptoserve login' kept. A session that
-has ended already is forgotten too.`,
+		Use: "logout", Short: "Log out and delete the saved session",
+		Long: `Revoke the session on the server and delete the credentials saved by 'cryptoserve login'.
+The credentials are also deleted if the session has already expired.`,
 		Example: "  cryptoserve logout",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			to, err := a.connection(true)
@@ -155,20 +157,21 @@ has ended already is forgotten too.`,
 					return fmt.Errorf("remove the credentials: %w", err)
 				}
 			}
-			return a.print(struct{}{}, table{{"signed out"}})
+			return a.print(struct{}{}, table{{"logged out"}})
 		},
 	}
 }
 
 func (a *app) whoamiCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "whoami", Short: "Show who is signed in and what they may do",
-		Long:    "Show who is signed in, since when and from where, and with --output json what they may do.",
+		Use: "whoami", Short: "Show the current user and session",
+		Long: `Show the current user and the session's source address and lifetime. With --output json,
+also show the user's permissions.`,
 		Example: "  cryptoserve whoami --output json",
 		RunE: printResult(a, (*client.Client).WhoAmI, func(me wire.WhoAmIResponse) table {
 			return table{
 				{"user", me.User.Name}, {"id", me.User.ID}, {"roles", me.User.Roles}, {"tenant", me.Tenant},
-				{"signed in by", me.Session.Provider}, {"from", me.Session.Source}, {"since", me.Session.CreatedAt}, {"until", me.Session.ExpiresAt},
+				{"login method", me.Session.Provider}, {"source", me.Session.Source}, {"created", me.Session.CreatedAt}, {"expires", me.Session.ExpiresAt},
 			}
 		}),
 	}
@@ -177,10 +180,10 @@ func (a *app) whoamiCommand() *cobra.Command {
 func (a *app) approveLoginCommand() *cobra.Command {
 	var deny bool
 	cmd := &cobra.Command{
-		Use: "approve-login CODE", Short: "Let a program sign in as you that shows a code",
-		Long: `, such as 'cryptoserve login' on another
-machine. It tells first what asks and from where. Approve only a login that you began
-yourself; --deny ends one that you did not.`,
+		Use: "approve-login CODE", Short: "Approve a device login",
+		Long: `Approve a device login, such as 'cryptoserve login' on another host. The client receives a
+session for your account. The command prints the client's name and source address. Approve
+only logins that you started; reject any others with --deny.`,
 		Example: `  cryptoserve approve-login BCDF-GHJK
   cryptoserve approve-login BCDF-GHJK --deny`,
 		RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, code string) (wire.Device, error) {
@@ -188,26 +191,26 @@ yourself; --deny ends one that you did not.`,
 			if err != nil {
 				return d, err
 			}
-			a.note("%s asks from %s since %s", stripControlChars(cmp.Or(d.Client, "a program")), stripControlChars(d.Source), stripControlChars(d.CreatedAt))
+			a.note("login requested by %s from %s at %s", stripControlChars(cmp.Or(d.Client, "an unnamed client")), stripControlChars(d.Source), stripControlChars(d.CreatedAt))
 			return c.DecideDevice(ctx, wire.DecideDeviceRequest{UserCode: code, Approve: !deny})
 		}, func(d wire.Device) table {
-			return table{{"code", d.UserCode}, {"program", d.Client}, {"from", d.Source}, {"state", d.State}}
+			return table{{"code", d.UserCode}, {"client", d.Client}, {"source", d.Source}, {"state", d.State}}
 		}),
 	}
-	cmd.Flags().BoolVar(&deny, "deny", false, "end it instead")
+	cmd.Flags().BoolVar(&deny, "deny", false, "deny the login instead of approving it")
 	return cmd
 }
 
 func (a *app) sessionCommand() *cobra.Command {
-	return groupCommand("session", "List and end your sessions", []*cobra.Command{
+	return groupCommand("session", "List and revoke your sessions", []*cobra.Command{
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List your sessions", Long: ", the newest first. The one in use is marked.", Example: "  cryptoserve session list",
-		}, false, (*client.Client).AllSessions, []any{"ID", "SIGNED IN BY", "FROM", "SINCE", "LAST SEEN", "UNTIL", "CURRENT"}, func(s wire.Session) []any {
+			Use: "list", Short: "List your sessions", Long: `List your sessions, newest first. The current session is marked.`, Example: "  cryptoserve session list",
+		}, false, (*client.Client).AllSessions, []any{"ID", "LOGIN METHOD", "SOURCE", "CREATED", "LAST SEEN", "EXPIRES", "CURRENT"}, func(s wire.Session) []any {
 			return []any{s.ID, s.Provider, s.Source, s.CreatedAt, s.LastSeenAt, s.ExpiresAt, s.Current}
 		}),
 		{
-			Use: "end ID", Short: "End one of your sessions", Long: ". Its token can no longer be used.",
-			Example: "  cryptoserve session end 0123456789abcdef", RunE: printResultOfArg(a, withoutResult((*client.Client).EndSession), printDone("ended")),
+			Use: "end ID", Short: "Revoke one of your sessions", Long: `Revoke one of your sessions. Its token can no longer be used.`,
+			Example: "  cryptoserve session end 0123456789abcdef", RunE: printResultOfArg(a, withoutResult((*client.Client).EndSession), printDone("revoked")),
 		},
 	})
 }
@@ -215,13 +218,13 @@ func (a *app) sessionCommand() *cobra.Command {
 func (a *app) passkeyCommand() *cobra.Command {
 	return groupCommand("passkey", "List and remove your passkeys", []*cobra.Command{
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List your passkeys", Long: ", the newest first. New ones are added in the console, in a browser.",
+			Use: "list", Short: "List your passkeys", Long: `List your passkeys, newest first. To add a passkey, use the web console.`,
 			Example: "  cryptoserve passkey list",
-		}, false, (*client.Client).AllPasskeys, []any{"ID", "NAME", "WORKS AT", "MADE", "LAST USED"}, func(k wire.Passkey) []any {
+		}, false, (*client.Client).AllPasskeys, []any{"ID", "NAME", "SITE", "CREATED", "LAST USED"}, func(k wire.Passkey) []any {
 			return []any{k.ID, k.Name, k.Site, k.CreatedAt, k.UsedAt}
 		}),
 		a.requireConfirmation("passkey.remove", false, targetFromArg, &cobra.Command{
-			Use: "remove ID", Short: "Remove one of your passkeys", Long: ", and end the other sessions that were made with it.",
+			Use: "remove ID", Short: "Remove one of your passkeys", Long: `Remove one of your passkeys and revoke the other sessions that were created with it.`,
 			Example: "  cryptoserve passkey remove passkey_0123456789abcdef", RunE: printResultOfArg(a, withoutResult((*client.Client).RemovePasskey), printDone("removed")),
 		}),
 	})
@@ -230,11 +233,12 @@ func (a *app) passkeyCommand() *cobra.Command {
 func (a *app) passwdCommand() *cobra.Command {
 	var currentFile, newFile string
 	cmd := &cobra.Command{
-		Use: "passwd", Short: "Change your own password and end your other sessions",
-		Long: `Change your own password, of 12 to 1024 bytes. Your other sessions end, and so do your
-invitations, approvals and requests that are still open: somebody else may have made them.
-Passkeys stay: see 'cryptoserve passkey list'.
-Both passwords are asked for on the terminal, or read from files.`,
+		Use: "passwd", Short: "Change your password",
+		Long: `Change your password, which must be 12 to 1024 bytes. This revokes your other sessions and
+your open invitations, approvals and requests, in case an attacker created them. Passkeys
+are not affected; review them with 'cryptoserve passkey list'.
+
+Both passwords are read from the terminal or from files.`,
 		Example: `  cryptoserve passwd
   cryptoserve passwd --current-file old.txt --password-file new.txt`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -242,7 +246,7 @@ Both passwords are asked for on the terminal, or read from files.`,
 				return commandUsageError(cmd, "--current-file and --password-file are required without a terminal")
 			}
 			if currentFile == "" {
-				a.note("the present password first, then the new one")
+				a.note("enter the current password, then the new password")
 			}
 			var req wire.ChangePasswordRequest
 			if req.Current, err = a.password(cmd.Context(), currentFile, false); err != nil {
@@ -251,10 +255,10 @@ Both passwords are asked for on the terminal, or read from files.`,
 			if req.New, err = a.password(cmd.Context(), newFile, true); err != nil {
 				return err
 			}
-			return callAndPrint(cmd.Context(), a, withArg(withoutResult((*client.Client).ChangePassword), req), printDone("the password is changed"))
+			return callAndPrint(cmd.Context(), a, withArg(withoutResult((*client.Client).ChangePassword), req), printDone("password changed"))
 		},
 	}
-	cmd.Flags().StringVar(&currentFile, "current-file", "", "`file` with the present password")
+	cmd.Flags().StringVar(&currentFile, "current-file", "", "`file` with the current password")
 	cmd.Flags().StringVar(&newFile, "password-file", "", "`file` with the new password")
 	return cmd
 }

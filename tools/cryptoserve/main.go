@@ -28,24 +28,30 @@ func main() {
 	os.Exit(code)
 }
 
-const rootHelp = `Encrypt, sign and manage keys with a CryptoServe Appliance, and see how it is.
+const rootHelp = `Encrypt and sign data, manage keys and operate a CryptoServe Appliance.
 
-Each option can come from the environment instead:
+Connection settings come from flags, then from these environment variables:
 
   --server       CRYPTOSERVE_SERVER
   --ca           CRYPTOSERVE_CA
-  --token-file   CRYPTOSERVE_TOKEN_FILE, or the token itself in CRYPTOSERVE_TOKEN
+  --token-file   CRYPTOSERVE_TOKEN_FILE, or the access token itself in CRYPTOSERVE_TOKEN
 
-The file of a token may also be one that 'cryptoserve app create --save' wrote: its tokens
-are kept fresh, also when several programs use it at once.
+A token file written by 'cryptoserve app create --save' is refreshed automatically and can
+be shared by concurrent processes.
 
-What neither names comes from the last 'cryptoserve login', which is kept in
-~/.cryptoserve, or in the folder that CRYPTOSERVE_HOME names. Without a login, root and the
-service account use the node on this host; CRYPTOSERVE_SETUP names its setup.json if the
-node is not configured in /etc/cryptoserve/config.yaml.
+Remaining settings come from the last 'cryptoserve login', which is saved in
+~/.cryptoserve or CRYPTOSERVE_HOME. Without a login, root and the service account connect
+to the node on this host. If that node is not configured in /etc/cryptoserve/config.yaml,
+set CRYPTOSERVE_SETUP to the path of its setup.json.
 
-Exit codes: 0 done, 1 error, 2 wrong use of the command line, 3 denied,
-4 sealed, not ready or not reachable, 5 conflict.`
+Exit codes:
+
+  0  success
+  1  error
+  2  usage error
+  3  access denied
+  4  node sealed, not ready or unreachable
+  5  conflict`
 
 const rootExample = `  export CRYPTOSERVE_SERVER=https://127.0.0.1:8443
   export CRYPTOSERVE_CA=.dev/ca.pem CRYPTOSERVE_TOKEN_FILE=.dev/app.token
@@ -90,7 +96,7 @@ func run(ctx context.Context, args []string, getenv func(string) string, stdin i
 
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
-		Use: "cryptoserve", Short: "The command line of the CryptoServe Appliance",
+		Use: "cryptoserve", Short: "Command-line client for the CryptoServe Appliance",
 		Long:          rootHelp,
 		Example:       rootExample,
 		SilenceErrors: true,
@@ -100,7 +106,7 @@ func (a *app) root() *cobra.Command {
 				return usagef("--output must be table or json, not %q", a.output)
 			}
 			if a.timeout <= 0 {
-				return usagef("--timeout must be more than 0, such as 30s")
+				return usagef("--timeout must be positive, such as 30s")
 			}
 			return checkOptions(cmd)
 		},
@@ -113,32 +119,33 @@ func (a *app) root() *cobra.Command {
 	})
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.server, "server", "", "base `URL` of a node, such as https://node-1:8443")
-	flags.StringVar(&a.caFile, "ca", "", "PEM `file` with the CA of the node's certificate (default: the system's CAs)")
-	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the access token, or with tokens that 'app create --save' wrote, which are kept fresh")
-	flags.StringVar(&a.output, "output", outputTable, "how to show the result: `table or json`")
-	flags.DurationVar(&a.timeout, "timeout", time.Minute, "give up after this `time`, tries again included")
+	flags.StringVar(&a.caFile, "ca", "", "PEM `file` with the CA certificates to trust (default: the system roots)")
+	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with an access token, or a token file from 'app "+
+		"create --save'")
+	flags.StringVar(&a.output, "output", outputTable, "output `format`: table or json")
+	flags.DurationVar(&a.timeout, "timeout", time.Minute, "total timeout, including retries")
 	for _, part := range []struct {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Data under a context", []*cobra.Command{
+		{"Encryption", []*cobra.Command{
 			a.encryptCommand(), a.decryptCommand(), a.batchCommand(), a.rewrapCommand(), a.datakeyCommand(),
 		}},
-		{"With a key", []*cobra.Command{
+		{"Named key operations", []*cobra.Command{
 			a.signCommand(), a.verifyCommand(), a.macCommand(), a.macVerifyCommand(), a.kemCommand(), a.agreeCommand(),
 		}},
-		{"Without a key", []*cobra.Command{a.hashCommand(), a.kdfCommand(), a.passwordCommand(), a.randomCommand()}},
-		{"Management", []*cobra.Command{
+		{"Hashing, key derivation and randomness", []*cobra.Command{a.hashCommand(), a.kdfCommand(), a.passwordCommand(), a.randomCommand()}},
+		{"Key management and diagnostics", []*cobra.Command{
 			a.contextCommand(), a.keyCommand(), a.importLegacyCommand(), a.legacyCommand(), a.algorithmsCommand(), a.fipsCommand(), a.statusCommand(),
 			a.doctorCommand(), a.supportCommand(),
 			a.versionCommand(),
 		}},
-		{"Access", []*cobra.Command{
+		{"Access control and audit", []*cobra.Command{
 			a.tenantCommand(), a.applicationCommand(), a.loginCommand(), a.logoutCommand(), a.whoamiCommand(), a.passwdCommand(),
 			a.approveLoginCommand(), a.sessionCommand(), a.passkeyCommand(), a.userCommand(), a.roleCommand(), a.invitationCommand(), a.incidentCommand(),
 			a.policyCommand(), a.settingsCommand(), a.approvalCommand(), a.auditCommand(),
 		}},
-		{"The appliance", []*cobra.Command{a.initCommand(), a.joinCommand(), a.sealCommand(), a.unsealCommand(), a.upgradeCommand(), a.clusterCommand(), a.backupCommand()}},
+		{"Cluster operations", []*cobra.Command{a.initCommand(), a.joinCommand(), a.sealCommand(), a.unsealCommand(), a.upgradeCommand(), a.clusterCommand(), a.backupCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: part.title, Title: part.title + ":"})
 		for _, cmd := range part.commands {
@@ -148,5 +155,6 @@ func (a *app) root() *cobra.Command {
 		}
 	}
 	completeCommand(root)
+	cmdutil.AddVersionFlag(root, a.printVersion)
 	return root
 }

@@ -22,25 +22,25 @@ func (a *app) rotateMasterKeyCommand() *cobra.Command {
 	var req wire.RotateMasterKeyRequest
 	var wait time.Duration
 	cmd := &cobra.Command{
-		Use: "rotate-master-key", Short: "Replace the master key and the wrapping keys",
-		Long: `Replace the master key and the wrapping keys of the cluster, also because a node that was
-removed has kept its token. One token makes the new ones, every other node's token gets
-them as when it joined, and when all have them, new keys are made under them. Everything
-goes on meanwhile, and what was encrypted before still opens.
+		Use: "rotate-master-key", Short: "Rotate the master key and wrapping keys",
+		Long: `Rotate the cluster's master key and wrapping keys, for example after removing a node whose
+HSM still holds them. One HSM generates the new keys, and the other HSMs receive them as
+they did when joining. The new master key becomes active once every node has it. Service
+continues during the rotation, and existing data can still be decrypted.
 
-With --rotate-keys every context and named key then gets a new version, so that the old
-master key opens nothing that is encrypted from then on.
+--rotate-keys then rotates every context and named key, so that the old master key cannot
+decrypt new data.
 
-With --tenant it is a master key of the tenant's own: its first, or the next one. New keys
-of that tenant are made under it, and no others. Each master key is replaced by itself: when
-a node was lost, run the command for the cluster and for each such tenant.
+--tenant creates or rotates a dedicated master key, which protects only that tenant's new
+keys. Each master key is rotated separately: after losing a node, run the command for the
+cluster and for each such tenant.
 
-The command waits until the new master key is active, at most as long as --wait says.
-It is made without the command too: 'cryptoserve cluster master-key' tells how far it is,
-and 'cryptoserve cluster cancel-rotation' cancels it.
+The command waits up to --wait for the new key to become active, but the rotation
+continues after it exits. Check progress with 'cryptoserve cluster master-key', or cancel
+with 'cryptoserve cluster cancel-rotation'.
 
 Generation numbers that another cluster has used in the same HSM are skipped. A restored
-cluster adopts keys that carry no cluster ID only if --generation selects them.`,
+cluster adopts keys that have no cluster ID only if --generation selects them.`,
 		Example: "  cryptoserve cluster rotate-master-key --rotate-keys\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			keys, err := call(cmd.Context(), a, withArg((*client.Client).RotateMasterKey, req))
@@ -54,10 +54,12 @@ cluster adopts keys that carry no cluster ID only if --generation selects them.`
 			return a.print(keys, masterKeysView(keys))
 		},
 	}
-	cmd.Flags().BoolVar(&req.RotateKeys, "rotate-keys", false, "then give every context and named key a new version")
-	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "`name` or id of the tenant whose own master key it is")
+	cmd.Flags().BoolVar(&req.RotateKeys, "rotate-keys", false, "also rotate every context and named key")
+	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "`name` or ID of the tenant whose dedicated master key to "+
+		"create or rotate")
 	cmd.Flags().Uint32Var(&req.Generation, "generation", 0, "`number` of the new generation (default: the next free one)")
-	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "for how long to wait as `duration`; 0 is not at all")
+	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "maximum time to wait for the new key to become active; "+
+		"0 returns immediately")
 	return cmd
 }
 
@@ -74,19 +76,20 @@ rotation; keys from a vendor utility stay.`,
 func (a *app) retireMasterKeyCommand() *cobra.Command {
 	var req wire.RetireMasterKeyRequest
 	cmd := &cobra.Command{
-		Use: "retire-master-key GENERATION --yes", Short: "Delete a master key that nothing needs from all tokens",
-		Long: `Delete a master key and its wrapping keys from the tokens of all nodes, for good.
+		Use: "retire-master-key GENERATION --yes", Short: "Delete an unused master key from all HSMs",
+		Long: `Permanently delete a master key and its wrapping keys from the HSMs of all nodes. The
+first master key cannot be retired.
 
-It is refused while anything needs them, by name: 'cryptoserve cluster master-key' says
-what, and what ends that. It is refused too while there are backups that need it, and
-while a node, a target or a backup does not tell. The first master key always stays.
+The request is rejected while any object or backup depends on the key, or while a node,
+backup target or backup cannot be checked. 'cryptoserve cluster master-key' lists the
+dependent objects and how to release them.
 
-A restored cluster deletes a key of the original cluster only with --delete-inherited.
---abandon retires a key without deleting anything. Use it for an inherited key that the
-original cluster still uses, or for a key that no HSM has: data under a lost key stays
-unreadable, and status stops reporting the key as missing.
+A restored cluster deletes a key inherited from the original cluster only with
+--delete-inherited. --abandon retires a key without deleting anything. Use it for an
+inherited key that the original cluster still uses, or for a key that no HSM has. Data
+under a lost key stays unreadable, but status stops reporting the key as missing.
 
-Where there are two operators both run this command within a day.`,
+If there are two operators, both must run this command within one day.`,
 		Example: "  cryptoserve cluster retire-master-key 2 --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			retire := func(c *client.Client, ctx context.Context, generation string) (wire.MasterKeys, error) {
@@ -95,23 +98,23 @@ Where there are two operators both run this command within a day.`,
 			return callAndPrint(cmd.Context(), a, withArg(retire, args[0]), masterKeysView)
 		},
 	}
-	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "even if there are backups that need this key, or may")
-	cmd.Flags().BoolVar(&req.DeleteInherited, "delete-inherited", false, "delete it even if another cluster created it")
-	cmd.Flags().BoolVar(&req.Abandon, "abandon", false, "retire it without deleting anything, also if it is lost")
+	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "retire the key even if backups depend on it or might")
+	cmd.Flags().BoolVar(&req.DeleteInherited, "delete-inherited", false, "delete the key even if another cluster created it")
+	cmd.Flags().BoolVar(&req.Abandon, "abandon", false, "retire the key without deleting it, even if it is lost")
 	return a.requireConfirmation("cluster.master-key-retire", true, targetFromArg, cmd)
 }
 
 func (a *app) rotateCACommand() *cobra.Command {
 	var req wire.RotateCARequest
 	cmd := &cobra.Command{
-		Use: "rotate-ca", Short: "Replace the CA that programs trust",
-		Long: `Replace the CA that issues the certificates of the API, in two steps. The first makes a new
-one, and 'cryptoserve cluster ca' prints it together with the one before: give both to every
-program. The second, with --use, has the nodes show certificates of the new one. Programs
-that do not trust it by then refuse the nodes.
+		Use: "rotate-ca", Short: "Rotate the CA that issues API certificates",
+		Long: `Rotate the CA that issues API certificates, in two steps. First, run this command to
+create the new CA, and distribute the output of 'cryptoserve cluster ca', which contains
+both CAs, to every client. Then run it with --use to switch the nodes to the new CA.
+Clients that do not trust the new CA can no longer connect.
 
-Do it after 'cryptoserve cluster rotate-master-key' when somebody has kept the token of a
-node that was removed: it can issue certificates of the CA before.`,
+If a removed node's HSM is outside your control, it can still issue certificates from the
+old CA. In that case, run 'cryptoserve cluster rotate-master-key' and then rotate the CA.`,
 		Example: "  cryptoserve cluster rotate-ca\n  cryptoserve cluster ca > ca.pem\n  cryptoserve cluster rotate-ca --use",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return callAndPrint(cmd.Context(), a, withArg((*client.Client).RotateCA, req), func(done wire.RotateCAResponse) table {
@@ -119,7 +122,7 @@ node that was removed: it can issue certificates of the CA before.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&req.Use, "use", false, "have the nodes use the new CA, which every program trusts by now")
+	cmd.Flags().BoolVar(&req.Use, "use", false, "switch the nodes to the new CA, once all clients trust it")
 	return a.requireConfirmation("cluster.ca-rotate", false, noTarget, cmd)
 }
 
@@ -172,7 +175,7 @@ func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait tim
 func masterKeysView(keys wire.MasterKeys) table {
 	view := table{{"GENERATION", "STATE", "TENANT", "CHECK VALUE", "SINCE", "KEY VERSIONS", "NODES", "REMOVED NODES"}}
 	for _, m := range keys.Generations {
-		state := "kept"
+		state := "superseded"
 		switch {
 		case m.Protects:
 			state = "active"
@@ -181,7 +184,7 @@ func masterKeysView(keys wire.MasterKeys) table {
 		case m.ActiveAt == "" && m.RetiredAt != "":
 			state = "canceled"
 		case m.ActiveAt == "":
-			state = "on its way"
+			state = "pending"
 		case m.RetiredAt != "":
 			state = "retired"
 		}
@@ -207,7 +210,7 @@ func masterKeysView(keys wire.MasterKeys) table {
 
 // masterKeyDependentsView lists the objects that still depend on superseded master keys.
 func masterKeyDependentsView(keys wire.MasterKeys) table {
-	view := table{nil, {"GENERATION", "NEEDED BY", "STATE", "COUNT", "ENDS"}}
+	view := table{nil, {"GENERATION", "NEEDED BY", "STATE", "COUNT", "RELEASED BY"}}
 	for _, m := range keys.Generations {
 		if m.Protects || m.ActiveAt == "" || m.RetiredAt != "" {
 			continue

@@ -44,7 +44,7 @@ func (a *app) openOutput(name string) (sink, error) {
 	}
 	exists := err == nil
 	if exists && info.IsDir() {
-		return nil, &hintError{err: errors.New("it is a folder"), hint: "name a file in it"}
+		return nil, &hintError{err: errors.New("is a directory"), hint: "specify a file path"}
 	}
 	place, linked, err := followLinks(name)
 	if err != nil {
@@ -56,7 +56,7 @@ func (a *app) openOutput(name string) (sink, error) {
 	switch {
 	case !exists && linked:
 		return nil, &hintError{
-			err: fmt.Errorf("it is a link to %s, which is not there", place), hint: "name that file itself, or remove the link",
+			err: fmt.Errorf("symbolic link target %s does not exist", place), hint: "specify the target directly, or remove the link",
 		}
 	case !exists || info.Mode().IsRegular():
 		return newFileSink(place, false)
@@ -87,7 +87,7 @@ func followLinks(name string) (place string, linked bool, err error) {
 		}
 		name, linked = to, true
 	}
-	return "", false, errors.New("there are too many links")
+	return "", false, errors.New("too many levels of symbolic links")
 }
 
 // procFDPattern matches the paths of a process's open file descriptors.
@@ -144,7 +144,7 @@ func openDevice(name string) (sink, error) {
 		}
 		return &streamSink{out: r.f, file: r.f}, nil
 	case <-timer.C:
-		return nil, &hintError{err: errors.New("it is a pipe, and nothing reads from it"), hint: "start what reads from it first, or name a file"}
+		return nil, &hintError{err: errors.New("the pipe has no reader"), hint: "start the reader first, or specify a regular file"}
 	}
 }
 
@@ -160,7 +160,7 @@ type streamSink struct {
 }
 
 // errBrokenPipe means that the reader of the output, such as head, has exited. It is not printed.
-var errBrokenPipe = errors.New("the reader of the output has gone")
+var errBrokenPipe = errors.New("broken pipe")
 
 func (s *streamSink) Write(p []byte) (int, error) {
 	if !s.started && len(s.data)+len(p) <= maxBufferedBytes {

@@ -17,9 +17,9 @@ import (
 // passwordBytes limits the length of a password.
 const passwordBytes = 4096
 
-const passwordHelp = `The password is asked for on the terminal without showing it, or read from
---password-file or standard input, without the line breaks at the end. It
-is never an argument, for those can be seen by other users.`
+const passwordHelp = `The password is read from the terminal without echo, or from --password-file or standard
+input with trailing line breaks removed. It cannot be passed as an argument, because
+arguments are visible to other users.`
 
 func (a *app) passwordCommand() *cobra.Command {
 	return groupCommand("password", "Hash and verify passwords", []*cobra.Command{a.passwordHashCommand(), a.passwordVerifyCommand()})
@@ -30,8 +30,8 @@ func (a *app) passwordHashCommand() *cobra.Command {
 	var file string
 	var o resultOption
 	cmd := &cobra.Command{
-		Use: "hash", Short: "Make the string to store for a password",
-		Long: `, in the PHC string format.
+		Use: "hash", Short: "Hash a password",
+		Long: `Hash a password for storage, in PHC string format.
 
 ` + passwordHelp,
 		Example: `  cryptoserve password hash
@@ -53,7 +53,8 @@ func (a *app) passwordHashCommand() *cobra.Command {
 			return a.show(out, answer, table{{answer.Hash}}.write)
 		},
 	}
-	cmd.Flags().StringVar(&req.Algorithm, "algorithm", "", "`name`: Argon2id, scrypt, PBKDF2-SHA256 or PBKDF2-SHA512 (default: the node's)")
+	cmd.Flags().StringVar(&req.Algorithm, "algorithm", "", "algorithm `name`: Argon2id, scrypt, PBKDF2-SHA256 or "+
+		"PBKDF2-SHA512 (default: chosen by the node)")
 	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
 	o.registerOut(cmd)
 	return cmd
@@ -62,17 +63,18 @@ func (a *app) passwordHashCommand() *cobra.Command {
 func (a *app) passwordVerifyCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
-		Use: "verify HASHFILE", Short: "Tell whether a password is the one of a stored string",
-		Long: `Tell whether a password is the one of the stored string in HASHFILE. The exit code is 0
-only when it is, and 1 when it is not.
+		Use: "verify HASHFILE", Short: "Verify a password against a hash",
+		Long: `Verify a password against the hash in HASHFILE. The exit code is 0 if it matches and 1 if
+it does not.
 
 ` + passwordHelp,
 		Example: "  cryptoserve password verify stored",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" {
-				return commandUsageError(cmd, "the stored string is read from a file: standard input is for the password")
+				return commandUsageError(cmd, "HASHFILE must be a file, because standard input is reserved for "+
+					"the password")
 			}
-			stored, err := readWord("stored string", args[0], passwordBytes)
+			stored, err := readWord("password hash", args[0], passwordBytes)
 			if err != nil {
 				return err
 			}
@@ -86,10 +88,10 @@ only when it is, and 1 when it is not.
 			}
 			a.warn(answer.Warnings)
 			if answer.Valid && answer.NeedsRehash {
-				a.note("the stored string is of an older kind: hash the password again with 'cryptoserve password hash'")
+				a.note("the password hash is outdated; rehash the password with 'cryptoserve password hash'")
 			}
 			return a.printVerdict(answer, answer.Valid, table{{fmt.Sprintf("valid (%s)", answer.Algorithm)}}, "password",
-				"try again, or check that the stored string is the right one")
+				"try again, or check that HASHFILE contains the correct hash")
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
@@ -120,7 +122,7 @@ func (a *app) newPassword(ctx context.Context, file string) (string, error) {
 		err = userfile.CheckNoSurroundingSpace([]byte(password))
 	}
 	if err != nil {
-		return "", fmt.Errorf("the new password was not used: %w", err)
+		return "", fmt.Errorf("new password not accepted: %w", err)
 	}
 	return password, nil
 }
@@ -150,12 +152,12 @@ func (a *app) promptPassword(ctx context.Context, repeat bool) (string, error) {
 	if err != nil || !repeat {
 		return first, err
 	}
-	second, err := a.prompt(ctx, "The same again: ")
+	second, err := a.prompt(ctx, "Confirm password: ")
 	if err != nil {
 		return "", err
 	}
 	if first != second {
-		return "", &hintError{err: errors.New("the two passwords differ"), hint: "try again"}
+		return "", &hintError{err: errors.New("the passwords do not match"), hint: "try again"}
 	}
 	return first, nil
 }
@@ -164,7 +166,7 @@ func (a *app) promptPassword(ctx context.Context, repeat bool) (string, error) {
 func (a *app) prompt(ctx context.Context, text string) (string, error) {
 	f, ok := a.stdin.(*os.File)
 	if !ok {
-		return "", errors.New("standard input is no terminal")
+		return "", errors.New("standard input is not a terminal")
 	}
 	fd := int(f.Fd())
 	before, err := term.GetState(fd)

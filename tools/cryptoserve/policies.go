@@ -18,20 +18,23 @@ func (a *app) policyCommand() *cobra.Command {
 	line := func(p wire.Policy) []any {
 		return []any{p.Name, p.Enforcement, p.Enabled, allOr(p.Contexts), allOr(p.Operations), p.Description}
 	}
-	return groupCommand("policy", "Make, test and manage rules that operations must meet", []*cobra.Command{
+	return groupCommand("policy", "Manage and test policies", []*cobra.Command{
 		a.policyCreateCommand(),
-		configureList(a, &cobra.Command{Use: "list", Short: "List the policies", Example: "  cryptoserve policy list"},
+		configureList(a, &cobra.Command{Use: "list", Short: "List policies", Long: "List the tenant's policies.", Example: "  cryptoserve policy list"},
 			true, (*client.Client).AllPolicies, head, line),
 		{
-			Use: "show NAME", Short: "Show a policy", Long: " with its expression.", Example: "  cryptoserve policy show strong",
+			Use: "show NAME", Short: "Show a policy", Long: `Show a policy, including its expression.`, Example: "  cryptoserve policy show strong",
 			RunE: printResultOfArg(a, (*client.Client).Policy, policyView),
 		},
 		a.policyChangeCommand(),
-		a.deleteCommand("policy", "Delete a policy", ".\nFrom then on nothing has to meet it.", (*client.Client).DeletePolicy),
+		a.deleteCommand("policy", "Delete a policy", `Delete a policy. It no longer applies to any operation.`, (*client.Client).DeletePolicy),
 		a.policyTestCommand(),
 		a.policyReplayCommand(),
 		{
-			Use: "defaults", Short: "List policies to begin with; none is in force until it is created", Example: "  cryptoserve policy defaults",
+			Use: "defaults", Short: "List the built-in policy templates",
+			Long: `List the built-in policy templates. A template has no effect until you create a policy
+from it with 'cryptoserve policy create NAME --default TEMPLATE'.`,
+			Example: "  cryptoserve policy defaults",
 			RunE: printResult(a, (*client.Client).PolicyDefaults, func(list []wire.Policy) table {
 				view := table{head}
 				for _, p := range list {
@@ -61,13 +64,15 @@ type policyOptions struct {
 
 func (o *policyOptions) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&o.Expression, "expression", "", "the rule in `CEL`: true lets an operation pass")
-	flags.StringVar(&o.Enforcement, "enforcement", "enforce", "`none, warn or enforce`")
-	flags.StringVar(&o.Message, "message", "", "one line of `text` that callers read when it is not met")
-	flags.StringVar(&o.Description, "description", "", "what it is for, as `text`")
-	flags.StringSliceVar(&o.Contexts, "context", nil, "`name` of a context that it is for (default all); can be repeated")
-	flags.StringSliceVar(&o.Operations, "operation", nil, "`action` that it is for, such as crypto.encrypt, or protect or process (default all); can be repeated")
-	flags.BoolVar(&o.disabled, "disabled", false, "save it without putting it in force")
+	flags.StringVar(&o.Expression, "expression", "", "`CEL` expression that must be true for an operation to pass")
+	flags.StringVar(&o.Enforcement, "enforcement", "enforce", "enforcement `mode`: none, warn or enforce")
+	flags.StringVar(&o.Message, "message", "", "one line of `text` returned to callers that violate the policy")
+	flags.StringVar(&o.Description, "description", "", "description `text`")
+	flags.StringSliceVar(&o.Contexts, "context", nil, "`name` of a context that the policy applies to "+
+		"(repeatable; default: all)")
+	flags.StringSliceVar(&o.Operations, "operation", nil, "`action` that the policy applies to, such as "+
+		"crypto.encrypt, protect or process (repeatable; default: all)")
+	flags.BoolVar(&o.disabled, "disabled", false, "save the policy as disabled")
 }
 
 // applyTo returns the settings of p, overridden by the flags that were set.
@@ -88,11 +93,11 @@ func (a *app) policyCreateCommand() *cobra.Command {
 	var o policyOptions
 	var from string
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Make a policy that operations must meet",
-		Long: ` from now on. Its rule is an expression in CEL
-(https://cel.dev) over the algorithm in use, the context, the application, the operation,
-data.size and now; it is checked before it is saved. --default takes one of
-'cryptoserve policy defaults', with the options that are given changed.`,
+		Use: "create NAME", Short: "Create a policy",
+		Long: `Create a policy, which takes effect immediately. Its rule is a CEL expression
+(https://cel.dev) over the algorithm, context, application, operation, data.size and now.
+The expression is validated before it is saved. --default starts from a template in
+'cryptoserve policy defaults', and other flags override the template.`,
 		Example: `  cryptoserve policy create strong --expression 'algorithm.key_bits >= 256'
   cryptoserve policy create no-legacy-algorithms --default no-legacy-algorithms
   cryptoserve policy create office-hours --enforcement warn --expression 'now.getHours() < 20'`,
@@ -113,7 +118,7 @@ data.size and now; it is checked before it is saved. --default takes one of
 		},
 	}
 	o.register(cmd)
-	cmd.Flags().StringVar(&from, "default", "", "`name` of a default to begin with")
+	cmd.Flags().StringVar(&from, "default", "", "`name` of the template to start from")
 	return cmd
 }
 
@@ -127,14 +132,15 @@ func defaultPolicy(ctx context.Context, c *client.Client, name string) (wire.Pol
 			return p, nil
 		}
 	}
-	return wire.Policy{}, &hintError{err: errors.New("there is no such default"), hint: "see 'cryptoserve policy defaults'"}
+	return wire.Policy{}, &hintError{err: errors.New("policy template not found"), hint: "see 'cryptoserve policy defaults'"}
 }
 
 func (a *app) policyChangeCommand() *cobra.Command {
 	var o policyOptions
 	cmd := &cobra.Command{
-		Use: "change NAME", Short: "Change a policy",
-		Long: ": only what an option names. --disabled=false puts it in force again.",
+		Use: "change NAME", Short: "Update a policy",
+		Long: `Update the settings given by flags and leave the others unchanged. Use --disabled=false to
+enable a disabled policy.`,
 		Example: `  cryptoserve policy change strong --enforcement warn
   cryptoserve policy change strong --disabled`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -156,10 +162,9 @@ func (a *app) policyChangeCommand() *cobra.Command {
 func (a *app) policyTestCommand() *cobra.Command {
 	var req wire.PolicyTestRequest
 	cmd := &cobra.Command{
-		Use: "test --context CONTEXT --operation ACTION", Short: "Explain what policies would make of an operation",
-		Long: `. Nothing is encrypted or signed.
-
-The exit code is 0 when the operation would be allowed and 3 when it would not.`,
+		Use: "test --context CONTEXT --operation ACTION", Short: "Evaluate policies for a hypothetical operation",
+		Long: `Show how each policy would evaluate an operation, without performing it. The exit code is
+0 if the operation would be allowed and 3 if it would be denied.`,
 		Example: `  cryptoserve policy test --context user-pii --operation crypto.encrypt --bytes 1000
   cryptoserve policy test --context user-pii --operation crypto.encrypt --expression 'data.size < 100'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -168,7 +173,7 @@ The exit code is 0 when the operation would be allowed and 3 when it would not.`
 				return err
 			}
 			if err = a.print(answer, verdictView(answer)); err == nil && !answer.Allowed {
-				err = &hintError{err: errDenied, hint: "the table shows which policy is not met, or the reason"}
+				err = &hintError{err: errDenied, hint: "see the output above for the violated policy or other reason"}
 			}
 			return err
 		},
@@ -176,16 +181,16 @@ The exit code is 0 when the operation would be allowed and 3 when it would not.`
 	flags := cmd.Flags()
 	flags.StringVar(&req.Context, "context", "", "`name` of the context (required)")
 	flags.StringVar(&req.Operation, "operation", "", "`action`, such as crypto.encrypt (required)")
-	flags.StringVar(&req.Application, "application", "", "`id` of the application; without it grants do not count")
-	flags.StringVar(&req.Algorithm, "algorithm", "", "`name` of an algorithm instead of the context's own")
-	flags.StringVar(&req.Expression, "expression", "", "a rule in `CEL` to try that is not saved")
-	flags.IntVar(&req.Bytes, "bytes", 0, "`size` of the data")
+	flags.StringVar(&req.Application, "application", "", "application `id`; if omitted, grants are not checked")
+	flags.StringVar(&req.Algorithm, "algorithm", "", "`name` of an algorithm that overrides the context's default")
+	flags.StringVar(&req.Expression, "expression", "", "unsaved `CEL` expression to evaluate")
+	flags.IntVar(&req.Bytes, "bytes", 0, "data `size` in bytes")
 	markRequired(cmd, "context", "operation")
 	return cmd
 }
 
 // errDenied is returned by 'policy test' when the operation would be denied.
-var errDenied = errors.New("the operation would be refused")
+var errDenied = errors.New("the operation would be denied")
 
 func verdictView(v wire.PolicyTestResponse) table {
 	view := table{{"allowed", v.Allowed}, {"algorithm", v.Algorithm}}.addIfSet("reason", v.Reason)

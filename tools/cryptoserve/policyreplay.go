@@ -21,15 +21,14 @@ const policyFileBytes = 64 << 10
 func (a *app) policyReplayCommand() *cobra.Command {
 	since, within := lookback(7*24*time.Hour), time.Minute
 	cmd := &cobra.Command{
-		Use: "replay FILE", Short: "Tell which past calls a policy would have refused",
-		Long: `. It tries a
-policy that is not saved on the calls that the audit logs of all nodes have, the newest
-first. The file has the rule in CEL, or a policy as 'cryptoserve policy show NAME
---output json' writes it; a saved policy of the same name then counts as replaced. It is
-tried as if it were enforced. What the logs do not tell of a call, such as the team of an
-application, is taken as it is today.
+		Use: "replay FILE", Short: "Test a policy against past requests",
+		Long: `Evaluate an unsaved policy, as if enforced, against the requests in the audit logs of all
+nodes, newest first. FILE contains a CEL expression or the output of
+'cryptoserve policy show NAME --output json', which then replaces the saved policy of that
+name for the replay. Inputs that the audit log does not record, such as an application's
+team, use their current values.
 
-The exit code is 0 when all calls would pass and 3 when not.`,
+The exit code is 0 if all requests would pass and 3 otherwise.`,
 		Example: `  cryptoserve policy replay strong.cel --since 7d
   cryptoserve policy show strong --output json | cryptoserve policy replay - --since 30d`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -63,13 +62,13 @@ The exit code is 0 when all calls would pass and 3 when not.`,
 			}
 			err = a.printReplay(&all)
 			if err != nil && failed != nil {
-				a.note("it looked no further: %s", stripControlChars(failed.Error()))
+				a.note("the replay stopped early: %s", stripControlChars(failed.Error()))
 			}
 			return cmp.Or(err, failed)
 		},
 	}
-	cmd.Flags().Var(&since, "since", "try it on the calls of so many days, hours or minutes, such as 7d")
-	cmd.Flags().DurationVar(&within, "within", within, "look at older calls for so long, such as 10m")
+	cmd.Flags().Var(&since, "since", "replay requests from this recent period, such as 7d")
+	cmd.Flags().DurationVar(&within, "within", within, "time limit for the replay, such as 10m")
 	return cmd
 }
 
@@ -81,45 +80,46 @@ func proposedPolicy(text []byte) (*wire.PolicyReplayRequest, error) {
 	}
 	var p wire.Policy
 	if err := userfile.JSON(text, &p); err != nil {
-		return nil, &hintError{err: fmt.Errorf("the file holds no policy: %w", err), hint: "see 'cryptoserve policy replay --help' for what it can hold"}
+		return nil, &hintError{err: fmt.Errorf("invalid policy file: %w", err), hint: "see 'cryptoserve policy replay --help' for the accepted formats"}
 	}
 	return &wire.PolicyReplayRequest{Name: p.Name, Expression: p.Expression, Contexts: p.Contexts, Operations: p.Operations}, nil
 }
 
 // errReplayDenied is returned when a replay finds requests that the policy would have denied.
-var errReplayDenied = errors.New("some of these calls would have been refused")
+var errReplayDenied = errors.New("the policy would have denied some requests")
 
 func (a *app) printReplay(all *wire.PolicyReplayResponse) error {
-	view := table{{"WHO", "OPERATION", "CONTEXT", "CALLS", "FIRST", "LAST", "ID"}}
+	view := table{{"SUBJECT", "OPERATION", "CONTEXT", "CALLS", "FIRST", "LAST", "ID"}}
 	calls, failed := 0, map[string]bool{}
 	for _, u := range all.Unmet {
 		view = append(view, []any{u.Name, u.Action, u.Context, u.Calls, u.First, u.Last, u.Subject})
 		calls += u.Calls
 		if u.Error != "" && !failed[u.Error] {
 			failed[u.Error] = true
-			a.note("%s, which counts as refused", stripControlChars(u.Error))
+			a.note("%s (counted as denied)", stripControlChars(u.Error))
 		}
 	}
 	if err := a.print(all, view); err != nil {
 		return err
 	}
-	a.note("%d of %d calls would have been refused", calls, all.Judged)
+	a.note("%d of %d requests would have been denied", calls, all.Judged)
 	if all.RefusedAlready > 0 {
-		a.note("refused by saved policies by now, whatever this one says: %d more", all.RefusedAlready)
+		a.note("%d more requests are already denied by saved policies", all.RefusedAlready)
 	}
 	if all.Unjudged > 0 {
 		var lacking []string
 		for _, l := range all.Lacking {
-			lacking = append(lacking, fmt.Sprintf("%s of %d", l.Input, l.Calls))
+			lacking = append(lacking, fmt.Sprintf("%s (%d requests)", l.Input, l.Calls))
 		}
-		a.note("%d more cannot be judged, since nothing has what the policy reads of them any more: %s", all.Unjudged, stripControlChars(strings.Join(lacking, ", ")))
+		a.note("%d more requests could not be evaluated because policy inputs are no longer available: %s", all.Unjudged, stripControlChars(strings.Join(lacking, ", ")))
 	}
 	a.warnMissingNodes(all.Missing)
 	if all.Next != "" {
-		a.note("looked back to %s; a longer --within looks further", stripControlChars(all.SearchedTo))
+		a.note("replayed back to %s; increase --within to include older requests", stripControlChars(all.SearchedTo))
 	}
 	if calls > 0 {
-		return &hintError{err: errReplayDenied, hint: "the table shows whose they are; 'cryptoserve audit search --subject ID' shows them one by one"}
+		return &hintError{err: errReplayDenied, hint: "list the individual requests with 'cryptoserve audit " +
+			"search --subject ID', using an ID from the table"}
 	}
 	return nil
 }

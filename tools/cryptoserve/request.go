@@ -74,7 +74,7 @@ func call[T any](ctx context.Context, a *app, request func(*client.Client, conte
 	var fenced time.Duration
 	answer, err := callWithTimeout(client.WithFence(ctx, &fenced), a, c, request)
 	if fenced > 0 {
-		a.note("no node honours it any more (took %s)", formatMilliseconds(fenced))
+		a.note("effective on all nodes (took %s)", formatMilliseconds(fenced))
 	}
 	return answer, err
 }
@@ -123,7 +123,7 @@ func callWithApproval[T any](
 		return err
 	}
 	if waiting := answer.Approval; waiting != nil {
-		_, _ = fmt.Fprintf(a.stderr, "nothing has changed yet: this needs the approval of %d others\n", waiting.Required)
+		_, _ = fmt.Fprintf(a.stderr, "approval required from %d other user(s); nothing has changed yet\n", waiting.Required)
 		return a.print(waiting, approvalView(*waiting))
 	}
 	return a.print(answer.Result, view(answer.Result))
@@ -161,10 +161,10 @@ func configureList[T any](
 	head []any, line func(T) []any,
 ) *cobra.Command {
 	var page client.Page
-	cmd.Flags().IntVar(&page.Limit, "limit", 0, "show so many at most, as a `number` (default all)")
-	cmd.Flags().StringVar(&page.After, "after", "", "go on behind a `place` that a limited list ended with")
+	cmd.Flags().IntVar(&page.Limit, "limit", 0, "maximum `number` of results (default: all)")
+	cmd.Flags().StringVar(&page.After, "after", "", "pagination `cursor` from a previous list")
 	if named {
-		cmd.Flags().StringVar(&page.Prefix, "prefix", "", "only those whose names begin with a `text`")
+		cmd.Flags().StringVar(&page.Prefix, "prefix", "", "list only names that start with this `prefix`")
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := requireMinimum(cmd, "limit", page.Limit); err != nil {
@@ -194,7 +194,7 @@ func configureList[T any](
 			return err
 		}
 		if page.After != "" {
-			a.note("there are more: add --after '%s' to go on", stripControlChars(page.After))
+			a.note("more results are available; continue with --after '%s'", stripControlChars(page.After))
 		}
 		return nil
 	}

@@ -21,21 +21,20 @@ func (a *app) rewrapCommand() *cobra.Command {
 	var associated []byte
 	var keep bool
 	cmd := &cobra.Command{
-		Use: "rewrap --context NAME [FILE]", Short: "Move ciphertexts to the present key version",
-		Long: `Encrypt again, under the active key version of a context, what the ciphertexts in FILE or
-standard input hold. The plaintexts do not leave the appliance.
+		Use: "rewrap --context NAME [FILE]", Short: "Re-encrypt ciphertexts under the active key version",
+		Long: `Re-encrypt the ciphertexts in FILE or standard input under the context's active key
+version. The plaintext never leaves the appliance.
 
-Each line is one ciphertext in base64, and the output has a line for each. Or the input
-is one binary frame, and the output another. Streams are not taken: decrypt and encrypt
-those.
+The input is one base64 ciphertext per line or a single binary frame, and the output has
+the same format. Streams cannot be rewrapped; decrypt and encrypt them instead.
 
-If a line cannot be rewrapped, nothing is written and the exit code is 1. With
---keep-failed such lines stay as they are, and the others are written.`,
+If any line fails, nothing is written and the exit code is 1. With --keep-failed, failed
+lines are copied unchanged and the other lines are rewrapped.`,
 		Example: `  cryptoserve rewrap --context user-pii column.enc -o column.new
   cryptoserve rewrap --context user-pii letter.enc -o letter.enc`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.output == outputJSON {
-				return commandUsageError(cmd, "rewrap has no --output json: its result is ciphertexts")
+				return commandUsageError(cmd, "rewrap does not support --output json")
 			}
 			r := &rewrapJob{app: a, context: o.context, keep: keep}
 			var err error
@@ -50,8 +49,8 @@ If a line cannot be rewrapped, nothing is written and the exit code is 1. With
 		},
 	}
 	o.register(cmd)
-	aad.register(cmd, &associated, "aad", "associated data", " of every ciphertext")
-	cmd.Flags().BoolVar(&keep, "keep-failed", false, "write lines that cannot be rewrapped as they are")
+	aad.register(cmd, &associated, "aad", "associated data", " for every ciphertext")
+	cmd.Flags().BoolVar(&keep, "keep-failed", false, "copy lines that cannot be rewrapped to the output unchanged")
 	return cmd
 }
 
@@ -104,7 +103,7 @@ func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) err
 		return err
 	}
 	if r.count.failed > 0 {
-		return fmt.Errorf("%d of %d lines failed and are as they were", r.count.failed, r.count.failed+r.count.succeeded)
+		return fmt.Errorf("%d of %d lines failed and were copied unchanged", r.count.failed, r.count.failed+r.count.succeeded)
 	}
 	return nil
 }
@@ -153,7 +152,7 @@ func (r *rewrapJob) group(ctx context.Context, first int, group [][]byte) error 
 		}
 		frame, err := decodeText(text)
 		if err != nil {
-			bad[i] = "it is not base64"
+			bad[i] = "invalid base64"
 			continue
 		}
 		req.Items = append(req.Items, wire.BatchDecryptItem{Ciphertext: frame, AssociatedData: r.aad})
@@ -162,7 +161,7 @@ func (r *rewrapJob) group(ctx context.Context, first int, group [][]byte) error 
 	if len(req.Items) > 0 {
 		var err error
 		if answer, err = callWithTimeout(ctx, r.app, r.client, withArg((*client.Client).RewrapBatch, req)); err != nil {
-			return fmt.Errorf("lines from %d: %w", first, err)
+			return fmt.Errorf("batch starting at line %d: %w", first, err)
 		}
 		r.app.warn(answer.Warnings)
 	}

@@ -16,15 +16,16 @@ import (
 func (a *app) sealCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use: "seal [NODE] --yes", Short: "Have nodes log out of their tokens and forget every key",
-		Long: `Have a node log out of its token and forget every key, at once: the one that you ask, the
-one that is named, or all with --all. It serves nothing until somebody runs 'cryptoserve
-unseal' on its machine, also after a restart. It needs no approval.`,
+		Use: "seal [NODE] --yes", Short: "Seal nodes and zeroize their in-memory keys",
+		Long: `Immediately log a node out of its HSM and zeroize the keys in its memory. This applies to
+the queried node, to NODE, or to every node with --all. A sealed node serves no requests,
+even after a restart, until an operator runs 'cryptoserve unseal' on its host. Sealing
+requires no approval.`,
 		Example: `  cryptoserve seal node-2 --yes
   cryptoserve seal --all --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all && len(args) > 0 {
-				return commandUsageError(cmd, "name a node or use --all, not both")
+				return commandUsageError(cmd, "specify either NODE or --all, not both")
 			}
 			act, target, named := "node.seal", noTarget, strings.Join(args, "")
 			switch {
@@ -54,11 +55,11 @@ unseal' on its machine, also after a restart. It needs no approval.`,
 			if err := a.print(nodes, view); err != nil || open == 0 {
 				return err
 			}
-			return &hintError{err: fmt.Errorf("%d of %d nodes are not sealed", open, len(nodes)), hint: "stop 'cryptoserved' on their machines"}
+			return &hintError{err: fmt.Errorf("%d of %d nodes are not sealed", open, len(nodes)), hint: "stop cryptoserved on the hosts of those nodes"}
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "every node of the cluster")
-	cmd.Flags().Bool("yes", false, "do not ask")
+	cmd.Flags().BoolVar(&all, "all", false, "seal every node in the cluster")
+	cmd.Flags().Bool("yes", false, "skip the confirmation prompt")
 	cmd.Annotations = map[string]string{operationAnnotation: "node.seal cluster.seal"}
 	return cmd
 }
@@ -66,13 +67,13 @@ unseal' on its machine, also after a restart. It needs no approval.`,
 func (a *app) unsealCommand() *cobra.Command {
 	var setup, file string
 	cmd := &cobra.Command{
-		Use: "unseal", Short: "Open the token of a node that is sealed",
-		Long: `Open the token of the node on this machine, which then serves. Run it as a user who may read
-the data directory of the node, such as root.
+		Use: "unseal", Short: "Unseal the node on this host",
+		Long: `Log the node on this host in to its HSM so that it can serve requests. Run this command as
+a user who can read the node's data directory, such as root.
 
-A node that has the PIN in a file or a credential uses that one. Otherwise it is asked
-for on the terminal without showing it, or read from --pin-file. A token allows few
-wrong ones in a row, and then locks.`,
+The node uses the PIN from its configured file or credential, if it has one. Otherwise the
+PIN is read from the terminal without echo, or from --pin-file. An HSM locks after a few
+consecutive incorrect PINs.`,
 		Example: `  cryptoserve unseal
   cryptoserve unseal --setup /srv/node-1/setup.json --pin-file - < pin`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -86,7 +87,7 @@ wrong ones in a row, and then locks.`,
 				a.note("this node is not sealed")
 				return a.awaitUnsealed(cmd.Context(), setup, nil)
 			case access.State != wire.StateSealed:
-				return &hintError{err: errors.New("this node has not been set up, so it has no token to open"), hint: "run 'cryptoserve init'"}
+				return &hintError{err: errors.New("cannot unseal a node that has not been set up"), hint: "run 'cryptoserve init'"}
 			}
 			var req wire.UnsealRequest
 			if file != "" || !access.PIN {
@@ -96,7 +97,7 @@ wrong ones in a row, and then locks.`,
 				}
 				clean, err := userfile.PIN([]byte(pin))
 				if err != nil {
-					return fmt.Errorf("the PIN was not used: %w", err)
+					return fmt.Errorf("the PIN was not sent: %w", err)
 				}
 				req.PIN = string(clean)
 			}
@@ -106,14 +107,14 @@ wrong ones in a row, and then locks.`,
 			}
 			if err := c.Unseal(cmd.Context(), req); err != nil {
 				if problemCode(err) == "forbidden" {
-					err = &hintError{err: err, hint: "make sure that this is the right PIN before you try again"}
+					err = &hintError{err: err, hint: "verify the PIN before retrying; repeated failures lock the HSM"}
 				}
 				return err
 			}
 			return a.awaitUnsealed(cmd.Context(), setup, nil)
 		},
 	}
-	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "`file` in which the node shows its setup code")
-	cmd.Flags().StringVar(&file, "pin-file", "", "`file` with the PIN, - for standard input")
+	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "the node's setup.json `file`, which contains the setup code")
+	cmd.Flags().StringVar(&file, "pin-file", "", "`file` with the PIN (\"-\" for standard input)")
 	return cmd
 }

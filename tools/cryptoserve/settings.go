@@ -14,10 +14,11 @@ import (
 )
 
 func (a *app) settingsCommand() *cobra.Command {
-	return groupCommand("settings", "Show and change the limits and approvals of a tenant", []*cobra.Command{
+	return groupCommand("settings", "Manage a tenant's limits and approval rules", []*cobra.Command{
 		{
-			Use: "show", Short: "Show the limits and approvals of the tenant",
-			Long:    ". With --output json it is what\n'cryptoserve settings set' takes.",
+			Use: "show", Short: "Show the tenant's settings",
+			Long: `Show the tenant's limits and approval rules. The output of --output json is valid input
+for 'cryptoserve settings set'.`,
 			Example: "  cryptoserve settings show --output json > settings.json", RunE: printResult(a, (*client.Client).Settings, settingsView),
 		},
 		a.settingsSetCommand(),
@@ -29,11 +30,11 @@ func settingsView(s wire.Settings) table {
 		if r.PerSecond == 0 {
 			return "no limit"
 		}
-		return fmt.Sprintf("%d a second, %d at once", r.PerSecond, r.Burst)
+		return fmt.Sprintf("%d requests/s, burst %d", r.PerSecond, r.Burst)
 	}
 	budget := "no limit"
 	if b := s.DecryptBudget; b != nil {
-		budget = fmt.Sprintf("%d records and %d bytes in %d seconds (0 is no limit)", b.Records, b.Bytes, b.Seconds)
+		budget = fmt.Sprintf("%d records and %d bytes per %d seconds (0 means no limit)", b.Records, b.Bytes, b.Seconds)
 	}
 	var approvals []string
 	for _, r := range s.Approvals {
@@ -44,19 +45,19 @@ func settingsView(s wire.Settings) table {
 		wait = 7
 	}
 	return table{
-		{"each address", rate(s.AddressRate)}, {"each subject", rate(s.SubjectRate)}, {"each context", rate(s.ContextRate)},
-		{"decryption", budget}, {"need approval", cmp.Or(strings.Join(approvals, ", "), "none")},
-		{"destruction waits", fmt.Sprintf("%d days", wait)}, {"need a passkey", cmp.Or(strings.Join(s.PasskeyRoles, ", "), "none")}, {"revision", s.Revision},
+		{"rate limit per address", rate(s.AddressRate)}, {"rate limit per subject", rate(s.SubjectRate)}, {"rate limit per context", rate(s.ContextRate)},
+		{"decryption budget", budget}, {"approval required", cmp.Or(strings.Join(approvals, ", "), "none")},
+		{"destruction delay", fmt.Sprintf("%d days", wait)}, {"passkey required", cmp.Or(strings.Join(s.PasskeyRoles, ", "), "none")}, {"revision", s.Revision},
 	}
 }
 
 func (a *app) settingsSetCommand() *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use: "set [FILE]", Short: "Replace the limits and approvals of the tenant",
-		Long: ` by those in a file, or on standard input,
-in the form that 'cryptoserve settings show --output json' gives. The revision in it says
-which settings the change is based on: if somebody changed them since, it is refused.`,
+		Use: "set [FILE]", Short: "Replace the tenant's settings",
+		Long: `Replace the tenant's limits and approval rules with the JSON in FILE or standard input.
+Start from the output of 'cryptoserve settings show --output json'. The request is
+rejected if the settings have changed since the revision in the input.`,
 		Example: "  cryptoserve settings set settings.json --reason 'two approvers from now on'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := a.input(cmd.Context(), args)
@@ -66,32 +67,33 @@ which settings the change is based on: if somebody changed them since, it is ref
 			req := wire.ChangeSettingsRequest{Reason: reason}
 			if err := userfile.JSON(text, &req.Settings); err != nil {
 				return &hintError{
-					err:  fmt.Errorf("nothing has changed, for these are no settings: %w", err),
-					hint: "begin with what 'cryptoserve settings show --output json' gives",
+					err:  fmt.Errorf("invalid settings; nothing was changed: %w", err),
+					hint: "start from the output of 'cryptoserve settings show --output json'",
 				}
 			}
 			return callWithApproval(cmd.Context(), a, withArg((*client.Client).ChangeSettings, req), settingsView)
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, as `text`, for those who must approve it")
+	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason, shown to approvers")
 	return a.requireConfirmation("settings.change", false, noTarget, cmd)
 }
 
 func (a *app) approvalCommand() *cobra.Command {
-	return groupCommand("approval", "Decide on acts that need more than one person", []*cobra.Command{
+	return groupCommand("approval", "Review operations that require dual control", []*cobra.Command{
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List the acts that wait for approval, and what became of others", Example: "  cryptoserve approval list",
-		}, false, (*client.Client).AllApprovals, []any{"ID", "ACT", "RESOURCE", "STATE", "APPROVED", "WANTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
+			Use: "list", Short: "List approval requests", Long: "List pending and closed approval requests.",
+			Example: "  cryptoserve approval list",
+		}, false, (*client.Client).AllApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
 			return []any{p.ID, p.Act, p.Resource, p.State, approvalCountText(p), p.Requester, p.ExpiresAt, p.Reason}
 		}),
 		{
-			Use: "show ID", Short: "Show one act that waits for approval", Long: ", or what became of it.",
+			Use: "show ID", Short: "Show an approval request", Long: `Show an approval request and the decisions on it.`,
 			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Approval, approvalView),
 		},
 		a.approvalDecideCommand("approve", "Approve", true),
 		a.approvalDecideCommand("reject", "Reject", false),
 		{
-			Use: "cancel ID", Short: "Withdraw a request of your own", Long: " that waits for approval.",
+			Use: "cancel ID", Short: "Cancel your own approval request", Long: `Cancel one of your own pending approval requests.`,
 			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).CancelApproval, approvalView),
 		},
 	})
@@ -110,9 +112,9 @@ func approvalCountText(p wire.Approval) string {
 
 func approvalView(p wire.Approval) table {
 	view := table{
-		{"id", p.ID}, {"act", p.Act}, {"resource", p.Resource}, {"state", p.State}, {"approved", approvalCountText(p)},
-		{"wanted by", p.Requester}, {"reason", p.Reason}, {"expires", p.ExpiresAt},
-	}.addAll("it", p.Details)
+		{"id", p.ID}, {"operation", p.Act}, {"resource", p.Resource}, {"state", p.State}, {"approved", approvalCountText(p)},
+		{"requested by", p.Requester}, {"reason", p.Reason}, {"expires", p.ExpiresAt},
+	}.addAll("detail", p.Details)
 	for _, d := range p.Decisions {
 		said := "rejected by"
 		if d.Approve {
@@ -126,13 +128,14 @@ func approvalView(p wire.Approval) table {
 func (a *app) approvalDecideCommand(name, act string, approve bool) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use: name + " ID", Short: act + " an act that somebody else wants",
-		Long:    ". The approval that completes a request carries\nthe act out; one rejection ends it.",
+		Use: name + " ID", Short: act + " another user's request",
+		Long: `Record your decision on another user's request. The operation runs as soon as it has the
+required number of approvals. A single rejection closes the request.`,
 		Example: "  cryptoserve approval " + name + " approval_0123456789abcdef --reason 'agreed on Monday'",
 		RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, id string) (wire.Approval, error) {
 			return c.Decide(ctx, id, approve, reason)
 		}, approvalView),
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, as `text`, for the record")
+	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason for the decision")
 	return cmd
 }

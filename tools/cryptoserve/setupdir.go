@@ -77,7 +77,7 @@ func recordParts(r *wire.FirstRunRecord, typed string) []recordPart {
 		parts = append(parts, recordPart{fmt.Sprintf("share-%d.txt", i+1), paper, "for one custodian only", secretMode})
 	}
 	if r.Invitation != "" {
-		purpose := "lets one node request to join, until " + r.InvitationEnds
+		purpose := "single-use join invitation, expires " + r.InvitationEnds
 		parts = append(parts, recordPart{"invitation.txt", r.Invitation + "\n", purpose, secretMode})
 	}
 	return parts
@@ -94,8 +94,9 @@ func (d *recordDir) create(parts []recordPart) error {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, part.mode) // #nosec G304 -- user-supplied path
 		if errors.Is(err, fs.ErrExist) {
 			return &hintError{
-				err:  fmt.Errorf("%s already exists and was not overwritten; the node is not set up yet", path),
-				hint: "name another --out-dir, or delete the files if an interrupted init of this node left them",
+				err: fmt.Errorf("%s already exists and was not overwritten; the node is not set up yet", path),
+				hint: "use another --out-dir, or delete the files if they are left over from an interrupted init " +
+					"of this node",
 			}
 		}
 		if err == nil {

@@ -23,8 +23,9 @@ func readSetup(ctx context.Context, name string) (access wire.SetupAccess, err e
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return access, &hintError{
-			err:  fmt.Errorf("no node waits here: %s is not there", name),
-			hint: "start one with 'cryptoserved serve --config FILE', or name the setup.json of its data directory with --setup",
+			err: fmt.Errorf("no local node found: %s does not exist", name),
+			hint: "start a node with 'cryptoserved serve --config FILE', or set --setup to the setup.json in its " +
+				"data directory",
 		}
 	case errors.Is(err, fs.ErrPermission):
 		return access, &hintError{
@@ -34,7 +35,7 @@ func readSetup(ctx context.Context, name string) (access wire.SetupAccess, err e
 		return access, fmt.Errorf("read %s: %w", name, err)
 	}
 	if err := json.Unmarshal(text, &access); err != nil || access.Server == "" || access.Certificate == "" {
-		return access, &hintError{err: fmt.Errorf("%s is not a file that a node wrote", name), hint: "restart the node, which writes it anew"}
+		return access, &hintError{err: fmt.Errorf("%s is not a valid setup.json", name), hint: "restart the node to regenerate the file"}
 	}
 	return access, nil
 }

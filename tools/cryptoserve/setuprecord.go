@@ -46,18 +46,18 @@ func withoutRecordSecrets(r *wire.FirstRunRecord) wire.FirstRunRecord {
 // recordText describes the new node. It includes the passwords and the invitation if r has them.
 func recordText(r *wire.FirstRunRecord, typed string) string {
 	view := table{
-		{"node", r.Name, r.Node}, {"cluster", r.Cluster}, {"made", r.MadeAt}, {"server", r.Server},
+		{"node", r.Name, r.Node}, {"cluster", r.Cluster}, {"created", r.MadeAt}, {"server", r.Server},
 		{"master key", "check value " + r.MasterKCV}, {"FIPS", r.FIPS}, {"custodians", r.Custodians},
 	}.addAll("backups", r.Backups).addAll("retention", r.Retention)
 	for _, o := range r.Owners {
 		row := []any{"owner", o.Name}
 		if o.Password != "" {
-			row = append(row, "first password "+o.Password)
+			row = append(row, "initial password "+o.Password)
 		}
 		view = append(view, row)
 	}
 	if r.Invitation != "" {
-		view = append(view, []any{"next node", "until " + r.InvitationEnds, "cryptoserve join " + r.Invitation})
+		view = append(view, []any{"next node", "expires " + r.InvitationEnds, "cryptoserve join " + r.Invitation})
 	}
 	var text strings.Builder
 	_ = view.write(&text) // a Builder does not fail
@@ -65,15 +65,15 @@ func recordText(r *wire.FirstRunRecord, typed string) string {
 		fmt.Fprintf(&text, "\nNote on %s: %s\n", stripControlChars(n.Answer), stripControlChars(n.Detail))
 	}
 	if typed != "" {
-		fmt.Fprintf(&text, "\nYour answers, as first-run.yaml has them (each node needs its own name, address and HSM)"+
-			"\n\n  %s\n", strings.ReplaceAll(strings.TrimSpace(typed), "\n", "\n  "))
+		fmt.Fprintf(&text, "\nYour answers in first-run.yaml format (each node needs its own name, address and "+
+			"HSM)\n\n  %s\n", strings.ReplaceAll(strings.TrimSpace(typed), "\n", "\n  "))
 	}
 	return text.String()
 }
 
 // writeRecord writes the whole record for printing, with each share on its own page.
 func writeRecord(w io.Writer, r *wire.FirstRunRecord, typed string) error {
-	_, err := fmt.Fprintf(w, "RECORD OF A FIRST RUN: print it, put it away, destroy this copy\n\n%s\n"+
+	_, err := fmt.Fprintf(w, "SETUP RECORD: contains secrets; print it, store it securely and delete this copy\n\n%s\n"+
 		"Next, log in on this host as root and change the password:\n\n"+
 		"  cryptoserve login --user '%s'\n  cryptoserve passwd\n\n"+
 		"On other hosts add --server %s --ca ca.pem. Save only the certificate below as ca.pem.\n\n%s\n",

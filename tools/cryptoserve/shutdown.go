@@ -19,7 +19,7 @@ const resumePoll = 200 * time.Millisecond
 
 func (a *app) clusterShutdownCommand() *cobra.Command {
 	return a.requireConfirmation("cluster.shutdown", true, noTarget, &cobra.Command{
-		Use: "shutdown --yes", Short: "Stop all nodes so that any quorum can restart",
+		Use: "shutdown --yes", Short: "Shut down the cluster for planned maintenance",
 		Long: `Stop all nodes for planned maintenance. Each node finishes its requests and exits, and
 systemd leaves it stopped. Afterward any quorum can restart, in any order.
 
@@ -54,7 +54,7 @@ func (a *app) clusterResumeCommand() *cobra.Command {
 	var socket string
 	var request wire.ResumeRequest
 	cmd := &cobra.Command{
-		Use: "resume", Short: "Resume a quorum that waits for a stopped node",
+		Use: "resume", Short: "Resume a quorum that is waiting for a stopped node",
 		Long: `Resume a quorum that waits for a stopped node because it cannot rule out a rollback, for
 example after nodes were stopped one by one. 'cryptoserve status' shows the exact
 command. Run it on the host of a waiting node, as root or the service account.
@@ -69,7 +69,7 @@ copy of its disk.`,
 			switch {
 			case errors.Is(err, fs.ErrPermission):
 				return &hintError{
-					err:  fmt.Errorf("no access to %s", socket),
+					err:  fmt.Errorf("permission denied for %s", socket),
 					hint: "run this as root or the service account",
 				}
 			case errors.Is(err, fs.ErrNotExist):
@@ -90,8 +90,8 @@ copy of its disk.`,
 			return a.awaitResumed(cmd.Context(), socket)
 		},
 	}
-	cmd.Flags().StringVar(&socket, "socket", hostSocket, "`file` of the node's local socket")
-	cmd.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false, "even if a node is known to be rolled back")
+	cmd.Flags().StringVar(&socket, "socket", hostSocket, "`path` of the node's local socket")
+	cmd.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false, "resume even if a node is known to have been rolled back")
 	return cmd
 }
 
@@ -110,8 +110,9 @@ func (a *app) awaitResumed(ctx context.Context, socket string) error {
 		case <-time.After(resumePoll):
 		case <-ctx.Done():
 			return &hintError{
-				err:  fmt.Errorf("%w yet", errNotReady),
-				hint: "run 'cryptoserve status' on each node; one that runs a previous version must be upgraded first",
+				err: fmt.Errorf("%w yet", errNotReady),
+				hint: "run 'cryptoserve status' on each node; nodes that run a previous version must be upgraded " +
+					"first",
 			}
 		}
 	}

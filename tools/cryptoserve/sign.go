@@ -25,9 +25,9 @@ type signOptions struct {
 func (o *signOptions) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&o.req.Key, "key", "", "`name` of the key (required)")
-	flags.BoolVar(&o.req.Prehashed, "prehashed", false, "the input is the digest of the message; say of which hash with --hash")
-	flags.StringVar(&o.req.Hash, "hash", "", "`name` of the hash function, where the algorithm leaves a choice")
-	flags.StringVar(&o.req.SignatureFormat, "format", "", "form of the signature: `der or raw` (ECDSA), or jws")
+	flags.BoolVar(&o.req.Prehashed, "prehashed", false, "treat the input as a digest computed with --hash")
+	flags.StringVar(&o.req.Hash, "hash", "", "`name` of the hash function, if the algorithm supports several")
+	flags.StringVar(&o.req.SignatureFormat, "format", "", "signature `format`: der or raw (ECDSA), or jws")
 	o.context.register(cmd, &o.req.SignatureContext, "signature-context", "signature context", " (ML-DSA and SLH-DSA)")
 	markRequired(cmd, "key")
 }
@@ -44,11 +44,11 @@ func (a *app) signCommand() *cobra.Command {
 	var result resultOption
 	cmd := &cobra.Command{
 		Use: "sign --key NAME [FILE]", Short: "Sign a file or standard input",
-		Long: `Sign FILE, or standard input, with a key of purpose sign. The result is the signature in
-base64, or with --raw itself; with --format jws it is a detached JSON Web Signature.
+		Long: `Sign FILE or standard input with a key whose purpose is sign. The signature is written as
+base64, as binary with --raw, or as a detached JSON Web Signature with --format jws.
 
-Up to 11 MiB are sent to the appliance. For more, compute the digest yourself and sign it
-with --prehashed, where the algorithm knows that.`,
+The input limit is 11 MiB. For larger data, compute the digest locally and use
+--prehashed, if the algorithm supports it.`,
 		Example: `  cryptoserve sign --key invoices invoice.pdf -o invoice.sig
   sha256sum -b big | xxd -r -p | cryptoserve sign --key web --prehashed --hash SHA-256 > big.sig`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -77,10 +77,10 @@ func (a *app) verifyCommand() *cobra.Command {
 	var proof proofOption
 	cmd := &cobra.Command{
 		Use: "verify --key NAME --signature FILE [FILE]", Short: "Verify a signature",
-		Long: `Verify the signature of FILE, or of standard input. The signature is as sign wrote it: in
-base64, or with --raw itself, or with --format jws a detached JSON Web Signature.
+		Long: `Verify a signature over FILE or standard input. The signature is read as base64, as binary
+with --raw, or as a detached JSON Web Signature with --format jws.
 
-The exit code is 0 only when the signature is valid, and 1 when it is not.`,
+The exit code is 0 if the signature is valid and 1 if it is not.`,
 		Example: "  cryptoserve verify --key invoices --signature invoice.sig invoice.pdf && echo paid",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(cmd); err != nil {
@@ -119,7 +119,7 @@ type macOptions struct {
 
 func (o *macOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.req.Key, "key", "", "`name` of the key (required)")
-	cmd.Flags().IntVar(&o.req.OutputBytes, "bytes", 0, "length of the code in `bytes`, where the algorithm leaves a choice")
+	cmd.Flags().IntVar(&o.req.OutputBytes, "bytes", 0, "MAC length in `bytes`, if the algorithm supports several")
 	o.customization.register(cmd, &o.req.Customization, "customization", "customization", " (KMAC)")
 	markRequired(cmd, "key")
 }
@@ -133,7 +133,7 @@ func (a *app) macCommand() *cobra.Command {
 	var result resultOption
 	cmd := &cobra.Command{
 		Use: "mac --key NAME [FILE]", Short: "Compute a message authentication code",
-		Long:    "Compute the authentication code of FILE, or of standard input, under a key of purpose mac.",
+		Long:    `Compute the MAC of FILE or standard input with a key whose purpose is mac.`,
 		Example: "  cryptoserve mac --key sessions cookie.txt -o cookie.mac",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(o.check(cmd), result.check(a, cmd)); err != nil {
@@ -157,14 +157,14 @@ func (a *app) macVerifyCommand() *cobra.Command {
 	var proof proofOption
 	cmd := &cobra.Command{
 		Use: "mac-verify --key NAME --mac FILE [FILE]", Short: "Verify a message authentication code",
-		Long: `Verify the authentication code of FILE, or of standard input. The exit code is 0 only when
-the code is valid, and 1 when it is not.`,
+		Long: `Verify the MAC of FILE or standard input. The exit code is 0 if the MAC is valid and 1 if
+it is not.`,
 		Example: "  cryptoserve mac-verify --key sessions --mac cookie.mac cookie.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(cmd); err != nil {
 				return err
 			}
-			code, err := proof.read(cmd, a, "authentication code", args)
+			code, err := proof.read(cmd, a, "MAC", args)
 			if err != nil {
 				return err
 			}
@@ -172,11 +172,11 @@ the code is valid, and 1 when it is not.`,
 				return err
 			}
 			req := wire.MACVerifyRequest{MACRequest: o.req, MAC: code, KeyID: proof.keyID}
-			return verify(cmd, a, "authentication code", withArg((*client.Client).VerifyMAC, req))
+			return verify(cmd, a, "MAC", withArg((*client.Client).VerifyMAC, req))
 		},
 	}
 	o.register(cmd)
-	proof.register(cmd, "mac", "code")
+	proof.register(cmd, "mac", "MAC")
 	return cmd
 }
 
@@ -189,14 +189,14 @@ type proofOption struct {
 func (o *proofOption) register(cmd *cobra.Command, name, what string) {
 	cmd.Flags().StringVar(&o.file, name, "", "`file` with the "+what+" (required)")
 	cmd.Flags().BoolVar(&o.raw, "raw", false, "the "+what+" is binary instead of base64")
-	cmd.Flags().StringVar(&o.keyID, "key-id", "", "`id` of the key version (default: try each, newest first)")
+	cmd.Flags().StringVar(&o.keyID, "key-id", "", "key version `id` (default: try each version, newest first)")
 	markRequired(cmd, name)
 }
 
 // read reads the signature or MAC. args names the message file, because both cannot come from standard input.
 func (o *proofOption) read(cmd *cobra.Command, a *app, what string, args []string) ([]byte, error) {
 	if o.file == "-" && argument(args, 0) == "-" {
-		return nil, commandUsageError(cmd, "standard input cannot be both: name a FILE")
+		return nil, commandUsageError(cmd, "only one input can come from standard input; pass the message as FILE")
 	}
 	return a.readEncoded(cmd.Context(), o.file, what, o.raw)
 }
@@ -225,5 +225,5 @@ func verify(cmd *cobra.Command, a *app, what string, request func(*client.Client
 	}
 	a.warn(answer.Warnings)
 	return a.printVerdict(answer, answer.Valid, table{{fmt.Sprintf("valid (%s, %s)", answer.KeyID, answer.Algorithm)}}, what,
-		"do not trust the data; check first that key, options and file are those it was made with")
+		"do not trust the data; check that the key, flags and file match the original operation")
 }

@@ -17,13 +17,14 @@ import (
 
 func (a *app) statusCommand() *cobra.Command {
 	return a.localFlag(&cobra.Command{
-		Use: "status", Short: "Show what state a node is in, and what to do about it",
-		Long: `Show what state a node is in, why, and what to do about it. It needs no token. After
-'cryptoserve login' it also shows what waits for your decision. Without a server or a
-login it queries the node on this host; run it as root or the service account for that.
+		Use: "status", Short: "Show a node's status",
+		Long: `Show a node's state, the reasons for it and the recommended next steps. No login is
+required, but after 'cryptoserve login' the output also lists requests that await your
+decision. Without a server or saved login, the command queries the node on this host,
+which requires root or the service account.
 
-The exit code is 0 when the node serves (operational or degraded) and 4 when it does
-not serve or cannot be reached.`,
+The exit code is 0 if the node is serving (operational or degraded) and 4 if it is not
+serving or is unreachable.`,
 		Example: `  cryptoserve status
   cryptoserve status --server https://node-1:8443 --ca ca.pem
   cryptoserve status --output json`,
@@ -40,20 +41,20 @@ not serve or cannot be reached.`,
 				table{{"state", state.State}, {"node", state.Node}, {"cluster", state.Cluster}, {"version", state.Version}}...)
 			switch days := state.AuditDaysLeft; {
 			case days >= 3650:
-				view = append(view, []any{"audit disk", "has room for years"})
+				view = append(view, []any{"audit disk", "10 years or more of free space"})
 			case days > 0:
 				view = append(view, []any{"audit disk", fmt.Sprintf("full in about %d days", days)})
 			}
 			view = view.addReasons("reason", state.Reasons)
 			for _, w := range a.pendingApprovals(cmd.Context()) {
-				view = append(view, []any{"waits for you", w.Kind + " " + w.ID + ": " + w.What + ", until " + w.Due}, []any{"next step", w.NextStep})
+				view = append(view, []any{"pending decision", w.Kind + " " + w.ID + ": " + w.What + ", due " + w.Due}, []any{"next step", w.NextStep})
 			}
 			if err := a.print(state, view); err != nil || state.State == wire.StateOperational || state.State == wire.StateDegraded {
 				return err
 			}
 			return &hintError{
-				err:  fmt.Errorf("%w: its state is %s", errNotReady, stripControlChars(state.State)),
-				hint: "follow the next step of each reason above, or read the node's log",
+				err:  fmt.Errorf("%w (state: %s)", errNotReady, stripControlChars(state.State)),
+				hint: "follow the next steps above, or check the node's log",
 			}
 		},
 	})
@@ -87,17 +88,19 @@ func (t table) addReasons(name string, list []wire.Reason) table {
 
 func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Show the version of this program", Long: ", and of what it was built with.",
+		Use: "version", Short: "Print the version", Long: `Print the client version, Go version and platform.`,
 		Example: "  cryptoserve version --output json",
-		RunE: func(*cobra.Command, []string) error {
-			about := struct {
-				Version  string `json:"version"`
-				Go       string `json:"go"`
-				Platform string `json:"platform"`
-			}{version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-			return a.print(about, table{{fmt.Sprintf("cryptoserve %s (%s, %s)", about.Version, about.Go, about.Platform)}})
-		},
+		RunE:    func(*cobra.Command, []string) error { return a.printVersion() },
 	}
+}
+
+func (a *app) printVersion() error {
+	about := struct {
+		Version  string `json:"version"`
+		Go       string `json:"go"`
+		Platform string `json:"platform"`
+	}{version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
+	return a.print(about, table{{fmt.Sprintf("cryptoserve %s (%s, %s)", about.Version, about.Go, about.Platform)}})
 }
 
 // classNames returns the valid values of --class.
@@ -112,16 +115,15 @@ func classNames() []string {
 func (a *app) algorithmsCommand() *cobra.Command {
 	var class string
 	cmd := &cobra.Command{
-		Use: "algorithms", Short: "List the algorithms of a node and what its FIPS mode allows",
-		Long: `List the algorithms of a node.
+		Use: "algorithms", Short: "List supported algorithms and their FIPS status",
+		Long: `List the algorithms that a node supports. The columns include:
 
-  approved     the algorithm, whoever computes it, is an approved one (FIPS 140-3):
-               yes, process (to decrypt and verify only) or no
-  runs in      what computes it: module (the Go Cryptographic Module) or library
-  validated    that module, as it runs on this node, is a validated one
-  token        keys can also be made and used in this node's token
-  protect,     the FIPS mode of this node allows it to encrypt and sign,
-  process      and to decrypt and verify`,
+  APPROVED   FIPS 140-3 approval: yes, no, or process (decrypt and verify only)
+  RUNS IN    implementation: module (the Go Cryptographic Module) or library
+  VALIDATED  whether that module is validated as it runs on this node
+  HSM        whether this node's HSM can generate and use such keys
+  PROTECT    whether the node's FIPS mode allows encryption and signing
+  PROCESS    whether the node's FIPS mode allows decryption and verification`,
 		Example: `  cryptoserve algorithms --class signature
   cryptoserve algorithms --output json | jq '.[] | select(.quantum_safe) | .name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -137,12 +139,12 @@ func (a *app) algorithmsCommand() *cobra.Command {
 			}, algorithmsView)
 		},
 	}
-	cmd.Flags().StringVar(&class, "class", "", "only those of a `class`: "+strings.Join(classNames(), ", "))
+	cmd.Flags().StringVar(&class, "class", "", "list only this `class`: "+strings.Join(classNames(), ", "))
 	return cmd
 }
 
 func algorithmsView(list []wire.Algorithm) table {
-	view := table{{"NAME", "CLASS", "BITS", "QUANTUM-SAFE", "APPROVED", "RUNS IN", "VALIDATED", "TOKEN", "PROTECT", "PROCESS", "SOURCE"}}
+	view := table{{"NAME", "CLASS", "BITS", "QUANTUM-SAFE", "APPROVED", "RUNS IN", "VALIDATED", "HSM", "PROTECT", "PROCESS", "SOURCE"}}
 	for _, r := range list {
 		view = append(view, []any{
 			r.Name, r.Class, r.SecurityBits, r.QuantumSafe, r.ApprovedAlgorithm, r.RunsIn, r.ValidatedModule, r.TokenKeys, r.Protect, r.Process,
@@ -154,15 +156,15 @@ func algorithmsView(list []wire.Algorithm) table {
 
 func (a *app) fipsCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "fips", Short: "Show the FIPS mode of a node and what is behind it",
-		Long: `Show the FIPS mode of a node, which cryptographic module it runs, whether that one is
-validated, and which approved algorithms are computed outside of it.`,
+		Use: "fips", Short: "Show a node's FIPS status",
+		Long: `Show a node's FIPS mode, its cryptographic module, whether the module is validated, and
+which approved algorithms are implemented outside the module.`,
 		Example: "  cryptoserve fips --output json",
 		RunE: printResult(a, (*client.Client).FIPS, func(f wire.FIPSResponse) table {
 			return table{
 				{"mode", f.Mode}, {"module", f.Module}, {"module enabled", f.ModuleEnabled}, {"module enforced", f.ModuleEnforced},
 				{"validated module", f.ValidatedModule}, {"approved algorithms", fmt.Sprintf("%d of %d", f.ApprovedAlgorithms, f.Algorithms)},
-				{"approved, outside the module", cmp.Or(strings.Join(f.OutsideModule, ", "), "none")}, {"token", f.Token},
+				{"approved, outside the module", cmp.Or(strings.Join(f.OutsideModule, ", "), "none")}, {"HSM", f.Token},
 			}
 		}),
 	}

@@ -22,11 +22,10 @@ type supportBundle struct {
 func (a *app) supportCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
-		Use: "bundle", Short: "Collect what somebody who helps you wants to see",
-		Long: `Collect the state of a node, its cluster, its backups and its FIPS mode as JSON.
-
-It holds no keys, tokens, passwords or data. It names nodes and their addresses, and may
-name tenants and users: read it before you send it.`,
+		Use: "bundle", Short: "Create a support bundle",
+		Long: `Collect the node, cluster, backup and FIPS status as JSON. The bundle contains no keys,
+credentials or user data. It includes node names and addresses and may include tenant and
+user names, so review it before sharing it.`,
 		Example: "  cryptoserve support bundle --out bundle.json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			to, err := a.openSink(out)
@@ -54,7 +53,7 @@ name tenants and users: read it before you send it.`,
 		},
 	}
 	cmd.Flags().StringVarP(&out, "out", "o", "", "write to this `file` instead of standard output")
-	return groupCommand("support", "Prepare what others need to help you", []*cobra.Command{cmd})
+	return groupCommand("support", "Collect diagnostic data", []*cobra.Command{cmd})
 }
 
 // collect adds a request's response, or its error, to the bundle.

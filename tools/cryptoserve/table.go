@@ -100,6 +100,6 @@ func (a *app) note(format string, args ...any) {
 
 func (a *app) warn(warnings []string) {
 	for _, warning := range warnings {
-		a.note("the server warns: %s", stripControlChars(warning))
+		a.note("server warning: %s", stripControlChars(warning))
 	}
 }

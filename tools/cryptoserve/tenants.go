@@ -8,49 +8,52 @@ import (
 )
 
 func (a *app) tenantCommand() *cobra.Command {
-	return groupCommand("tenant", "Make, disable and delete tenants, as an operator", []*cobra.Command{
+	return groupCommand("tenant", "Manage tenants (operators only)", []*cobra.Command{
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List all tenants", Long: ", in order of id.", Example: "  cryptoserve tenant list --output json",
-		}, true, (*client.Client).AllTenants, []any{"NAME", "ID", "STATUS", "CREATED", "DELETED AT"}, func(t wire.Tenant) []any {
+			Use: "list", Short: "List all tenants", Long: `List all tenants, sorted by ID.`, Example: "  cryptoserve tenant list --output json",
+		}, true, (*client.Client).AllTenants, []any{"NAME", "ID", "STATUS", "CREATED", "DELETE AT"}, func(t wire.Tenant) []any {
 			return []any{t.Name, t.ID, t.Status, t.CreatedAt, t.DeleteAt}
 		}),
 		a.tenantCreateCommand(),
 		a.tenantInviteCommand(),
 		a.requireConfirmation("tenant.disable", false, targetFromArg, &cobra.Command{
-			Use: "disable TENANT", Short: "Take every right of the users and applications of a tenant",
-			Long:    ", named by its name or id.\nNothing is lost: 'cryptoserve tenant enable' gives all of it back.",
+			Use: "disable TENANT", Short: "Disable a tenant",
+			Long: `Deny all requests from a tenant's users and applications until you run
+'cryptoserve tenant enable'. Nothing is deleted. TENANT is a name or ID.`,
 			Example: "  cryptoserve tenant disable acme", RunE: printResultOfArg(a, (*client.Client).DisableTenant, tenantView),
 		}),
 		{
-			Use: "enable TENANT", Short: "Give a disabled tenant its rights back",
-			Long:    ", named by its name or id.\nA tenant that waits for its deletion must be restored first.",
+			Use: "enable TENANT", Short: "Enable a disabled tenant",
+			Long: `Enable a disabled tenant, given by name or ID. A tenant that is scheduled for deletion
+must be restored first.`,
 			Example: "  cryptoserve tenant enable acme", RunE: printResultOfArg(a, (*client.Client).EnableTenant, tenantView),
 		},
 		a.tenantDeleteCommand(),
 		{
-			Use: "restore TENANT", Short: "Take the deletion of a tenant back",
-			Long:    ", named by its name or id.\nThe tenant stays disabled until 'cryptoserve tenant enable'.",
+			Use: "restore TENANT", Short: "Cancel a tenant's scheduled deletion",
+			Long: `Cancel the scheduled deletion of a tenant, given by name or ID. The tenant stays disabled
+until you run 'cryptoserve tenant enable'.`,
 			Example: "  cryptoserve tenant restore acme", RunE: printResultOfArg(a, (*client.Client).RestoreTenant, tenantView),
 		},
 	})
 }
 
 func tenantView(t wire.Tenant) table {
-	return table{{"name", t.Name}, {"id", t.ID}, {"status", t.Status}, {"created", t.CreatedAt}}.addIfSet("deleted at", t.DeleteAt)
+	return table{{"name", t.Name}, {"id", t.ID}, {"status", t.Status}, {"created", t.CreatedAt}}.addIfSet("delete at", t.DeleteAt)
 }
 
 func invitationView(t wire.InvitedTenant) table {
-	return append(tenantView(t.Tenant), []any{"invitation code", t.InvitationCode}, []any{"good until", t.InvitationExpiresAt})
+	return append(tenantView(t.Tenant), []any{"invitation code", t.InvitationCode}, []any{"invitation expires", t.InvitationExpiresAt})
 }
 
-const ownerHelp = "`address` of whom the code is for"
+const ownerHelp = "email `address` of the invited owner"
 
 func (a *app) tenantCreateCommand() *cobra.Command {
 	var req wire.CreateTenantRequest
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Make a tenant and invite its first owner",
-		Long: `Make a tenant and print the code that lets its first owner in. The code is good once, for
-seven days, and is not shown again.`,
+		Use: "create NAME", Short: "Create a tenant and invite its first owner",
+		Long: `Create a tenant and print an invitation code for its first owner. The code is single-use,
+valid for seven days and shown only once.`,
 		Example: "  cryptoserve tenant create acme --owner-email owner@acme.example",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.Name = args[0]
@@ -64,9 +67,9 @@ seven days, and is not shown again.`,
 func (a *app) tenantInviteCommand() *cobra.Command {
 	var req wire.InviteOwnerRequest
 	cmd := &cobra.Command{
-		Use: "invite TENANT", Short: "Invite the first owner of a tenant once more",
-		Long: `Print another code for the first owner of a tenant, named by its name or id. A tenant that
-has an owner invites by itself.`,
+		Use: "invite TENANT", Short: "Create a new invitation for a tenant's first owner",
+		Long: `Print a new invitation code for the first owner of a tenant, given by name or ID. Once a
+tenant has an owner, it manages its own invitations.`,
 		Example: "  cryptoserve tenant invite acme",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return callAndPrint(cmd.Context(), a, withArgs((*client.Client).InviteOwner, args[0], req), invitationView)
@@ -80,11 +83,11 @@ func (a *app) tenantDeleteCommand() *cobra.Command {
 	var req wire.DeleteTenantRequest
 	var days uint32
 	cmd := &cobra.Command{
-		Use: "delete TENANT --yes", Short: "Disable a tenant and have it deleted after a waiting period",
-		Long: `Disable a tenant, named by its name or id, and have it deleted with all its keys after 30
-days or --wait-days. What its keys have encrypted cannot be read by anybody then. Until the
-end of the waiting period 'cryptoserve tenant restore' takes it back. Where the tenant wants
-approval, a request for it is printed and nothing changes yet.`,
+		Use: "delete TENANT --yes", Short: "Schedule a tenant for deletion",
+		Long: `Disable a tenant, given by name or ID, and delete it with all of its keys after a waiting
+period. Its encrypted data is then unrecoverable. Until then, 'cryptoserve tenant restore'
+cancels the deletion. If the tenant requires approval, the command prints the approval
+request and changes nothing yet.`,
 		Example: "  cryptoserve tenant delete acme --yes --reason 'the contract has ended'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("wait-days") {
@@ -93,7 +96,7 @@ approval, a request for it is printed and nothing changes yet.`,
 			return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DeleteTenant, args[0], req), tenantView)
 		},
 	}
-	cmd.Flags().StringVar(&req.Reason, "reason", "", "why, as `text`")
+	cmd.Flags().StringVar(&req.Reason, "reason", "", "`text` stating the reason")
 	cmd.Flags().Uint32Var(&days, "wait-days", 0, "length of the waiting period in `days` (default 30)")
 	return a.requireConfirmation("tenant.delete", true, targetFromArg, cmd)
 }

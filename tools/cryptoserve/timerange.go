@@ -10,8 +10,9 @@ import (
 type timeRange struct{ from, to string }
 
 func (p *timeRange) flags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&p.from, "from", "", "only records from this `time` on: a day such as 2026-12-24 in UTC, or 2026-12-24T18:00:00Z")
-	cmd.Flags().StringVar(&p.to, "to", "", "only records before this `time`")
+	cmd.Flags().StringVar(&p.from, "from", "", "start `time`, inclusive: a UTC date such as 2026-12-24, or "+
+		"2026-12-24T18:00:00Z")
+	cmd.Flags().StringVar(&p.to, "to", "", "end `time`, exclusive")
 }
 
 func (p *timeRange) read(cmd *cobra.Command) (from, to time.Time, err error) {
@@ -24,13 +25,14 @@ func (p *timeRange) read(cmd *cobra.Command) (from, to time.Time, err error) {
 			at, wrong = time.Parse(time.DateOnly, text)
 		}
 		if wrong != nil {
-			err = commandUsageError(cmd, "--%s: %q is no time such as 2026-12-24 or 2026-12-24T18:00:00Z", name, text)
+			err = commandUsageError(cmd, "--%s: invalid time %q; use a format such as 2026-12-24 or "+
+				"2026-12-24T18:00:00Z", name, text)
 		}
 		return at
 	}
 	from, to = read("from", p.from), read("to", p.to)
 	if err == nil && !to.IsZero() && !from.Before(to) {
-		err = commandUsageError(cmd, "--to has to be later than --from")
+		err = commandUsageError(cmd, "--to must be later than --from")
 	}
 	return from, to, err
 }

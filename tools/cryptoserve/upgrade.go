@@ -46,22 +46,23 @@ func (a *app) upgradeCommand() *cobra.Command {
 	var all bool
 	var socket string
 	cmd := &cobra.Command{
-		Use: "upgrade [NODE | --all]", Short: "Have nodes go on with the program that is installed",
-		Long: `Have a node restart into the program that is installed on its machine, newer or older than
-the one that it runs.
+		Use: "upgrade [NODE | --all]", Short: "Restart nodes into the installed version",
+		Long: `Restart a node into the version installed on its host, which may be newer or older than
+the running version.
 
-Without NODE it is the node of this machine: run it as root. With NODE or --all it needs the
-session of an operator. All nodes change over one after the other, the one that leads last.
+Without arguments, the command upgrades the node on this host and must run as root. With
+NODE or --all, it requires an operator session. --all performs a rolling upgrade, with the
+leader last.
 
-A node restarts only while one may fail. First it hands over the lead and answers the
-requests that run, and the next one follows when it has its vote and its lease back. Cut
-off or stopped, run the same command again: it goes on with the nodes that are left. It
-can run on several machines at once.`,
+A node restarts only if the cluster can tolerate its absence. It first transfers
+leadership and finishes in-flight requests. The next node restarts once the previous one
+is a voter with a valid lease again. If the command is interrupted, run it again to
+upgrade the remaining nodes. It is safe to run on several hosts concurrently.`,
 		Example: `  cryptoserve upgrade
   cryptoserve upgrade --all`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all && len(args) > 0 {
-				return commandUsageError(cmd, "name a node or use --all, not both")
+				return commandUsageError(cmd, "specify either NODE or --all, not both")
 			}
 			u.since = time.Now()
 			if !all && len(args) == 0 {
@@ -80,10 +81,10 @@ can run on several machines at once.`,
 			return u.upgradeCluster(cmd.Context(), c, only)
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "every node of the cluster")
-	cmd.Flags().BoolVar(&u.interrupt, "interrupt", false, "even if nobody is served meanwhile, as with a single node")
-	cmd.Flags().DurationVar(&u.wait, "wait", 2*time.Minute, "stop when a node is not well for this `time`")
-	cmd.Flags().StringVar(&socket, "socket", hostSocket, "`file` by which the node of this machine is reached")
+	cmd.Flags().BoolVar(&all, "all", false, "upgrade every node in the cluster")
+	cmd.Flags().BoolVar(&u.interrupt, "interrupt", false, "restart even if it interrupts service, as on a single node")
+	cmd.Flags().DurationVar(&u.wait, "wait", 2*time.Minute, "give up if a node stays unhealthy for this long")
+	cmd.Flags().StringVar(&socket, "socket", hostSocket, "`path` of the node's local socket")
 	return cmd
 }
 
@@ -104,8 +105,8 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 			for _, d := range u.done {
 				if d.ID == next.ID {
 					return &hintError{
-						err:  fmt.Errorf("%w: %s runs %s again, not %s", errUnhealthy, name, next.Program, d.To),
-						hint: "its log says why; 'journalctl --unit cryptoserve' shows it on its machine",
+						err:  fmt.Errorf("%w: %s restarted with version %s instead of %s", errUnhealthy, name, next.Program, d.To),
+						hint: "check the node's log with 'journalctl --unit cryptoserve' on its host",
 					}
 				}
 			}
@@ -130,19 +131,20 @@ func restartBlocker(s *wire.Cluster, only string) string {
 		switch n := m.Now; {
 		case n == nil:
 		case !n.Reachable:
-			return name + " does not answer; look at its machine: it may be sealed, and wait for 'cryptoserve unseal'"
+			return name + " is unreachable; check its host, and run 'cryptoserve unseal' there if it is sealed"
 		case !n.Healthy:
-			return name + " is not well: " + n.Reason
+			return name + " is unhealthy: " + n.Reason
 		case !n.Voter:
 			return name + " is still catching up"
 		case n.LeaseMS == 0:
 			return name + " has no lease yet"
 		case m.Installed == "" && (only == "" || only == m.ID):
-			return name + " does not say which program is installed; if it runs an older one, restart it on its machine"
+			return name + " does not report its installed version; if it runs an older version, restart it on its " +
+				"host"
 		}
 	}
 	if s.Leader == "" {
-		return "no node leads"
+		return "the cluster has no leader"
 	}
 	return ""
 }
@@ -177,12 +179,12 @@ func (u *upgrade) upgradeLocal(ctx context.Context, socket string) error {
 		why := ""
 		switch {
 		case errors.Is(err, fs.ErrPermission):
-			return &hintError{err: errors.New("the node of this machine cannot be asked"), hint: "run this as root, or as the user of the node"}
+			return &hintError{err: errors.New("permission denied for the local node's socket"), hint: "run this as root or the service account"}
 		case errors.Is(err, fs.ErrNotExist) && !reached:
 			return &hintError{
-				err: errors.New("no node from the package serves on this machine"),
-				hint: "one that is stopped, or runs a previous version, changes over with 'systemctl restart cryptoserve'; for another machine " +
-					"add the name of its node, or --all",
+				err: errors.New("no packaged node is running on this host"),
+				hint: "if the node is stopped or runs a previous version, run 'systemctl restart cryptoserve'; to " +
+					"upgrade other hosts, specify NODE or --all",
 			}
 		case err != nil:
 		case done.From != done.To:
@@ -239,7 +241,7 @@ func callHostSocket(ctx context.Context, socket, method, path string, body, answ
 func (u *upgrade) noteRestart(name string, done wire.UpgradedNode) {
 	u.done, u.since, u.lastReason = append(u.done, done), time.Now(), ""
 	u.lastProgress = u.since
-	u.app.note("%s goes from %s to %s", stripControlChars(name), stripControlChars(done.From), stripControlChars(done.To))
+	u.app.note("restarting %s: %s -> %s", stripControlChars(name), stripControlChars(done.From), stripControlChars(done.To))
 }
 
 // pause sleeps before the next poll. It returns an error if err is not transient or the upgrade has been blocked for
@@ -252,13 +254,14 @@ func (u *upgrade) pause(ctx context.Context, why string, err error) error {
 		case isRefused && refused.Status == http.StatusServiceUnavailable:
 			why = refused.Detail
 		case isAway:
-			why = "the node that is asked does not answer"
+			why = "the queried node is unreachable"
 		default:
 			return err
 		}
 	}
 	if why != "" && time.Since(u.since) > u.wait {
-		return &hintError{err: fmt.Errorf("%w: %s", errUnhealthy, stripControlChars(why)), hint: "mend that, then run the same command again: it goes on with the nodes that are left"}
+		return &hintError{err: fmt.Errorf("%w: %s", errUnhealthy, stripControlChars(why)), hint: "fix the problem, then run the " +
+			"same command again to upgrade the remaining nodes"}
 	}
 	if why != "" && why != u.lastReason && time.Since(u.lastProgress) > progressInterval {
 		u.lastReason, u.lastProgress = why, time.Now()
@@ -275,7 +278,7 @@ func (u *upgrade) pause(ctx context.Context, why string, err error) error {
 // finish prints the upgraded nodes and any remaining step.
 func (u *upgrade) finish(left string) error {
 	if len(u.done) == 0 {
-		u.app.note("nothing to do: what is installed runs")
+		u.app.note("nothing to do: the installed version is already running")
 	}
 	if left != "" {
 		u.app.note("%s", stripControlChars(left))

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	usersHelp   = "USER is a name or an id. Only who may give a role can change a user who has it."
-	rolesHelp   = "`name` of a role, see 'cryptoserve role list'; can be repeated (required)"
-	newFileHelp = "`file` with the password, - for standard input"
+	usersHelp   = `USER is a name or ID. To modify a user, you must be allowed to assign that user's roles.`
+	rolesHelp   = "role `name`; see 'cryptoserve role list' (required, repeatable)"
+	newFileHelp = "`file` with the password (\"-\" for standard input)"
 )
 
 func userView(u wire.User) table {
@@ -39,23 +39,24 @@ func userID(c *client.Client, ctx context.Context, named string) (string, error)
 			return u.ID, nil
 		}
 	}
-	return "", &hintError{err: fmt.Errorf("there is no user %q", named), hint: "see 'cryptoserve user list'"}
+	return "", &hintError{err: fmt.Errorf("user %q not found", named), hint: "see 'cryptoserve user list'"}
 }
 
 func (a *app) userCommand() *cobra.Command {
-	return groupCommand("user", "Make and manage users", []*cobra.Command{
+	return groupCommand("user", "Manage users", []*cobra.Command{
 		a.userCreateCommand(),
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List the users of the tenant", Long: ", in order of name.", Example: "  cryptoserve user list --output json",
+			Use: "list", Short: "List users", Long: `List the tenant's users, sorted by name.`, Example: "  cryptoserve user list --output json",
 		}, true, (*client.Client).AllUsers, []any{"NAME", "ID", "ROLES", "STATUS", "PASSWORD", "EMAIL"}, func(u wire.User) []any {
 			return []any{u.Name, u.ID, u.Roles, u.Status, u.HasPassword, u.Email}
 		}),
 		{
-			Use: "show USER", Short: "Show a user", Long: " with their roles and how they sign in.\n" + usersHelp,
+			Use: "show USER", Short: "Show a user", Long: "Show a user's roles and login methods.\n\n" + usersHelp,
 			Example: "  cryptoserve user show alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).User), userView),
 		},
 		{
-			Use: "roles USER ROLE...", Short: "Replace the roles of a user", Long: ".\n" + usersHelp + "\nThe last owner of a tenant stays one.",
+			Use: "roles USER ROLE...", Short: "Replace the roles of a user",
+			Long:    "Replace all of a user's roles with the given roles.\n\n" + usersHelp + "\nA tenant's last owner cannot lose the owner role.",
 			Example: "  cryptoserve user roles alice developer admin",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return callAndPrint(cmd.Context(), a, withArg(byID(userID, func(c *client.Client, ctx context.Context, id string) (wire.User, error) {
@@ -64,32 +65,35 @@ func (a *app) userCommand() *cobra.Command {
 			},
 		},
 		a.requireConfirmation("user.disable", false, targetByLookup(userID), &cobra.Command{
-			Use: "disable USER", Short: "Disable a user and end their sessions", Long: ".\n" + usersHelp,
+			Use: "disable USER", Short: "Disable a user and revoke their sessions",
+			Long:    "Disable a user and revoke their sessions.\n\n" + usersHelp,
 			Example: "  cryptoserve user disable alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).DisableUser), userView),
 		}),
 		{
-			Use: "enable USER", Short: "Enable a disabled user", Long: ".\n" + usersHelp,
+			Use: "enable USER", Short: "Enable a disabled user", Long: "Enable a disabled user.\n\n" + usersHelp,
 			Example: "  cryptoserve user enable alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).EnableUser), userView),
 		},
 		a.requireConfirmation("user.sessions-end", false, targetByLookup(userID), &cobra.Command{
-			Use: "end-sessions USER", Short: "End all sessions of a user and what was left open with them",
-			Long: `End all sessions of a user, and their invitations, approvals and requests that are still
-open. They can sign in again: if they have lost a device, use 'cryptoserve incident person'.
+			Use: "end-sessions USER", Short: "Revoke a user's sessions and pending requests",
+			Long: `Revoke all of a user's sessions and their open invitations, approvals and requests. The
+user can still log in. For a lost device, use 'cryptoserve incident person' instead.
+
 ` + usersHelp,
 			Example: "  cryptoserve user end-sessions alice",
-			RunE:    printResultOfArg(a, byID(userID, withoutResult((*client.Client).EndUserSessions)), printDone("the sessions have ended")),
+			RunE:    printResultOfArg(a, byID(userID, withoutResult((*client.Client).EndUserSessions)), printDone("sessions revoked")),
 		}),
 		a.requireConfirmation("user.passkeys-remove", false, targetByLookup(userID), &cobra.Command{
-			Use: "remove-passkeys USER", Short: "Remove all passkeys of a user who has lost them",
-			Long: `Remove all passkeys of a user, and end the sessions that were made with them. They sign in
-in another way and add a new one. If a device with a passkey was lost, 'cryptoserve
-incident person' ends everything else on it too.
+			Use: "remove-passkeys USER", Short: "Remove all of a user's passkeys",
+			Long: `Remove all of a user's passkeys and revoke the sessions created with them. The user can
+then log in another way and register a new passkey. For a lost device,
+'cryptoserve incident person' also revokes the user's other credentials.
+
 ` + usersHelp,
 			Example: "  cryptoserve user remove-passkeys alice",
-			RunE:    printResultOfArg(a, byID(userID, withoutResult((*client.Client).RemovePasskeys)), printDone("the passkeys are removed")),
+			RunE:    printResultOfArg(a, byID(userID, withoutResult((*client.Client).RemovePasskeys)), printDone("passkeys removed")),
 		}),
 		a.requireConfirmation("user.delete", false, targetByLookup(userID), &cobra.Command{
-			Use: "delete USER", Short: "Delete a user and their sessions", Long: ".\n" + usersHelp,
+			Use: "delete USER", Short: "Delete a user and their sessions", Long: "Delete a user and revoke their sessions.\n\n" + usersHelp,
 			Example: "  cryptoserve user delete alice", RunE: printResultOfArg(a, byID(userID, withoutResult((*client.Client).DeleteUser)), printDone("deleted")),
 		}),
 		a.userResetCommand(),
@@ -100,10 +104,10 @@ func (a *app) userCreateCommand() *cobra.Command {
 	var req wire.CreateUserRequest
 	var file string
 	cmd := &cobra.Command{
-		Use: "create NAME --role ROLE", Short: "Make a user",
-		Long: `. With --password-file they get the password in it, of 12 to 1024 bytes;
-without it they cannot sign in until 'cryptoserve user reset-password' sets one. With an
-invitation, people choose their own password.`,
+		Use: "create NAME --role ROLE", Short: "Create a user",
+		Long: `Create a user. --password-file sets the initial password, which must be 12 to 1024 bytes.
+Without it, the user cannot log in until you run 'cryptoserve user reset-password'. To let
+users choose their own password, use 'cryptoserve invitation create' instead.`,
 		Example: `  cryptoserve user create alice --role developer --email alice@example.org
   cryptoserve user create bob --role viewer --role developer --password-file secret.txt`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -128,8 +132,8 @@ invitation, people choose their own password.`,
 func (a *app) userResetCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
-		Use: "reset-password USER", Short: "Set another user's password and end their sessions",
-		Long:    "Set another user's password, of 12 to 1024 bytes, and end their sessions.\n" + usersHelp + "\n\n" + passwordHelp,
+		Use: "reset-password USER", Short: "Reset another user's password",
+		Long:    "Set another user's password (12 to 1024 bytes) and revoke their sessions.\n\n" + usersHelp + "\n\n" + passwordHelp,
 		Example: "  cryptoserve user reset-password alice",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			password, err := a.newPassword(cmd.Context(), file)
@@ -138,7 +142,7 @@ func (a *app) userResetCommand() *cobra.Command {
 			}
 			return callAndPrint(cmd.Context(), a, withArg(byID(userID, func(c *client.Client, ctx context.Context, id string) (struct{}, error) {
 				return struct{}{}, c.ResetPassword(ctx, id, wire.PasswordRequest{Password: password})
-			}), args[0]), printDone("the password is set"))
+			}), args[0]), printDone("password reset"))
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
@@ -146,8 +150,9 @@ func (a *app) userResetCommand() *cobra.Command {
 }
 
 func (a *app) roleCommand() *cobra.Command {
-	return groupCommand("role", "List the roles", []*cobra.Command{{
-		Use: "list", Short: "List the roles and how much each allows", Long: "; with --output json, every action.",
+	return groupCommand("role", "Inspect roles", []*cobra.Command{{
+		Use: "list", Short: "List roles", Long: `List the roles and the number of actions that each allows. With --output json, list the
+actions.`,
 		Example: "  cryptoserve role list --output json",
 		RunE: printResult(a, (*client.Client).Roles, func(list []wire.Role) table {
 			view := table{{"ROLE", "ACTIONS"}}
@@ -160,18 +165,18 @@ func (a *app) roleCommand() *cobra.Command {
 }
 
 func (a *app) invitationCommand() *cobra.Command {
-	return groupCommand("invitation", "Invite people to become users", []*cobra.Command{
+	return groupCommand("invitation", "Manage user invitations", []*cobra.Command{
 		a.invitationCreateCommand(),
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List the invitations that can still be accepted", Long: ", without their codes.",
+			Use: "list", Short: "List open invitations", Long: `List the invitations that can still be accepted. Their codes are not shown.`,
 			Example: "  cryptoserve invitation list",
-		}, false, (*client.Client).AllInvitations, []any{"ID", "ROLES", "EMAIL", "BY", "UNTIL"}, func(i wire.Invitation) []any {
+		}, false, (*client.Client).AllInvitations, []any{"ID", "ROLES", "EMAIL", "CREATED BY", "EXPIRES"}, func(i wire.Invitation) []any {
 			return []any{i.ID, i.Roles, i.Email, i.CreatedBy, i.ExpiresAt}
 		}),
 		{
-			Use: "drop ID", Short: "Withdraw an invitation", Long: ": its code is good for nothing any more.",
+			Use: "drop ID", Short: "Revoke an invitation", Long: `Revoke an invitation. Its code can no longer be used.`,
 			Example: "  cryptoserve invitation drop invitation_0123456789abcdef",
-			RunE:    printResultOfArg(a, withoutResult((*client.Client).DropInvitation), printDone("withdrawn")),
+			RunE:    printResultOfArg(a, withoutResult((*client.Client).DropInvitation), printDone("revoked")),
 		},
 		a.invitationAcceptCommand(),
 	})
@@ -181,9 +186,9 @@ func (a *app) invitationCreateCommand() *cobra.Command {
 	var req wire.CreateInvitationRequest
 	o := resultOption{raw: true}
 	cmd := &cobra.Command{
-		Use: "create --role ROLE", Short: "Invite somebody and show the code for them",
-		Long: `Invite somebody. The code is shown once: who has it becomes a user with these roles,
-within seven days.`,
+		Use: "create --role ROLE", Short: "Create a user invitation",
+		Long: `Create an invitation and print its code, which is shown only once. Anyone with the code
+can use it within seven days to create an account with the given roles.`,
 		Example: `  cryptoserve invitation create --role developer --email alice@example.org
   cryptoserve invitation create --role viewer -o code.txt`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -191,13 +196,13 @@ within seven days.`,
 				return commandUsageError(cmd, "--role ROLE is required")
 			}
 			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).CreateInvitation, req), func(i wire.InvitationResponse) ([]byte, []string) {
-				a.note("invitation %s, until %s", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
+				a.note("invitation %s expires at %s", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
 				return []byte(stripControlChars(i.Code) + "\n"), nil
 			})
 		},
 	}
 	cmd.Flags().StringSliceVar(&req.Roles, "role", nil, rolesHelp)
-	cmd.Flags().StringVar(&req.Email, "email", "", "whom it is for, as an `address`; it is a note, nothing is sent")
+	cmd.Flags().StringVar(&req.Email, "email", "", "invitee's email `address`, for reference only; no email is sent")
 	o.registerOut(cmd)
 	return cmd
 }
@@ -208,10 +213,10 @@ const codeFileBytes = 1024
 func (a *app) invitationAcceptCommand() *cobra.Command {
 	var codeFile, passwordFile string
 	cmd := &cobra.Command{
-		Use: "accept NAME", Short: "Become a user with the code of an invitation, and sign in",
-		Long: `Become a user under NAME with the code of an invitation, and sign in. The code and the
-password, of 12 to 1024 bytes, are asked for on the terminal, or read from files; they
-are never arguments, for those can be seen by other users.`,
+		Use: "accept NAME", Short: "Accept an invitation and log in",
+		Long: `Create the user NAME with an invitation code, and log in. The code and the password (12 to
+1024 bytes) are read from the terminal or from files. They cannot be passed as arguments,
+because arguments are visible to other users.`,
 		Example: `  cryptoserve invitation accept alice --server https://node-1:8443 --ca ca.pem
   cryptoserve invitation accept alice --code-file code.txt --password-file secret.txt`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -221,9 +226,9 @@ are never arguments, for those can be seen by other users.`,
 				case codeFile != "":
 					req.Code, err = readWord("code", codeFile, codeFileBytes)
 				case isTerminal(a.stdin):
-					req.Code, err = a.prompt(ctx, "Code of the invitation: ")
+					req.Code, err = a.prompt(ctx, "Invitation code: ")
 				default:
-					err = &hintError{err: errors.New("the code of the invitation is required"), hint: "name a file that holds it with --code-file"}
+					err = &hintError{err: errors.New("an invitation code is required"), hint: "provide the code in a file with --code-file"}
 				}
 				if err != nil {
 					return session, err
@@ -235,7 +240,7 @@ are never arguments, for those can be seen by other users.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&codeFile, "code-file", "", "`file` with the code")
+	cmd.Flags().StringVar(&codeFile, "code-file", "", "`file` with the invitation code")
 	cmd.Flags().StringVar(&passwordFile, "password-file", "", newFileHelp)
 	return cmd
 }

@@ -17,28 +17,33 @@ func (a *app) versionCommands() []*cobra.Command {
 	return []*cobra.Command{
 		a.keyVersionsCommand(),
 		{
-			Use: "version VERSION", Short: "Show a key version by its id", Long: ", which ciphertexts and audit records name.",
+			Use: "version VERSION", Short: "Show a key version", Long: `Show a key version. VERSION is the key ID that appears in ciphertexts and audit records.`,
 			Example: "  cryptoserve key version key_user-pii_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Version, versionView),
 		},
 		a.keyUsageCommand(),
-		a.changeVersionCommand("suspend", "key.suspend", "Stop every use of a key version until it is resumed",
-			"It neither protects nor processes. What it encrypted cannot be read meanwhile.", (*client.Client).SuspendVersion),
-		a.changeVersionCommand("resume", "", "Let a suspended key version serve again",
-			"It protects again only if no other version came to protect meanwhile.", (*client.Client).ResumeVersion),
-		a.changeVersionCommand("deactivate", "key.deactivate", "End the protection with a key version",
-			"What it protected can still be processed. If it was the active version, rotate next:\nuntil then nothing protects.",
+		a.changeVersionCommand("suspend", "key.suspend", "Suspend a key version",
+			`Block all use of a key version until it is resumed. Data encrypted under it cannot be
+decrypted in the meantime.`, (*client.Client).SuspendVersion),
+		a.changeVersionCommand("resume", "", "Resume a suspended key version",
+			`Resume a suspended key version. It is used for encryption and signing again only if no
+other version has become active in the meantime.`, (*client.Client).ResumeVersion),
+		a.changeVersionCommand("deactivate", "key.deactivate", "Deactivate a key version",
+			`Stop using a key version for encryption and signing. It can still decrypt and verify. If
+it was the active version, rotate the key next; until then, the key cannot protect new
+data.`,
 			(*client.Client).DeactivateVersion),
-		a.changeVersionCommand("compromise", "key.compromise", "Mark a key version as known to others, for good",
-			"It protects nothing any more, and processes only for applications that may use\ncompromised versions.",
+		a.changeVersionCommand("compromise", "key.compromise", "Mark a key version as compromised",
+			`Permanently mark a key version as compromised. It can no longer encrypt or sign, and only
+applications with a grant for compromised versions can use it to decrypt or verify.`,
 			(*client.Client).CompromiseVersion),
 		a.keyDestroyCommand(),
-		a.changeVersionCommand("cancel-destroy", "", "Take back the destruction of a key version that still waits",
-			"It serves again as before.", (*client.Client).CancelDestruction),
+		a.changeVersionCommand("cancel-destroy", "", "Cancel a key version's scheduled destruction",
+			`Cancel the scheduled destruction of a key version and make it usable again.`, (*client.Client).CancelDestruction),
 		a.minVersionCommand("key", (*client.Client).SetKeyMinimum),
 		{
-			Use: "rotation NAME DAYS", Short: "Set the age at which a key is rotated automatically",
-			Long: `Set at which age in days a key is rotated by itself. 0 is never. What older versions
-protected can still be verified and decrypted.`,
+			Use: "rotation NAME DAYS", Short: "Set a key's automatic rotation period",
+			Long: `Rotate a named key automatically when it is DAYS days old; 0 disables automatic rotation.
+Older versions can still verify and decrypt.`,
 			Example: "  cryptoserve key rotation invoices 90",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				days, err := strconv.Atoi(args[1])
@@ -46,7 +51,7 @@ protected can still be verified and decrypted.`,
 					return commandUsageError(cmd, "DAYS must be a number of days, or 0")
 				}
 				return callAndPrint(cmd.Context(), a, withArgs((*client.Client).SetKeyRotation, args[0], days), func(r wire.KeyRotation) table {
-					return table{{"rotated every days", cmp.Or(strings.TrimPrefix(strconv.Itoa(r.Days), "0"), "never")}}
+					return table{{"rotation period (days)", cmp.Or(strings.TrimPrefix(strconv.Itoa(r.Days), "0"), "never")}}
 				})
 			},
 		},
@@ -57,9 +62,9 @@ func (a *app) keyVersionsCommand() *cobra.Command {
 	var contextName, key string
 	cmd := &cobra.Command{
 		Use:   "versions --context NAME | --key NAME",
-		Short: "List the versions of a context's key, or of a key, with their state and use",
-		Long: `List the versions of a context's key, or of a key, newest first, with their state and
-use. Counts are of all nodes and lag behind by a minute or so.`,
+		Short: "List the versions of a context or named key",
+		Long: `List the key versions of a context or named key, newest first, with their state and usage.
+Counts cover all nodes and lag by about a minute.`,
 		Example: `  cryptoserve key versions --context user-pii
   cryptoserve key versions --key invoices --output json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -81,24 +86,24 @@ use. Counts are of all nodes and lag behind by a minute or so.`,
 func (a *app) keyUsageCommand() *cobra.Command {
 	var contextName string
 	cmd := &cobra.Command{
-		Use: "usage", Short: "Tell which old key versions are still used",
-		Long: `: those that another one replaced and that
-processed something since. 'cryptoserve rewrap' moves data to the active version.`,
+		Use: "usage", Short: "List old key versions that are still in use",
+		Long: `List the key versions that have been used since a newer version replaced them.
+'cryptoserve rewrap' re-encrypts data under the active version.`,
 		Example: "  cryptoserve key usage --context user-pii",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return callAndPrint(cmd.Context(), a, withArg((*client.Client).KeyUsage, contextName), versionsView)
 		},
 	}
-	cmd.Flags().StringVar(&contextName, "context", "", "only this context, by `name`, and the keys in it")
+	cmd.Flags().StringVar(&contextName, "context", "", "show only the context with this `name` and its named keys")
 	return cmd
 }
 
 func versionsView(list []wire.Version) table {
-	view := table{{"KEY ID", "VERSION", "KEY", "STATE", "PROTECTED", "PROCESSED", "LAST USE", "CREATED"}}
+	view := table{{"KEY ID", "VERSION", "KEY", "STATE", "PROTECTED", "PROCESSED", "LAST USED", "CREATED"}}
 	for _, v := range list {
 		state := v.State
 		if v.DestroyAt != "" {
-			state += ", destroyed at " + v.DestroyAt
+			state += ", destroy at " + v.DestroyAt
 		}
 		view = append(view, []any{
 			v.KeyID, v.Version, cmp.Or(v.Key, "-"), state, v.Protected, v.Processed,
@@ -110,10 +115,10 @@ func versionsView(list []wire.Version) table {
 
 func versionView(v wire.Version) table {
 	return table{
-		{"key id", v.KeyID}, {"version", v.Version}, {"context", v.Context}, {"key", v.Key}, {"state", v.State}, {"protects", v.Active},
-		{"algorithm", v.Algorithm}, {"created", v.CreatedAt}, {"deactivated", v.DeactivatedAt}, {"to be destroyed", v.DestroyAt},
+		{"key id", v.KeyID}, {"version", v.Version}, {"context", v.Context}, {"key", v.Key}, {"state", v.State}, {"active", v.Active},
+		{"algorithm", v.Algorithm}, {"created", v.CreatedAt}, {"deactivated", v.DeactivatedAt}, {"destroy at", v.DestroyAt},
 		{"destroyed", v.DestroyedAt}, {"reason", v.Reason}, {"protected", v.Protected}, {"processed", v.Processed},
-		{"last use", max(v.LastProtectedAt, v.LastProcessedAt)}, {"can be shredded", v.Shreddable},
+		{"last used", max(v.LastProtectedAt, v.LastProcessedAt)}, {"shreddable", v.Shreddable},
 	}
 }
 
@@ -124,12 +129,12 @@ func (a *app) changeVersionCommand(
 ) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use: name + " VERSION", Short: short, Long: ".\n" + long, Example: "  cryptoserve key " + name + " key_user-pii_0123456789abcdef",
+		Use: name + " VERSION", Short: short, Long: long, Example: "  cryptoserve key " + name + " key_user-pii_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return callAndPrint(cmd.Context(), a, withArgs(change, args[0], reason), versionView)
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, as `text`")
+	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason")
 	if name == "compromise" {
 		cmd.Use, cmd.Example = cmd.Use+" --reason TEXT", cmd.Example+" --reason 'found in a dump'"
 		markRequired(cmd, "reason")
@@ -144,12 +149,12 @@ func (a *app) keyDestroyCommand() *cobra.Command {
 	var req wire.DestroyRequest
 	var days int
 	cmd := &cobra.Command{
-		Use: "destroy VERSION --reason TEXT", Short: "Destroy a key version when its waiting period is over",
-		Long: `. What it encrypted and nobody has
-moved to another version is lost then, for good. It is not used any more from now on,
-so that whoever needs it notices; 'cryptoserve key cancel-destroy' takes it back.
+		Use: "destroy VERSION --reason TEXT", Short: "Schedule a key version for destruction",
+		Long: `Destroy a key version after a waiting period. Data still encrypted under it is then
+unrecoverable. The version stops working immediately, which reveals any remaining users
+while 'cryptoserve key cancel-destroy' can still restore it.
 
-It asks first, on a terminal, and needs --yes elsewhere.`,
+The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve key destroy key_user-pii_0123456789abcdef --reason 'customer left' --wait-days 30",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("wait-days") {
@@ -162,8 +167,8 @@ It asks first, on a terminal, and needs --yes elsewhere.`,
 			}, func(r wire.DestroyResponse) table { return versionView(r.Version) })
 		},
 	}
-	cmd.Flags().StringVar(&req.Reason, "reason", "", "why, as `text` (required)")
-	cmd.Flags().IntVar(&days, "wait-days", 0, "waiting period in `days` (default: that of the tenant's settings)")
+	cmd.Flags().StringVar(&req.Reason, "reason", "", "`text` stating the reason (required)")
+	cmd.Flags().IntVar(&days, "wait-days", 0, "waiting period in `days` (default: from the tenant's settings)")
 	markRequired(cmd, "reason")
 	return a.requireConfirmation("key.destroy", true, targetFromArg, cmd)
 }
@@ -173,14 +178,15 @@ func (a *app) minVersionCommand(
 	of string, set func(c *client.Client, ctx context.Context, name string, version uint32) (wire.MinimumVersion, error),
 ) *cobra.Command {
 	return a.requireConfirmation(of+".minimum-version", false, targetFromArg, &cobra.Command{
-		Use: "minimum-version NAME VERSION", Short: "Close the versions of a " + of + " with lower numbers",
-		Long: `: they process nothing until the minimum
-is lowered again. 0 closes none. 'cryptoserve key usage' lists who would notice.`,
+		Use: "minimum-version NAME VERSION", Short: "Set a " + of + "'s minimum usable version",
+		Long: `Block decryption and verification with versions below VERSION until the minimum is lowered
+again. 0 allows all versions. Check 'cryptoserve key usage' first to see which old
+versions are still in use.`,
 		Example: "  cryptoserve " + of + " minimum-version invoices 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			version, err := strconv.ParseUint(args[1], 10, 32)
 			if err != nil {
-				return commandUsageError(cmd, "VERSION must be the number of a version, or 0")
+				return commandUsageError(cmd, "VERSION must be a version number, or 0")
 			}
 			return callAndPrint(cmd.Context(), a, withArgs(set, args[0], uint32(version)), func(m wire.MinimumVersion) table {
 				return table{{"minimum version", m.Version}}

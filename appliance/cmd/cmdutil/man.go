@@ -12,7 +12,7 @@ import (
 func ManCommand(section string) *cobra.Command {
 	return &cobra.Command{
 		Use:    "man DIR",
-		Short:  "Write the man pages of all commands into a directory",
+		Short:  "Write man pages for all commands to a directory",
 		Args:   cobra.ExactArgs(1),
 		Hidden: true,
 		RunE: func(cmd *cobra.Command, args []string) error {

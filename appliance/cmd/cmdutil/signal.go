@@ -1,4 +1,4 @@
-// Package cmdutil provides signal handling and documentation generators for the cryptoserve and cryptoserved commands.
+// Package cmdutil provides signal handling, a version flag and man pages for the cryptoserve and cryptoserved commands.
 package cmdutil
 
 import (

@@ -8,7 +8,7 @@ import (
 
 // certificateCommand groups the commands for API certificates issued by an external CA.
 func certificateCommand() *cobra.Command {
-	c := &cobra.Command{Use: "certificate", Short: "Have your company's CA issue the certificate that clients see"}
+	c := &cobra.Command{Use: "certificate", Short: "Manage an API certificate from an external CA"}
 	c.AddCommand(certificateRequestCommand(), certificateInstallCommand())
 	return c
 }
@@ -16,9 +16,10 @@ func certificateCommand() *cobra.Command {
 func certificateRequestCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "request --config FILE",
-		Short: "Print the request for a certificate of your company's CA",
-		Long: `Print the request (PKCS#10, in PEM) for a certificate with the names of the config file. Its key was made in the token of this node and
-stays there, so each node needs a certificate of its own. The node may run. The same request serves for every renewal.`,
+		Short: "Print a certificate signing request",
+		Long: `Print a PEM-encoded PKCS#10 certificate signing request for the names in the configuration
+file. The private key stays in this node's HSM, so each node needs its own certificate.
+The node can be running. The same request can be reused for every renewal.`,
 		Example: "  cryptoserved certificate request --config /etc/cryptoserve/config.yaml > node-1.csr",
 	}, func(c *cobra.Command, config appliance.Config) error {
 		return appliance.WriteRequest(config, c.OutOrStdout(), c.ErrOrStderr())
@@ -29,10 +30,11 @@ func certificateInstallCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "install --config FILE CERTIFICATE",
-		Short: "Show clients a certificate that your company's CA has issued",
-		Long: `Check the certificate that a CA has issued for the request of this node, and put it in place. The file CERTIFICATE has it in PEM,
-with the intermediate certificates. A node that runs takes it within seconds, without a restart; one that cannot be used is refused, and the
-one before goes on. Run it as the user of the node.`,
+		Short: "Install an API certificate from an external CA",
+		Long: `Validate and install the certificate issued for this node's signing request. CERTIFICATE
+is a PEM file that includes any intermediate certificates. A running node loads it within
+seconds, without a restart. An invalid certificate is rejected, and the previous one stays
+in use. Run this command as the service account.`,
 		Example: "  cryptoserved certificate install --config /etc/cryptoserve/config.yaml node-1.pem",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -43,6 +45,6 @@ one before goes on. Run it as the user of the node.`,
 			return appliance.InstallCertificate(config, args[0], c.OutOrStdout())
 		},
 	}
-	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
+	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
 	return c
 }

@@ -9,14 +9,25 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/appliance"
+	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/engine/audit"
 )
 
 func newRootCommand(out, errOut io.Writer) *cobra.Command {
 	root := &cobra.Command{
-		Use:           "cryptoserved",
-		Short:         "The daemon of the CryptoServe appliance",
-		Long:          "cryptoserved keeps a master key in a PKCS#11 token and serves cryptographic operations over REST.",
+		Use:   "cryptoserved",
+		Short: "Server for the CryptoServe Appliance",
+		Long: `cryptoserved runs a CryptoServe Appliance node, which keeps its master key in a PKCS#11
+HSM and serves cryptographic operations over a REST API. It also provides offline
+maintenance and disaster recovery commands.
+
+Exit codes:
+
+  0   success
+  1   error
+  2   usage error
+  3   the HSM rejected the PIN; an automatic restart would use up another attempt
+  75  restart requested for an upgrade (only if CRYPTOSERVE_STARTS_AGAIN is set)`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
@@ -25,13 +36,13 @@ func newRootCommand(out, errOut io.Writer) *cobra.Command {
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usageError{fmt.Errorf("%w; see '%s --help'", err, c.CommandPath())}
 	})
-	config := &cobra.Command{Use: "config", Short: "Work with the config file"}
+	config := &cobra.Command{Use: "config", Short: "Check the configuration file"}
 	config.AddCommand(configCheckCommand())
-	hsm := &cobra.Command{Use: "hsm", Short: "Work with the token"}
+	hsm := &cobra.Command{Use: "hsm", Short: "Test and manage the HSM"}
 	hsm.AddCommand(hsmProbeCommand(), hsmDrillCommand(), hsmPINCommand())
-	auditCommand := &cobra.Command{Use: "audit", Short: "Work with audit logs, off line"}
+	auditCommand := &cobra.Command{Use: "audit", Short: "Read and verify audit logs offline"}
 	auditCommand.AddCommand(auditVerifyCommand(), auditPrintCommand())
-	cluster := &cobra.Command{Use: "cluster", Short: "Work with the cluster's data on this node, without the others"}
+	cluster := &cobra.Command{Use: "cluster", Short: "Manage this node's cluster data offline"}
 	cluster.AddCommand(clusterCACommand(), forceNewCommand())
 	custodians, certificates := custodiansCommand(), certificateCommand()
 	root.AddCommand(serveCommand(), devCommand(), joinCommand(), restoreCommand(), recoverAccessCommand(),
@@ -41,6 +52,7 @@ func newRootCommand(out, errOut io.Writer) *cobra.Command {
 		group.Args = rejectUnknownCommand
 		group.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 	}
+	cmdutil.AddVersionFlag(root, func() error { return printVersion(out) })
 	return root
 }
 
@@ -49,7 +61,7 @@ func rejectUnknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	return usageError{fmt.Errorf("there is no command %q; see '%s --help'", c.CommandPath()+" "+args[0],
+	return usageError{fmt.Errorf("unknown command %q; see '%s --help'", c.CommandPath()+" "+args[0],
 		c.CommandPath())}
 }
 
@@ -57,7 +69,7 @@ func rejectUnknownCommand(c *cobra.Command, args []string) error {
 func exactArgs(n int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != n {
-			return usageError{fmt.Errorf("got %d arguments, want %d: %s", len(args), n, c.UseLine())}
+			return usageError{fmt.Errorf("got %d arguments, expected %d; usage: %s", len(args), n, c.UseLine())}
 		}
 		return nil
 	}
@@ -66,7 +78,7 @@ func exactArgs(n int) cobra.PositionalArgs {
 // withConfig adds a required --config flag to c and calls run with the loaded configuration.
 func withConfig(c *cobra.Command, run func(c *cobra.Command, config appliance.Config) error) *cobra.Command {
 	var file string
-	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
+	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
 	c.Args = exactArgs(0)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if file == "" {
@@ -84,15 +96,16 @@ func withConfig(c *cobra.Command, run func(c *cobra.Command, config appliance.Co
 func serveCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "serve --config FILE",
-		Short: "Serve the node of this machine",
-		Long: `Serve the node of the config file's data directory until SIGTERM or SIGINT. Requests that run are answered before it ends. It
-prints the line "ready https://ADDRESS" once it answers; its log goes to standard error.
+		Short: "Run the node",
+		Long: `Run the node until SIGTERM or SIGINT, then finish in-flight requests and exit. The node
+prints "ready https://ADDRESS" once it is serving, and logs to standard error.
 
-Where there is no node yet it prints "unprovisioned https://ADDRESS" and waits for 'cryptoserve init'. Sealed, it prints "sealed" and waits
-for 'cryptoserve unseal'.
+A new node prints "unprovisioned https://ADDRESS" and waits for 'cryptoserve init'. A
+sealed node prints "sealed" and waits for 'cryptoserve unseal'.
 
-SIGHUP has it read the config file again. It takes log, names, tls.certificate_file, tls.key_file, audit.searchable and
-audit.keep, all or nothing; a file with anything wrong, or with another change, changes nothing.`,
+SIGHUP reloads log, names, tls.certificate_file, tls.key_file, audit.searchable and
+audit.keep from the configuration file. If the file is invalid or any other setting has
+changed, nothing is applied.`,
 		Example: "  cryptoserved serve --config /etc/cryptoserve/config.yaml",
 	}, func(c *cobra.Command, config appliance.Config) error {
 		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
@@ -108,25 +121,31 @@ func devCommand() *cobra.Command {
 	var level string
 	c := &cobra.Command{
 		Use:   "dev --dir DIR [--listen ADDR]",
-		Short: "Run one node with a SoftHSM2 token in a directory of its own",
-		Long: `Run one node for development and tests. The first start provisions it: a SoftHSM2 token, a cluster with the contexts
-default, user-pii, payment-data and general, an application and an owner. It also writes DIR/config.yaml.
-Later starts go on with the data in DIR and with what you change in that file; --listen, and --audit where it is given, count
-for the one run.
+		Short: "Run a development node with SoftHSM2",
+		Long: `Run a node for development and testing. The first start creates a SoftHSM2 token,
+DIR/config.yaml, and a cluster with an application, an owner and the contexts default,
+user-pii, payment-data and general. Later starts reuse DIR and apply your edits to
+config.yaml. --listen and --audit apply only to the current run.
 
-Each start writes into DIR, before the line "ready https://ADDR":
-  ca.pem       the CA of the API certificate
-  app.token    an access token of the application, good for one hour
-  app.refresh  a refresh token for it, good for 30 days
-  owner.token  a session of the owner, good for 7 days
+Each start writes these files to DIR before printing "ready https://ADDR":
 
-With --cluster other nodes can join this one. With --join the first start makes it a node of another's cluster: it prints a
-fingerprint and waits until it is approved, see 'cryptoserved join --help'.
+  ca.pem          CA certificate for the API
+  app.token       application access token, valid for one hour
+  app.refresh     application refresh token, valid for 30 days
+  owner.token     owner session token, valid for 7 days
 
-With --config the first start takes its settings from a file; when its section hsm names a token and a pin_file, the keys are made in
-that token. Try it with 'cryptoserved hsm probe --config FILE' before.
+The generated password of the user "owner" is in DIR/owner.password.
 
-Not for production without --config: the PIN of the token then lies beside the token.`,
+--cluster allows other nodes to join. With --join, the first start joins an existing
+cluster: the node prints a fingerprint and waits for approval (see
+'cryptoserved join --help').
+
+With --config, the first start takes its settings from a file. If its hsm section
+specifies a PKCS#11 token and a pin_file, the keys are generated in that HSM. Test the HSM
+first with 'cryptoserved hsm probe --config FILE'.
+
+Without --config, the PIN is stored next to the SoftHSM2 token. Do not use that setup in
+production.`,
 		Example: `  cryptoserved dev --dir .dev --listen 127.0.0.1:8443
   cryptoserved dev --dir .dev --config my-hsm.yaml
   cryptoserved dev --dir .dev2 --listen 127.0.0.1:8445 --cluster 127.0.0.1:8446 --join csj1_...`,
@@ -145,23 +164,22 @@ Not for production without --config: the PIN of the token then lies beside the t
 			return appliance.Dev(c.Context(), d, c.OutOrStdout(), log)
 		},
 	}
-	c.Flags().StringVar(&d.Dir, "dir", "", "the `DIR`ectory that holds everything")
+	c.Flags().StringVar(&d.Dir, "dir", "", "directory `DIR` for all of the node's files")
 	c.Flags().StringVar(&d.Listen, "listen", "127.0.0.1:8443",
-		"the `ADDR`ess of the API, host:port; with --config that of the file counts unless this is given")
+		"API listen address `ADDR` (host:port); with --config, defaults to the file's address")
 	c.Flags().StringVar(&d.Config, "config", "",
-		"on the first start, begin with the settings of this `FILE`, such as a token of your own in its "+
-			"section hsm")
+		"configuration `FILE` for the first start, for example to use your own HSM")
 	c.Flags().StringVar(&d.Audit, "audit", "",
-		"audit durability: strict, or relaxed (a power cut can lose 50 ms); empty means as in config.yaml")
+		"audit durability: strict, or relaxed (a power failure can lose 50 ms of records); defaults to config.yaml")
 	c.Flags().StringVar(&d.Cluster, "cluster", "",
-		"the `ADDR`ess of the cluster port, host:port; without it no other node can join")
-	c.Flags().StringVar(&d.Name, "name", "", "what people call this node; the name of the host when empty")
+		"cluster listen address `ADDR` (host:port); required for other nodes to join")
+	c.Flags().StringVar(&d.Name, "name", "", "node name (default: the hostname)")
 	c.Flags().StringVar(&d.Join, "join", "",
-		"on the first start, join the cluster of this invitation `CODE` instead of making one")
+		"on the first start, join an existing cluster with this invitation `CODE`")
 	c.Flags().BoolVar(&d.AdoptToken, "adopt-token", false,
-		"on the first start, use the provisioned token in DIR/token, with its PINs in "+
-			"DIR/token.pin and DIR/token.so-pin, instead of making one")
-	c.Flags().StringVar(&level, "log-level", "warn", "debug, info, warn or error")
+		"on the first start, use the existing SoftHSM2 token in DIR/token, with the PINs in DIR/token.pin and "+
+			"DIR/token.so-pin")
+	c.Flags().StringVar(&level, "log-level", "warn", "log level: debug, info, warn or error")
 	return c
 }
 
@@ -169,14 +187,17 @@ func joinCommand() *cobra.Command {
 	var file, method, level string
 	c := &cobra.Command{
 		Use:   "join --config FILE CODE",
-		Short: "Make this machine a node of a cluster",
-		Long: `Make the node of the config file's data directory, which must be empty, a member of the cluster that an invitation
-code is of ('cryptoserve cluster invite' prints one). It makes this node's own keys in its token, asks to join and prints a
-fingerprint; an operator compares it and approves ('cryptoserve cluster approve'). Then the keys of the cluster come into the
-token, wrapped for it by the token of a member: no host ever sees them. Cut off, run it again with the same code.
+		Short: "Join this node to an existing cluster",
+		Long: `Join a cluster with an invitation from 'cryptoserve cluster invite'. The data directory
+must be empty. The node generates its own keys in its HSM, requests to join and prints a
+fingerprint, which an operator compares and approves with 'cryptoserve cluster approve'.
+If the command is interrupted, run it again with the same code.
 
-The methods: wrap (the default); shared, when all nodes use one partition of a network HSM; preloaded, when the vendor's cloning
-has put the keys into the token.`,
+--method selects how the cluster's keys reach the HSM:
+
+  wrap       a member's HSM wraps them for this HSM; no host sees them in plaintext
+  shared     all nodes use the same partition of a network HSM
+  preloaded  the vendor's cloning tool has already copied them`,
 		Example: "  cryptoserved join --config /etc/cryptoserve/config.yaml csj1_...",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -194,9 +215,9 @@ has put the keys into the token.`,
 			return appliance.Join(c.Context(), config, method, args[0], c.OutOrStdout(), log)
 		},
 	}
-	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
-	c.Flags().StringVar(&method, "method", "wrap", "how the keys come into the token: wrap, shared or preloaded")
-	c.Flags().StringVar(&level, "log-level", "warn", "debug, info, warn or error")
+	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
+	c.Flags().StringVar(&method, "method", "wrap", "key transfer method: wrap, shared or preloaded")
+	c.Flags().StringVar(&level, "log-level", "warn", "log level: debug, info, warn or error")
 	return c
 }
 
@@ -204,13 +225,15 @@ func restoreCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "restore --config FILE [BACKUP]",
-		Short: "Bring a site back from a backup and a copy of a token",
-		Long: `Make the first node of a new cluster after every node of the old one was lost. The token in the config file must be one of the
-old cluster's or a copy of one, with its keys, and the data directory empty. BACKUP is a file, or the id of a backup in the targets of
-the config file; without it, the newest backup there is restored.
+		Short: "Rebuild a lost cluster from a backup",
+		Long: `Create the first node of a new cluster after all nodes were lost. The configured HSM must
+hold the old cluster's keys, and the data directory must be empty. BACKUP is a file, or
+the ID of a backup in a configured target. It defaults to the newest backup in the
+targets.
 
-The new cluster keeps the old one's CA, so that programs go on trusting it, and its schedule of backups. What came after the backup is
-lost. Cut off, run it again. Then start the node with 'cryptoserved serve' and let other nodes join.`,
+The new cluster keeps the old CA, so clients continue to trust it, and the backup
+schedule. Changes made after the backup are lost. If the command is interrupted, run it
+again. Then start the node with 'cryptoserved serve' and join the other nodes.`,
 		Example: `  cryptoserved restore --config /etc/cryptoserve/config.yaml
   cryptoserved restore --config /etc/cryptoserve/config.yaml /media/usb/b.csbackup`,
 		Args: cobra.MaximumNArgs(1),
@@ -229,7 +252,7 @@ lost. Cut off, run it again. Then start the node with 'cryptoserved serve' and l
 			return appliance.Restore(c.Context(), config, strings.Join(args, ""), c.OutOrStdout(), log)
 		},
 	}
-	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
+	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
 	return c
 }
 
@@ -237,14 +260,17 @@ func forceNewCommand() *cobra.Command {
 	var credential string
 	c := withConfig(&cobra.Command{
 		Use:   "force-new --config FILE --credential FILE",
-		Short: "Go on with this node alone after the cluster has lost its quorum for good",
-		Long: `Make a cluster of one out of the data of this node, which must be stopped. Only for a cluster whose majority is gone and
-will not come back.
+		Short: "Force a new single-node cluster after permanent quorum loss",
+		Long: `Create a single-node cluster from this node's data. Use this command only after a
+permanent loss of quorum. The node must be stopped, and you need the force-new credential
+that was written when the cluster was created.
 
-What may be lost: every change that this node had not received, such as a key made, a right taken away or granted, on the nodes
-that are gone. What may appear: a change that was never acknowledged to its caller. Data encrypted with a key version that this
-node does not know cannot be decrypted by it. Destroy the data directories of the other nodes before they start again: they would
-go on as the old cluster. It takes the credential that was written when the cluster was made.`,
+Writes that had not reached this node are lost, including new keys, grants and
+revocations. Data encrypted under a lost key version cannot be decrypted. Writes that were
+never acknowledged may take effect.
+
+Destroy the data directories of the other nodes before they can restart, or they will
+continue as the old cluster.`,
 		Example: "  cryptoserved cluster force-new --config /etc/cryptoserve/config.yaml --credential /media/usb/force-new.credential",
 	}, func(c *cobra.Command, config appliance.Config) error {
 		if credential == "" {
@@ -256,17 +282,18 @@ go on as the old cluster. It takes the credential that was written when the clus
 		}
 		return appliance.ForceNew(c.Context(), config, credential, c.OutOrStdout(), log)
 	})
-	c.Flags().StringVar(&credential, "credential", "", "the `FILE` with the credential for going on alone")
+	c.Flags().StringVar(&credential, "credential", "", "`FILE` with the force-new credential")
 	return c
 }
 
 func clusterCACommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "ca --config FILE",
-		Short: "Print the certificate of the cluster CA, which programs trust",
-		Long: `Print the certificate of the cluster CA that this node has, in PEM. Unlike 'cryptoserve cluster ca' it asks no node, and so
-helps when the certificate that you and your programs trust has ended. It is not secret. The node may run; it renews a certificate that
-has ended when it starts.`,
+		Short: "Print the cluster CA certificate from local data",
+		Long: `Print this node's copy of the cluster CA certificate in PEM format. Unlike
+'cryptoserve cluster ca', this command does not connect to a node, so it works when your
+copy of the certificate has expired. The certificate is not secret. The node can be
+running; it renews an expired certificate on startup.`,
 		Example: "  cryptoserved cluster ca --config /etc/cryptoserve/config.yaml > ca.pem",
 	}, func(c *cobra.Command, config appliance.Config) error {
 		return appliance.WriteAuthority(config, c.OutOrStdout())
@@ -278,14 +305,17 @@ func recoverAccessCommand() *cobra.Command {
 	var roles []string
 	c := withConfig(&cobra.Command{
 		Use:   "recover-access --config FILE",
-		Short: "Let a new operator or owner in when nobody can sign in any more",
-		Long: `Print the code of an invitation for a new operator and owner. It works only on the machine of a node: with its data
-directory, its token and the PIN, while the node is stopped. In a cluster the others go on, and a majority must answer.
+		Short: "Recover administrative access when no one can log in",
+		Long: `Print an invitation code for a new user with the operator and owner roles. Run this
+command on a stopped node's host, with access to its data directory, HSM and PIN. In a
+cluster, the other nodes keep running, and a quorum must be reachable.
 
-The invitation stands in the audit log of this node. For a week every node tells everybody: in its log, in 'cryptoserve status' and,
-with the name, in 'cryptoserve cluster status'. Until then the new user does not count as a second person where an act needs two.
+The invitation is recorded in this node's audit log. For one week, every node reports the
+recovery in its log, in 'cryptoserve status' and, with the user's name, in
+'cryptoserve cluster status'. During that week, the new user does not count as a second
+approver.
 
-An upgrade that was not finalised is finalised by this: no node can go back to the older program.`,
+This command also finalizes a pending upgrade, after which nodes cannot be rolled back.`,
 		Example: `  cryptoserved recover-access --config /etc/cryptoserve/config.yaml
   cryptoserved recover-access --config /etc/cryptoserve/config.yaml --tenant payments --role owner`,
 	}, func(c *cobra.Command, config appliance.Config) error {
@@ -296,8 +326,8 @@ An upgrade that was not finalised is finalised by this: no node can go back to t
 		return appliance.RecoverAccess(c.Context(), config, tenant, roles, c.OutOrStdout(), c.ErrOrStderr(), log)
 	})
 	c.Flags().StringSliceVar(&roles, "role", []string{"operator", "owner"},
-		"operator or owner; can be repeated. Only a user with both can invite operators")
-	c.Flags().StringVar(&tenant, "tenant", "default", "the `NAME` of the tenant that the new user belongs to")
+		"role to grant: operator or owner (repeatable); inviting operators requires both")
+	c.Flags().StringVar(&tenant, "tenant", "default", "`NAME` of the new user's tenant")
 	return c
 }
 
@@ -305,10 +335,12 @@ func doctorCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "doctor --config FILE",
-		Short: "Look at this machine and its node, and say what to do",
-		Long: `Look at the config file, the clock, the disks, the certificates and the node of this machine, whether it runs or not. A node
-that runs also tells about its token, the quorum, backups and upgrades. Each thing that is wrong comes with what to do. Nothing is changed,
-and the PIN is not tried. The exit code is 0 when nothing is wrong, else 1.`,
+		Short: "Diagnose this host and its node",
+		Long: `Check the configuration file, clock, disks, certificates and local node, and suggest a fix
+for each problem. If the node is running, also check its HSM, quorum, backups and upgrade
+status. The command changes nothing and does not use the PIN.
+
+The exit code is 0 if no problems are found and 1 otherwise.`,
 		Example: "  cryptoserved doctor --config /etc/cryptoserve/config.yaml",
 		Args:    exactArgs(0),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -318,17 +350,18 @@ and the PIN is not tried. The exit code is 0 when nothing is wrong, else 1.`,
 			return appliance.Examine(c.Context(), file, c.OutOrStdout())
 		},
 	}
-	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
+	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
 	return c
 }
 
 func configCheckCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE",
-		Short: "Check a config file",
-		Long: `Read a config file as 'serve' would. It reports every wrong value at once, and whether the module, the directory of
-tokens and the PIN file can be used; of unknown keys and wrong types, the first with its line. Nothing is changed and no PIN
-is tried.`,
+		Short: "Validate a configuration file",
+		Long: `Validate a configuration file as 'cryptoserved serve' would, and check that the PKCS#11
+module, SoftHSM2 directory and PIN file are usable. All invalid values are reported
+together. For unknown keys and type errors, only the first is reported, with its line
+number. The command changes nothing and does not use the PIN.`,
 		Args: exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := appliance.Check(args[0]); err != nil {
@@ -343,12 +376,16 @@ is tried.`,
 func hsmProbeCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "probe --config FILE",
-		Short: "Report what the token can do",
-		Long: `Open the token named in the config file, with one login, and report its library, limits, mechanisms and the
-appliance's objects on it. Then make, use and delete keys like the appliance's, and say what the token refuses, whether it is
-full, derive-only or not usable, and which profile to use. A token that a node uses gets session
-objects only, if it has such; a new one also permanent objects labelled cs-probe, for a moment. Stop the node that uses a SoftHSM2 token first.
-The exit code is 0 when the token can be used, 1 when it cannot, 3 when it refused the PIN.`,
+		Short: "Test an HSM's capabilities",
+		Long: `Log in to the configured HSM once and report its library, limits, mechanisms and appliance
+objects. Then create, use and delete test keys, and report which operations the HSM
+rejects, its support level (full, derive-only or not usable) and the profile to use.
+
+On an HSM that a node uses, the probe creates only session objects, if they are supported.
+On a new HSM, it also briefly creates persistent objects labeled cs-probe. With SoftHSM2,
+stop the node first.
+
+The exit code is 0 if the HSM is usable, 1 if it is not and 3 if it rejected the PIN.`,
 	}, func(c *cobra.Command, config appliance.Config) error {
 		return appliance.ProbeToken(c.Context(), config, c.OutOrStdout())
 	})
@@ -357,10 +394,11 @@ The exit code is 0 when the token can be used, 1 when it cannot, 3 when it refus
 func hsmDrillCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "drill --config FILE",
-		Short: "Cause faults of the token and time the recovery",
-		Long: `Open the token named in the config file, kill and freeze the process of its PKCS#11 module, lose its sessions and login, and
-print how long it took to notice each fault and to recover. Nothing on the token changes. Use a test token or a maintenance window, and
-stop the node that uses a SoftHSM2 token first.`,
+		Short: "Inject HSM faults and measure recovery time",
+		Long: `Connect to the configured HSM, kill and freeze the PKCS#11 helper process, and drop its
+sessions and login. Print the time to detect and recover from each fault. Nothing in the
+HSM is changed. Use a test HSM or a maintenance window. With SoftHSM2, stop the node
+first.`,
 	}, func(c *cobra.Command, config appliance.Config) error {
 		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
 		if err != nil {
@@ -374,10 +412,14 @@ func auditVerifyCommand() *cobra.Command {
 	var key string
 	c := &cobra.Command{
 		Use:   "verify DIR",
-		Short: "Verify the audit log of a node",
-		Long: `Walk the audit segments in DIR, packed or not, and report each record that was changed, removed, swapped or added. It
-needs no token and works on a copy or on the folder of a running node. What the node removed because audit.keep said so is told
-and is no finding: the node signs that, and with --key only its own word counts. A hash chain does not show records cut off at its end.`,
+		Short: "Verify a node's audit log",
+		Long: `Verify the audit segments in DIR, compressed or not, and report each record that was
+modified, removed, reordered or inserted. No HSM is needed, and DIR can be a copy or a
+running node's directory.
+
+Records deleted under audit.keep are reported but are not findings, because the node signs
+a retention statement for them. With --key, only statements signed by that key are
+accepted. A hash chain cannot reveal that records were truncated from the end of the log.`,
 		Example: "  cryptoserved audit verify .dev/audit",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -392,26 +434,32 @@ and is no finding: the node signs that, and with --key only its own word counts.
 				return err
 			}
 			if len(report.Findings) > 0 {
-				return fmt.Errorf("the audit log in %s was changed: %d findings", args[0], len(report.Findings))
+				return fmt.Errorf("the audit log in %s failed verification: %d findings", args[0], len(report.Findings))
 			}
 			return nil
 		},
 	}
 	c.Flags().StringVar(&key, "key", "",
-		"SHA-256 of the node's key in hex, as 'cryptoserve cluster members --output json' has it")
+		"hex SHA-256 fingerprint of the node's key, from 'cryptoserve cluster members --output json'")
 	return c
 }
 
 func auditPrintCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "print DIR",
-		Short: "Print the records of a node's audit log",
-		Long: `Print all lines of the audit segments in DIR, packed or not, oldest first: one JSON object each. It needs no token and
-works on a copy or on the folder of a running node. It does not verify them.`,
+		Short: "Print a node's audit log",
+		Long: `Print the audit segments in DIR, compressed or not, as JSON lines, oldest first. The
+records are not verified. No HSM is needed, and DIR can be a copy or a running node's
+directory.`,
 		Example: "  cryptoserved audit print .dev/audit | grep 0123456789abcdef",
 		Args:    exactArgs(1),
 		RunE:    func(c *cobra.Command, args []string) error { return audit.Print(c.OutOrStdout(), args[0]) },
 	}
+}
+
+func printVersion(w io.Writer) error {
+	_, err := fmt.Fprintln(w, "cryptoserved", appliance.Version)
+	return err
 }
 
 func versionCommand() *cobra.Command {
@@ -425,12 +473,11 @@ func versionCommand() *cobra.Command {
 				_, err := fmt.Fprintln(c.OutOrStdout(), appliance.NewestCommand())
 				return err
 			}
-			_, err := fmt.Fprintln(c.OutOrStdout(), "cryptoserved", appliance.Version)
-			return err
+			return printVersion(c.OutOrStdout())
 		},
 	}
 	c.Flags().BoolVar(&commands, "commands", false,
-		"print the newest version of commands that this program knows instead: a cluster that has "+
-			"finalised a newer one does not work with it")
+		"print the highest supported cluster protocol version instead; this binary cannot run in a cluster "+
+			"finalized at a higher version")
 	return c
 }

@@ -12,7 +12,7 @@ import (
 // custodiansCommand groups the key ceremony commands.
 func custodiansCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "custodians", Short: "Give the keys of a cluster to people who can bring them back together",
+		Use: "custodians", Short: "Manage recovery key shares for custodians",
 	}
 	c.AddCommand(custodiansNewCommand(), custodiansCheckCommand(), custodiansSetCommand())
 	return c
@@ -22,28 +22,30 @@ func custodiansNewCommand() *cobra.Command {
 	var shares, needed int
 	c := &cobra.Command{
 		Use:   "new DIR",
-		Short: "Make a recovery key and its shares",
-		Long: `Make a recovery key, split it, and write into the new directory DIR a file for each custodian to print, and ceremony.pem for
-'cryptoserved custodians set'. The recovery key itself is kept nowhere. Use a machine without a network, and a DIR in memory, such as
-/dev/shm/ceremony: nothing of it may stay on a disk.`,
+		Short: "Generate a recovery key and split it into shares",
+		Long: `Generate a recovery key and split it into shares. The new directory DIR receives a
+printable file for each custodian, and ceremony.pem for 'cryptoserved custodians set'. The
+recovery key itself is not stored. Use an air-gapped host and a memory-backed DIR, such as
+/dev/shm/ceremony, so that no share is written to disk.`,
 		Example: "  cryptoserved custodians new --shares 5 --needed 3 /dev/shm/ceremony",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return appliance.NewCustodians(needed, shares, args[0], c.OutOrStdout())
 		},
 	}
-	c.Flags().IntVar(&shares, "shares", 5, "how many custodians there are, at most 16")
-	c.Flags().IntVar(&needed, "needed", 3, "how many of them bring the keys back, at least 2")
+	c.Flags().IntVar(&shares, "shares", 5, "number of custodians, at most 16")
+	c.Flags().IntVar(&needed, "needed", 3, "number of shares required for recovery, at least 2")
 	return c
 }
 
 func custodiansCheckCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [FILE]",
-		Short: "Check one share",
-		Long: `Read one share from standard input, as it stands on paper, and say whether it is right. FILE is ceremony.pem or a backup: then the
-share is compared with it. Input on a terminal is hidden; errors name the line and group of a wrong digit.
-Use a machine without a network.`,
+		Short: "Verify a custodian's share",
+		Long: `Read one share from standard input, exactly as printed, and verify it. If FILE is given
+(ceremony.pem or a backup), also check that the share belongs to it. Terminal input is
+hidden, and errors identify the line and group of a mistyped digit. Use an air-gapped
+host.`,
 		Example: "  cryptoserved custodians check /media/usb/b.csbackup",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -56,12 +58,16 @@ func custodiansSetCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "set --config FILE CEREMONY",
-		Short: "Wrap the keys of the cluster for the custodians of a ceremony",
-		Long: `Have the token of this node, which must be stopped, wrap the keys of the cluster for the recovery key of a ceremony. CEREMONY is
-the ceremony.pem that 'cryptoserved custodians new' wrote. From then on every backup has the wrapped keys, which only the shares open. In a
-cluster the other nodes go on, and a majority must answer. hsm.so_pin_file must name the PIN of the token's security officer.
+		Short: "Wrap the cluster's keys for custodian recovery",
+		Long: `Wrap the cluster's keys under a ceremony's recovery key, using this node's HSM. CEREMONY
+is the ceremony.pem from 'cryptoserved custodians new'. Every later backup includes the
+wrapped keys, which only the shares can unwrap.
 
-The custodians of an earlier ceremony go on opening the backups that were made for them, and no later ones.`,
+The node must be stopped, and hsm.so_pin_file must point to the HSM's security officer
+PIN. In a cluster, the other nodes keep running, and a quorum must be reachable.
+
+Shares from an earlier ceremony still work for the backups created for that ceremony, but
+not for later ones.`,
 		Example: "  cryptoserved custodians set --config /etc/cryptoserve/config.yaml /media/usb/ceremony.pem",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -72,7 +78,7 @@ The custodians of an earlier ceremony go on opening the backups that were made f
 			return appliance.SetCustodians(c.Context(), config, args[0], c.OutOrStdout(), log)
 		},
 	}
-	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
+	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
 	return c
 }
 
@@ -80,16 +86,18 @@ func recoverCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "recover --config FILE BACKUP",
-		Short: "Bring the keys of a cluster into a new token, with the shares of its custodians",
-		Long: `Read the shares of custodians from standard input, as they stand on paper, open the keys that the file BACKUP has for them, and bring
-those into the token of the config file, which must be empty. A wrong digit is named, and its line typed again. Then 'cryptoserved restore'
-brings the site back.
+		Short: "Recover the cluster's keys into a new HSM from custodian shares",
+		Long: `Read custodian shares from standard input, exactly as printed, unwrap the keys in the file
+BACKUP and import them into the configured HSM, which must be empty. Then run
+'cryptoserved restore' to rebuild the cluster.
 
-Input on a terminal is hidden. Nothing is written until enough valid shares are entered. If hsm.softhsm_dir is missing
-or empty, the SoftHSM token is created with the same defaults as 'cryptoserve init'.
-Existing PIN files are used, never overwritten.
+Terminal input is hidden. If a digit is mistyped, the command identifies it and asks for
+the line again. Nothing is written until enough valid shares are entered. If
+hsm.softhsm_dir is missing or empty, a SoftHSM2 token is created with the same defaults as
+'cryptoserve init'. Existing PIN files are used and never overwritten.
 
-The keys are in the memory of this machine meanwhile. It must have no network and never have one again before it was switched off.`,
+The keys are exposed in this host's memory during recovery. Keep the host disconnected
+from all networks until it has been powered off.`,
 		Example: "  cryptoserved recover --config /etc/cryptoserve/config.yaml /media/usb/b.csbackup",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -100,7 +108,7 @@ The keys are in the memory of this machine meanwhile. It must have no network an
 			return appliance.Recover(c.Context(), config, args[0], c.InOrStdin(), c.OutOrStdout(), log)
 		},
 	}
-	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
+	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
 	return c
 }
 
