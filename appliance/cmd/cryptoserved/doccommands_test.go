@@ -8,5 +8,5 @@ import (
 )
 
 func TestDocumentedCommandsExist(t *testing.T) {
-	doctest.CheckCommands(t, "../../..", newRoot(io.Discard, io.Discard))
+	doctest.CheckCommands(t, "../../..", newRootCommand(io.Discard, io.Discard))
 }
