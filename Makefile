@@ -122,8 +122,9 @@ e2e-install: image ## Install the packages on Debian hosts in containers and fol
 
 PICTURES ?= dist/pictures
 
-e2e: deps ## Test the console in a browser and save screenshots in PICTURES (dist/pictures)
-	@tools/package/deps.sh chromium
+e2e: deps ## Test the quick start and the console in a browser, and save screenshots in PICTURES (dist/pictures)
+	@tools/package/deps.sh chromium /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
+	$(TEST) -count=1 -tags e2e ./appliance/test/doctest
 	@tools/axe.sh .cache/axe
 	@mkdir -p '$(PICTURES)'
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e ./appliance/test/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
@@ -142,7 +143,9 @@ fmt: ## Format all Go files
 generate: deps ## Regenerate the API types, the clients and the manual's reference tables
 	$(GO) generate ./api/wire
 	python3 api/python/generate.py
-	$(TEST) -count=1 -short ./appliance -args -update-reference
+	$(TEST) -count=1 -short -p 1 ./appliance ./appliance/config ./api/internal/problem ./tools/cryptoserve \
+		./appliance/cmd/cryptoserved -args -update-reference
+	$(TEST) -count=1 ./appliance/metrics -args -update
 
 vectors: deps ## Run the published test vectors and print a summary
 	@$(GO) run -trimpath ./tools/vectors ./engine/... ./hsm/...

@@ -1,0 +1,124 @@
+//go:build e2e
+
+package doctest
+
+import (
+	"bufio"
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"cryptoserve/appliance/test/programs"
+)
+
+// TestQuickStart follows the README in a fresh copy of the repository. Only the port and the home directory differ.
+func TestQuickStart(t *testing.T) {
+	clone, address := t.TempDir(), programs.FreeAddress(t)
+	shell(t, root, `git ls-files -z | tar -c --null -T - | tar -x -C "$1"`, clone)
+	t.Setenv("CRYPTOSERVE_HOME", t.TempDir())
+	printed := makeRun(t, clone, address)
+	readme := strings.ReplaceAll(read(t, clone, "README.md"), "127.0.0.1:8443", address)
+	blocks := func(language string) (code []string) {
+		for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(readme, -1) {
+			code = append(code, m[1])
+		}
+		return code
+	}
+	sh, python := blocks("sh"), blocks("python")
+	if len(sh) != 2 || len(python) != 1 {
+		t.Fatalf("the README has %d shell and %d Python blocks, want 2 and 1", len(sh), len(python))
+	}
+
+	if out := shell(t, clone, sh[0]); !strings.Contains(out, `{"plaintext":"aGVsbG8="`) {
+		t.Errorf("curl did not round-trip the plaintext:\n%s", out)
+	}
+
+	must(t, os.WriteFile(filepath.Join(clone, ".dev/hello.py"), []byte(python[0]), 0o600))
+	if out := shell(t, clone, sh[1]); !strings.HasSuffix(out, "b'hello'\n") {
+		t.Errorf("the Python example printed:\n%s", out)
+	}
+
+	if !strings.Contains(readme, "<"+printed["Console"]+">") || !strings.Contains(readme, "`"+printed["User"]+"`") {
+		t.Errorf("the README does not name the console %s and the user %s", printed["Console"], printed["User"])
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(read(t, clone, ".dev/ca.pem")))
+	jar, err := cookiejar.New(nil)
+	must(t, err)
+	browser := http.Client{Jar: jar, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+	defer browser.CloseIdleConnections()
+	form := url.Values{"username": {printed["User"]}, "password": {printed["Password"]}}
+	response, err := browser.PostForm(printed["Console"]+"sign-in", form)
+	must(t, err)
+	defer response.Body.Close()
+	if at := response.Request.URL.String(); response.StatusCode != http.StatusOK || at != printed["Console"] {
+		t.Errorf("the console login ended at %s with %s, want the dashboard", at, response.Status)
+	}
+}
+
+// makeRun starts `make run` and returns the login that it prints, by label. It fails the test on a logged warning.
+func makeRun(t *testing.T, dir, address string) map[string]string {
+	t.Helper()
+	cmd := exec.Command("make", "run", "LISTEN="+address)
+	cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Setpgid: true}
+	stdout, err := cmd.StdoutPipe()
+	must(t, err)
+	cmd.Stderr = cmd.Stdout
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) // Ctrl-C
+		_, _ = io.Copy(io.Discard, stdout)                 // until the node has stopped
+		_ = cmd.Wait()
+	})
+	field := regexp.MustCompile(`^ +(Console|User|Password): +(\S+)$`)
+	printed := map[string]string{}
+	for lines := bufio.NewScanner(stdout); len(printed) < 3 && lines.Scan(); {
+		if m := field.FindStringSubmatch(lines.Text()); m != nil {
+			printed[m[1]] = m[2]
+			continue
+		}
+		t.Log(lines.Text())
+		if strings.Contains(lines.Text(), "WARN") || strings.Contains(lines.Text(), "ERROR") {
+			t.Error("a development node must start without warnings")
+		}
+	}
+	if len(printed) < 3 {
+		t.Fatal("make run printed no login")
+	}
+	return printed
+}
+
+func shell(t *testing.T, dir, script string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command("bash", append([]string{"-euo", "pipefail", "-c", script, "bash"}, args...)...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return string(out)
+}
+
+func read(t *testing.T, dir, name string) string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(dir, name))
+	must(t, err)
+	return string(content)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
