@@ -142,11 +142,11 @@ func TestIssuedTokens(t *testing.T) {
 func TestRegister(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	const exists = "the application exists: it has new tokens, and those that it had go on working"
+	const exists = "the application is already registered; new tokens were issued and existing tokens remain valid"
 	for i, c := range []struct{ contexts, message string }{
 		{`["user-pii"]`, "the application was registered"},
 		{`["user-pii"]`, exists},
-		{`["a","b"]`, exists + "; it may not use a, b: ask an administrator to grant that"},
+		{`["a","b"]`, exists + "; it has no grant for a, b; ask an administrator to grant access"},
 	} {
 		a := f.do(t, "POST", registerPath, `{"app_name":"blog","contexts":`+c.contexts+`}`)
 		got := decodeResponse[wire.RegisterResponse](t, a, http.StatusOK)
@@ -265,22 +265,22 @@ func TestBadKeysOfApplications(t *testing.T) {
 	for name, c := range map[string]struct{ field, text, says string }{
 		"key in PEM":             {"public_key", good, ""},
 		"key with a line more":   {"public_key", good + "\n", ""},
-		"two keys":               {"public_key", good + good, "is neither"},
-		"key of another kind":    {"public_key", spki(ec.Public()), "is neither"},
-		"short key":              {"public_key", base64.StdEncoding.EncodeToString(make([]byte, 31)), "is neither"},
-		"long key":               {"public_key", base64.StdEncoding.EncodeToString(make([]byte, 33)), "is neither"},
-		"key in hex":             {"public_key", hex.EncodeToString(make([]byte, 32)), "is neither"},
-		"certificate as key":     {"public_key", certificate, "is neither"},
-		"half a PEM":             {"public_key", good[:30], "is neither"},
+		"two keys":               {"public_key", good + good, "Ed25519"},
+		"key of another kind":    {"public_key", spki(ec.Public()), "Ed25519"},
+		"short key":              {"public_key", base64.StdEncoding.EncodeToString(make([]byte, 31)), "Ed25519"},
+		"long key":               {"public_key", base64.StdEncoding.EncodeToString(make([]byte, 33)), "Ed25519"},
+		"key in hex":             {"public_key", hex.EncodeToString(make([]byte, 32)), "Ed25519"},
+		"certificate as key":     {"public_key", certificate, "Ed25519"},
+		"half a PEM":             {"public_key", good[:30], "Ed25519"},
 		"certificate":            {"client_certificate", certificate, ""},
-		"key as certificate":     {"client_certificate", good, "not one PEM block"},
-		"chain":                  {"client_certificate", certificate + certificate, "not one PEM block"},
-		"no certificate":         {"client_certificate", encodePEM("CERTIFICATE", []byte("x")), "is not a certificate"},
+		"key as certificate":     {"client_certificate", good, "single PEM"},
+		"chain":                  {"client_certificate", certificate + certificate, "single PEM"},
+		"no certificate":         {"client_certificate", encodePEM("CERTIFICATE", []byte("x")), "valid certificate"},
 		"expired certificate":    {"client_certificate", certify(expired, ec.Public(), ec), "has expired"},
 		"certificate, weak key":  {"client_certificate", certify(valid, weak.Public(), weak), "2048"},
-		"certificate in base64":  {"client_certificate", base64.StdEncoding.EncodeToString([]byte("x")), "not one PEM block"},
+		"certificate in base64":  {"client_certificate", base64.StdEncoding.EncodeToString([]byte("x")), "single PEM"},
 		"certificate, too long":  {"client_certificate", strings.Repeat("a", 16<<10+1), "is longer than"},
-		"key that is only blank": {"public_key", " ", "is neither"},
+		"key that is only blank": {"public_key", " ", "Ed25519"},
 	} {
 		a := f.do(t, "POST", "/api/v1/applications", toJSON(t, map[string]string{"name": "blog", c.field: c.text}))
 		f.State.Rollback(f.snapshot)

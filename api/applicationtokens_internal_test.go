@@ -64,9 +64,9 @@ func TestProofs(t *testing.T) {
 	forged := slices.Clone(block.Bytes)
 	forged[len(forged)-1] ^= 1
 	for text, says := range map[string]string{
-		"hello": "is not a certificate request in PEM", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})): "in PEM",
-		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: []byte("x")})): "is not a certificate request",
-		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: forged})):      "is not signed by the key in it", opensslCSR + "and more": "in PEM",
+		"hello": "PEM", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})): "PEM",
+		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: []byte("x")})): "valid certificate request",
+		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: forged})):      "signature", opensslCSR + "and more": "PEM",
 	} {
 		if got, problem := parseKeyProofs(text); !strings.Contains(problem, says) || got != nil {
 			t.Errorf("%q: %+v, %s", text, got, problem)

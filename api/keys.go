@@ -130,7 +130,7 @@ func parseVersionQuery(query string) (uint32, error) {
 	values, err := url.ParseQuery(query)
 	given := values["version"]
 	if err != nil || len(values) != 1 || len(given) != 1 {
-		return 0, invalidQuery("exactly one parameter, version=N")
+		return 0, invalidQuery("a single version=N parameter")
 	}
 	n, err := strconv.ParseUint(given[0], 10, 32)
 	if err != nil || n == 0 || given[0][0] == '0' {

@@ -177,13 +177,13 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 			}
 		}
 		for body, says := range map[string]string{
-			" \n": "empty", "null": "not a JSON object", `"s3cret"`: "not a JSON object", "[" + good + "]": "not a JSON object", "\ufeff" + good: "not a JSON object",
-			good[:len(good)-1]: "ends in the middle", good + "{}": "goes on", good[:len(good)-1] + ",}": "not valid JSON",
-			`{"a":` + "\x01": "", "{'a':1}": "not valid JSON", `{"` + "\xff" + `":1}`: "not valid JSON", `{"a":"\ud800"}`: "",
+			" \n": "empty", "null": "must be a JSON object", `"s3cret"`: "must be a JSON object", "[" + good + "]": "must be a JSON object", "\ufeff" + good: "must be a JSON object",
+			good[:len(good)-1]: "ends before", good + "{}": "trailing data", good[:len(good)-1] + ",}": "invalid JSON",
+			`{"a":` + "\x01": "", "{'a':1}": "invalid JSON", `{"` + "\xff" + `":1}`: "invalid JSON", `{"a":"\ud800"}`: "",
 		} {
 			switch says {
 			case "": // an unknown name comes before what is wrong with its value
-				refused(body, "", "a field of the body")
+				refused(body, "", "field")
 			default:
 				refused(body, "", says)
 			}
@@ -191,8 +191,8 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 		if !optional {
 			refused("", "", "empty")
 		}
-		refused(good[:len(good)-1]+`,"extra":"s3cret"}`, "extra", "not known")
-		refused(good[:len(good)-1]+`,"`+strings.Repeat("é", 60)+`":1}`, strings.Repeat("é", 32)+"…", "not known")
+		refused(good[:len(good)-1]+`,"extra":"s3cret"}`, "extra", "not recognized")
+		refused(good[:len(good)-1]+`,"`+strings.Repeat("é", 60)+`":1}`, strings.Repeat("é", 32)+"…", "not recognized")
 
 		for _, m := range bodyFieldsOf(t, schema, "", jsontext.Value(good), func(s string) string { return s }) {
 			plain := fmt.Sprintf("%q:%s", m.name, m.is)
@@ -202,7 +202,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 			refused(m.with(plain+","+plain), m.place, "more than once")
 			refused(m.with(plain+fmt.Sprintf(`,"\u%04x%s":%s`, m.name[0], m.name[1:], m.is)), m.place, "more than once")
 			upper := strings.ToUpper(m.name)
-			refused(m.with(fmt.Sprintf("%q:%s", upper, m.is)), strings.TrimSuffix(m.place, m.name)+upper, "not known")
+			refused(m.with(fmt.Sprintf("%q:%s", upper, m.is)), strings.TrimSuffix(m.place, m.name)+upper, "not recognized")
 			// What the document requires is required, and a null is as good as nothing.
 			without := m.with("")
 			absent := parseOnly(without)

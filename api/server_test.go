@@ -286,7 +286,7 @@ func TestOutageDoesNotFloodTheLog(t *testing.T) {
 			t.Fatalf("%s: %s", a.Status, a.body)
 		}
 	}
-	lines := strings.Count(f.log.String(), "request refused")
+	lines := strings.Count(f.log.String(), "request rejected")
 	if most := 10 + 1 + int(time.Since(start)/time.Second); lines < 1 || lines > most {
 		t.Errorf("%d lines for 50 refusals, want 1 to %d", lines, most)
 	}

@@ -139,7 +139,7 @@ func parseStreamQuery(query string) (string, error) {
 	values, err := url.ParseQuery(query)
 	given := values["context"]
 	if err != nil || len(values) != 1 || len(given) != 1 {
-		return "", invalidQuery("exactly one parameter, context=NAME")
+		return "", invalidQuery("a single context=NAME parameter")
 	}
 	if len(given[0]) > directory.ContextNameMax {
 		return "", codec.TooLong("context", directory.ContextNameMax)

@@ -547,7 +547,7 @@ func TestTruncatedDownload(t *testing.T) {
 					t.Errorf("%s: the trailer says %v", name, resp.Trailer)
 				}
 				waitFor(t, "a line in the log", func() bool {
-					return strings.Contains(f.log.String(), map[bool]string{true: "stream failed", false: "stream broke off"}[panics])
+					return strings.Contains(f.log.String(), map[bool]string{true: "stream failed", false: "stream interrupted"}[panics])
 				})
 				if panics {
 					if got := f.Audit.Last(t); got.Action != string(rbac.DecryptStream) || got.Code != "internal" {

@@ -184,7 +184,7 @@ func TestErrors(t *testing.T) {
 		if fault.Of(err) != kind || wait != 2*time.Second {
 			t.Errorf("%s: %v, wait %s", kind.Code(), err, wait)
 		}
-		if kind == fault.Unauthenticated && !strings.Contains(err.Error(), "the invitation code is unknown, used or over") {
+		if kind == fault.Unauthenticated && !strings.Contains(err.Error(), "invitation code is unknown") {
 			t.Errorf("%v", err)
 		}
 	}

@@ -50,7 +50,7 @@ func TestNew(t *testing.T) {
 			c.Loopback, c.Providers[0].Issuer = true, "http://127.0.0.1:8080"
 		}, ""},
 
-		{"short key", func(c *signin.Config) { c.Key = secret.Copy([]byte("short")) }, "key is not 32 bytes"},
+		{"short key", func(c *signin.Config) { c.Key = secret.Copy([]byte("short")) }, "32 bytes"},
 		{"no callback", func(c *signin.Config) { c.Callback = nil }, "callback is missing"},
 		{"callback over http", func(c *signin.Config) { c.Callback = func(string) string { return "http://node.example/" } },
 			"the callback is not an https URL"},
@@ -59,11 +59,11 @@ func TestNew(t *testing.T) {
 		{"negative limit", func(c *signin.Config) { c.UsedStates = -1 }, "negative"},
 		{"two of a name", func(c *signin.Config) { c.Providers = append(c.Providers, c.Providers[0]) },
 			`two providers are named "corp"`},
-		{"no name", provider(func(c *signin.ProviderConfig) { c.Name = "" }), "the name must be"},
-		{"name with a slash", provider(func(c *signin.ProviderConfig) { c.Name = "a/b" }), "the name must be"},
-		{"no preset", provider(func(c *signin.ProviderConfig) { c.Preset = "" }), "none of github"},
-		{"unknown preset", provider(func(c *signin.ProviderConfig) { c.Preset = "saml" }), "none of github"},
-		{"no client id", provider(func(c *signin.ProviderConfig) { c.ClientID = "" }), "client id is missing"},
+		{"no name", provider(func(c *signin.ProviderConfig) { c.Name = "" }), "the name must"},
+		{"name with a slash", provider(func(c *signin.ProviderConfig) { c.Name = "a/b" }), "the name must"},
+		{"no preset", provider(func(c *signin.ProviderConfig) { c.Preset = "" }), "the preset must"},
+		{"unknown preset", provider(func(c *signin.ProviderConfig) { c.Preset = "saml" }), "the preset must"},
+		{"no client id", provider(func(c *signin.ProviderConfig) { c.ClientID = "" }), "client ID is missing"},
 		{"no client secret", provider(func(c *signin.ProviderConfig) { c.ClientSecret = secret.Bytes{} }), "client secret is missing"},
 		{"no tenant", provider(func(c *signin.ProviderConfig) { c.Tenant = "" }), "tenant is missing"},
 		{"no issuer", provider(func(c *signin.ProviderConfig) { c.Issuer = "" }), "not an absolute URL"},
@@ -73,28 +73,28 @@ func TestNew(t *testing.T) {
 		{"http elsewhere where loopback is allowed", func(c *signin.Config) {
 			c.Loopback, c.Providers[0].Issuer = true, "http://localhost.evil.example"
 		}, "not an https URL"},
-		{"issuer with a user", provider(func(c *signin.ProviderConfig) { c.Issuer = "https://u@login.corp.example" }), "has a user"},
-		{"issuer with a query", provider(func(c *signin.ProviderConfig) { c.Issuer = "https://login.corp.example?a" }), "has a query"},
+		{"issuer with a user", provider(func(c *signin.ProviderConfig) { c.Issuer = "https://u@login.corp.example" }), "user information"},
+		{"issuer with a query", provider(func(c *signin.ProviderConfig) { c.Issuer = "https://login.corp.example?a" }), "query"},
 		{"issuer with a fragment", provider(func(c *signin.ProviderConfig) { c.Issuer = "https://login.corp.example#a" }), "fragment"},
 		{"issuer of many tenants", provider(func(c *signin.ProviderConfig) {
 			c.Issuer = "https://login.microsoftonline.com/{tenantid}/v2.0"
-		}), "many tenants"},
+		}), "single-tenant"},
 		{"issuer of everybody", provider(func(c *signin.ProviderConfig) {
 			c.Issuer = "https://login.microsoftonline.com/common/v2.0"
-		}), "many tenants"},
+		}), "single-tenant"},
 		{"google with an issuer", preset(signin.Google, func(c *signin.ProviderConfig) { c.Issuer = "https://evil.example" }),
-			"cannot be another"},
+			"cannot be overridden"},
 		{"google on loopback where not allowed", preset(signin.Google, func(c *signin.ProviderConfig) { c.Issuer = "https://127.0.0.1" }),
-			"cannot be another"},
-		{"azure without a tenant", preset(signin.Azure, nil), "tenant id of one organisation"},
+			"cannot be overridden"},
+		{"azure without a tenant", preset(signin.Azure, nil), "GUID"},
 		{"azure for everybody", preset(signin.Azure, func(c *signin.ProviderConfig) { c.TenantID = "common" }),
-			"tenant id of one organisation"},
+			"GUID"},
 		{"azure for personal accounts", preset(signin.Azure, func(c *signin.ProviderConfig) {
 			c.TenantID = "9188040d-6c67-4c5b-b112-36a304b66dad"
-		}), "tenant id of one organisation"},
-		{"tenant id elsewhere", provider(func(c *signin.ProviderConfig) { c.TenantID = azureTenant }), "preset azure only"},
+		}), "GUID"},
+		{"tenant id elsewhere", provider(func(c *signin.ProviderConfig) { c.TenantID = azureTenant }), "requires the azure preset"},
 		{"organisations elsewhere", provider(func(c *signin.ProviderConfig) { c.GitHubOrganizations = []string{"acme"} }),
-			"preset github only"},
+			"require the github preset"},
 		{"github with half of its endpoints", preset(signin.GitHub, func(c *signin.ProviderConfig) {
 			c.GitHubEndpoints.API = "https://ghe.corp.example/api/v3"
 		}), "a GitHub endpoint is not an absolute URL"},
@@ -104,9 +104,9 @@ func TestNew(t *testing.T) {
 			}
 		}), "a GitHub endpoint is not an https URL"},
 		{"github with a path", preset(signin.GitHub, func(c *signin.ProviderConfig) { c.Issuer = "https://ghe.corp.example/api/v3" }),
-			"https:// and its host"},
+			"https://HOST"},
 		{"github with a groups claim", preset(signin.GitHub, func(c *signin.ProviderConfig) { c.GroupsClaim = "groups" }),
-			"its groups are the organisations"},
+			"support a groups claim"},
 		{"domain with an at sign", provider(func(c *signin.ProviderConfig) { c.AllowedDomains = []string{"@corp.example"} }),
 			"not a domain name"},
 		{"domain with a wildcard", provider(func(c *signin.ProviderConfig) { c.AllowedDomains = []string{"*.corp.example"} }),
@@ -114,7 +114,7 @@ func TestNew(t *testing.T) {
 		{"empty domain", provider(func(c *signin.ProviderConfig) { c.AllowedDomains = []string{""} }), "not a domain name"},
 		{"scope with a space", provider(func(c *signin.ProviderConfig) { c.Scopes = []string{"a b"} }), "the scope"},
 		{"mapping without a claim", provider(func(c *signin.ProviderConfig) { c.RoleMapping = map[string][]string{"g": {"admin"}} }),
-			"needs a groups claim"},
+			"requires a groups claim"},
 		{"mapping to nothing", provider(func(c *signin.ProviderConfig) {
 			c.GroupsClaim, c.RoleMapping = "groups", map[string][]string{"g": nil}
 		}), "empty group or role"},
@@ -143,7 +143,7 @@ func TestNewTellsAllProblems(t *testing.T) {
 	c.Key = secret.Bytes{}
 	c.Providers[0].ClientID, c.Providers[0].Tenant = "", ""
 	_, err := signin.New(c)
-	for _, want := range []string{"key is not", "client id is missing", "tenant is missing"} {
+	for _, want := range []string{"32 bytes", "client ID is missing", "tenant is missing"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error is %v, want %q in it", err, want)
 		}
