@@ -14,7 +14,7 @@ import (
 
 const localhost = "localhost"
 
-// ProxyNetworks returns the networks of the proxies.
+// ProxyNetworks parses the proxies setting.
 func (c *Config) ProxyNetworks() ([]net.IPNet, error) {
 	list, err := realclientip.AddressesAndRangesToIPNets(c.Proxies...)
 	if err != nil {
@@ -28,7 +28,7 @@ func (c *Config) ProxyNetworks() ([]net.IPNet, error) {
 	return list, nil
 }
 
-// CertificateNames returns what the API certificate is good for.
+// CertificateNames returns the DNS names and IP addresses for the API certificate.
 func (c *Config) CertificateNames() []string {
 	names := slices.Clone(c.Names)
 	if len(names) == 0 {
@@ -46,8 +46,8 @@ func (c *Config) CertificateNames() []string {
 	return names
 }
 
-// RequestedNames are the names that a certificate of another CA is asked for. Those that the configuration does not
-// name but that only this machine knows are left out: few CAs take them.
+// RequestedNames returns the names to request from an external CA. Unless they are configured explicitly, loopback
+// names are omitted, because few CAs accept them.
 func (c *Config) RequestedNames() []string {
 	if len(c.Names) > 0 {
 		return c.Names
@@ -56,7 +56,7 @@ func (c *Config) RequestedNames() []string {
 		func(name string) bool { return name == localhost || net.ParseIP(name).IsLoopback() })
 }
 
-// ClientAddress returns the host:port under which programs reach the API.
+// ClientAddress returns the host:port at which clients reach the API.
 func (c *Config) ClientAddress() string {
 	name, port, err := net.SplitHostPort(c.Listen)
 	if ip := net.ParseIP(name); len(c.Names) > 0 || err != nil || name == "" || ip != nil && ip.IsUnspecified() {
@@ -68,7 +68,7 @@ func (c *Config) ClientAddress() string {
 // BoundAddress returns the host:port under which local clients reach the open listeners of the API. The certificate is
 // valid for its host.
 func (c *Config) BoundAddress(listeners []net.Listener) string {
-	name, _, _ := net.SplitHostPort(c.Listen) // the listeners were opened with it
+	name, _, _ := net.SplitHostPort(c.Listen) // already validated by Listen
 	if addr, err := netip.ParseAddr(name); name == "" || err == nil && addr.IsUnspecified() {
 		name = c.CertificateNames()[0]
 	}

@@ -18,12 +18,12 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// BackupConfig is where backups go. All nodes of a cluster name the same targets.
+// BackupConfig lists the backup targets. All nodes of a cluster should list the same targets.
 type BackupConfig struct {
 	Targets []BackupTargetConfig `yaml:"targets"`
 }
 
-// BackupTargetConfig is one place for backups: a directory or a bucket.
+// BackupTargetConfig is a backup target: a directory or an S3 bucket.
 type BackupTargetConfig struct {
 	Name string `yaml:"name"`
 	// Directory is an absolute path. It must exist, and keep its marker file once it is in use: see backup.Marker.
@@ -31,7 +31,7 @@ type BackupTargetConfig struct {
 	S3        *S3Config `yaml:"s3,omitempty"`
 }
 
-// S3Config is a bucket of a server that speaks the protocol of S3.
+// S3Config is a bucket on an S3-compatible server.
 type S3Config struct {
 	Endpoint string `yaml:"endpoint"` // https://host[:port]
 	Region   string `yaml:"region,omitempty"`
@@ -81,7 +81,7 @@ func (c *BackupConfig) problems() []error {
 	return problems
 }
 
-// fileProblems reports what is not there or cannot be used.
+// fileProblems reports the targets whose directory or credential files are missing or unusable.
 func (c *BackupConfig) fileProblems() []error {
 	var problems []error
 	for i := range c.Targets {
@@ -99,7 +99,7 @@ func (c *S3Config) targetConfig(key secret.Bytes, roots *x509.CertPool) backup.S
 	}
 }
 
-// open returns the target. A directory must be there; a bucket is not asked yet.
+// open returns the target. It checks that a directory exists but does not contact a bucket.
 func (t *BackupTargetConfig) open() (backup.Target, error) {
 	if t.S3 == nil {
 		return backup.NewDirectory(t.Directory)
@@ -118,8 +118,8 @@ func (t *BackupTargetConfig) open() (backup.Target, error) {
 	return backup.NewS3(t.S3.targetConfig(key, roots))
 }
 
-// Open returns the targets as the engine takes them. A directory below the data directory is made. One that is not
-// there now is no reason not to serve: backups to it fail and say so.
+// Open opens the backup targets, creating those inside the data directory. A missing directory elsewhere is only
+// logged, so that the node can still serve; backups to it fail until it exists.
 func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTarget, error) {
 	targets := make([]fleet.BackupTarget, 0, len(c.Targets))
 	for i := range c.Targets {

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// ClusterConfig is how a node works with the other nodes of its cluster.
+// ClusterConfig configures the connection to the other nodes.
 type ClusterConfig struct {
 	// Listen is the address of the cluster port, host:port; conventionally port 8444. Empty means that no other node
 	// can join.
@@ -48,7 +48,7 @@ func (c *ClusterConfig) problems() []error {
 	return problems
 }
 
-// AdvertisedAddress is the address that the other nodes dial; bound is what the port listens on.
+// AdvertisedAddress returns the address that other nodes dial: cluster.advertise if it is set, otherwise bound.
 func (c *ClusterConfig) AdvertisedAddress(bound string) string {
 	if c.Advertise != "" {
 		return c.Advertise
@@ -56,7 +56,7 @@ func (c *ClusterConfig) AdvertisedAddress(bound string) string {
 	return bound
 }
 
-// HostName is what the machine is called, empty when nobody could call a node so.
+// HostName returns the hostname, or "" if it is unavailable or too long for a node name.
 func HostName() string {
 	if host, err := os.Hostname(); err == nil && len(host) <= MaxNodeName {
 		return host

@@ -11,11 +11,13 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Version is the version of the config file that this program reads.
+// Version is the configuration file version that this build reads.
 const Version = 1
 
-// Config is the boot configuration of a node: what must be known before it can read replicated state. Everything else
-// lives in replicated state, never in both.
+// Config is the boot configuration of a node: the settings it needs before it can read the replicated state. A setting
+// is stored either here or in the replicated state, never in both.
+//
+// The field comments of Config and its sections are published in docs/reference/configuration.md.
 type Config struct {
 	Version int `yaml:"version"`
 	// DataDir holds the Raft log, snapshots and the audit log. It belongs to one node.
@@ -49,10 +51,10 @@ type Config struct {
 	// ShutdownTimeout bounds how long a stop waits for running requests; 0 means 30 s.
 	ShutdownTimeout time.Duration `yaml:"shutdown_timeout"`
 
-	file string // that it was read from
+	file string // path of the configuration file
 }
 
-// AuditConfig says how audit records are kept. Only this file can say where.
+// AuditConfig configures audit log storage, retention and forwarding. These settings cannot be changed through the API.
 type AuditConfig struct {
 	// Dir is the folder of the segments; empty means audit below DataDir.
 	Dir string `yaml:"dir"`
@@ -75,13 +77,13 @@ type AuditConfig struct {
 	Sinks []SinkConfig `yaml:"sinks,omitempty"`
 }
 
-// How long new nodes keep their audit log. A configuration file without these values keeps all.
+// Audit retention periods that initial setup gives a new node. A node without these settings keeps all records.
 const (
 	DefaultSearchable = 90 * 24 * time.Hour
 	DefaultKeep       = 400 * 24 * time.Hour
 )
 
-// KeysConfig bounds the data keys held in memory, and how soon keys can be destroyed.
+// KeysConfig configures the data key cache and the waiting period for key destruction.
 type KeysConfig struct {
 	Cached int           `yaml:"cached"` // 0 means 10,000
 	Idle   time.Duration `yaml:"idle"`   // 0 means 15 min
@@ -90,7 +92,7 @@ type KeysConfig struct {
 	DestroyMinimum *time.Duration `yaml:"destroy_minimum"`
 }
 
-// defaultDestroyMinimum is the waiting period of destructions when the configuration names none: docs/security/keys.md.
+// defaultDestroyMinimum is the default of keys.destroy_minimum. See docs/security/keys.md.
 const defaultDestroyMinimum = 7 * 24 * time.Hour
 
 // MinimumDestroyWait returns keys.destroy_minimum or its default.
@@ -101,7 +103,7 @@ func (c *KeysConfig) MinimumDestroyWait() time.Duration {
 	return *c.DestroyMinimum
 }
 
-// FIPSConfig says how algorithms are treated that are not FIPS-approved.
+// FIPSConfig controls the use of algorithms that are not FIPS-approved.
 type FIPSConfig struct {
 	// Mode is disabled (the default), preferred (approved algorithms are chosen where the appliance may choose, and it
 	// warns of others) or enabled (others are refused, and the node starts only with a frozen Go Cryptographic Module
@@ -110,10 +112,10 @@ type FIPSConfig struct {
 	Mode string `yaml:"mode"`
 }
 
-// fipsVariable is the environment variable for the FIPS mode, as the public original has it.
+// fipsVariable is the environment variable that sets the FIPS mode, as in upstream CryptoServe.
 const fipsVariable = "FIPS_MODE"
 
-// EffectiveMode returns the FIPS mode.
+// EffectiveMode returns the FIPS mode from fips.mode or the environment. It fails if the two conflict.
 func (c *FIPSConfig) EffectiveMode() (algs.Mode, error) {
 	file, err := algs.ParseMode(c.Mode)
 	if err != nil {
@@ -133,14 +135,14 @@ func (c *FIPSConfig) EffectiveMode() (algs.Mode, error) {
 	return mode, nil
 }
 
-// LimitsConfig is how much all callers together may hold of this node. 0 means the default.
+// LimitsConfig sets the node's resource limits, shared by all callers. Zero selects the default.
 type LimitsConfig struct {
 	Connections        int   `yaml:"connections,omitempty"`          // 4096
 	Streams            int   `yaml:"streams,omitempty"`              // 256
 	RequestMemoryBytes int64 `yaml:"request_memory_bytes,omitempty"` // 201326592, 192 MiB
 }
 
-// minRequestMemory has room for two of the largest requests, and for those of administrators.
+// minRequestMemory is enough for two maximum-size requests plus the reserve for administrators.
 const minRequestMemory = 64 << 20
 
 func (c *LimitsConfig) validate() error {
@@ -155,7 +157,7 @@ func (c *LimitsConfig) validate() error {
 	return nil
 }
 
-// LogConfig says what the node's own log shows. It goes to standard error as JSON lines.
+// LogConfig configures the node's log, which is written to standard error as JSON lines.
 type LogConfig struct {
 	Level string `yaml:"level"` // debug, info, warn or error; empty means info
 }
@@ -166,7 +168,7 @@ const (
 	defaultTokenLabel      = "cryptoserve"
 )
 
-// Default returns a Config with everything set that has a default.
+// Default returns the configuration that a file is decoded over. Other defaults are applied where the setting is used.
 func Default() Config {
 	grace := defaultGrace
 	return Config{

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// HSMConfig names the token.
+// HSMConfig selects the HSM and configures access to it.
 type HSMConfig struct {
 	// Module is the path of the PKCS#11 library. Empty finds SoftHSM2.
 	Module string `yaml:"module"`
@@ -45,7 +45,7 @@ type HSMConfig struct {
 	// once.
 	Grace *time.Duration `yaml:"grace"`
 
-	// owner is the user id that may have chosen these settings besides root: they come from a file of the node.
+	// owner is the UID that owns the identity file if settings were read from it. That user could have chosen Module.
 	owner int
 }
 
@@ -57,8 +57,8 @@ func (c *HSMConfig) GracePeriod() time.Duration {
 	return *c.Grace
 }
 
-// ClientConfig returns what package hsm needs of the configuration to open the token, but for the PIN. For a directory
-// of SoftHSM2 tokens it points the library to it and returns it.
+// ClientConfig returns the hsm.Config for these settings, without the PIN. If hsm.softhsm_dir is set, it also opens and
+// returns that SoftHSM2 store.
 func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	if c.owner != 0 && os.Geteuid() == 0 {
 		return hsm.Config{}, nil, fmt.Errorf("root does not load a PKCS#11 module that another user chose, nor leave files that this user cannot read: run this as "+
@@ -100,8 +100,8 @@ func (c *HSMConfig) Library() (library string, store *softhsm.Store, err error) 
 	return library, store, err
 }
 
-// loadProfile returns the profile that is built in under the configured name, or that of the file; nil leaves the
-// choice to package hsm.
+// loadProfile loads hsm.profile, which is a built-in name or a file. It returns nil if the setting is empty, so that
+// package hsm detects the profile.
 func (c *HSMConfig) loadProfile() (*hsm.Profile, error) {
 	switch {
 	case c.Profile == "":
@@ -119,7 +119,7 @@ func (c *HSMConfig) loadProfile() (*hsm.Profile, error) {
 // External reports whether the operator provides the HSM, as opposed to a SoftHSM2 token that the node manages.
 func (c *HSMConfig) External() bool { return c.SoftHSMDir == "" }
 
-// problems reports wrong values of the section hsm that no file is needed to see.
+// problems validates the hsm section without accessing any files.
 func (c *HSMConfig) problems() []error {
 	var problems []error
 	if c.TokenLabel == "" || len(c.TokenLabel) > 32 {
@@ -136,17 +136,16 @@ func (c *HSMConfig) problems() []error {
 	return problems
 }
 
-// The names of the PINs as credentials of systemd.
+// Names of the systemd credentials that hold the PINs.
 const (
 	pinCredential   = "token.pin"
 	soPINCredential = "token.so-pin"
 )
 
-// PINPath returns the file with the PIN: the one of the configuration, or the credential that systemd hands over. Empty
-// is none.
+// PINPath returns hsm.pin_file, or else the path of the systemd credential, or "" if there is neither.
 func (c *HSMConfig) PINPath() string { return cmp.Or(c.PINFile, host.Credential(pinCredential)) }
 
-// SOPINPath returns the file with the PIN of the security officer in the same way.
+// SOPINPath is like PINPath for the security officer (SO) PIN.
 func (c *HSMConfig) SOPINPath() string { return cmp.Or(c.SOPINFile, host.Credential(soPINCredential)) }
 
 // ReadPIN reads the user PIN.
@@ -207,7 +206,7 @@ func (c *HSMConfig) NeedsNewToken(interrupted bool) (bool, error) {
 	return !used, err
 }
 
-// CheckNewToken reports what would keep the node from creating a SoftHSM2 token. It changes nothing.
+// CheckNewToken verifies that the node could create a SoftHSM2 token. It changes nothing.
 func (c *HSMConfig) CheckNewToken() error {
 	if c.Module == "" {
 		if _, err := softhsm.Library(); err != nil {

@@ -19,9 +19,8 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// Load reads a config file over the defaults and validates it. What is wrong with its form (an unknown key, a key
-// twice, a wrong type, a second document) is an error with its line, the first one only; wrong values are reported all
-// at once.
+// Load reads a configuration file over the defaults and validates it. It stops at the first syntax error, such as an
+// unknown or duplicate key, a wrong type or a second document, but reports all invalid values together.
 func Load(path string) (Config, error) {
 	c, err := Parse(path)
 	if err != nil {
@@ -33,8 +32,8 @@ func Load(path string) (Config, error) {
 	return c, nil
 }
 
-// Check does what Load does and also checks that the files that the config names are there and can be used. It does not
-// log in to the token, and changes nothing.
+// Check is like Load, but also verifies that the files named in the configuration exist and are usable. It does not log
+// in to the HSM or change anything.
 func Check(path string) error {
 	c, err := Parse(path)
 	if err != nil {
@@ -50,8 +49,8 @@ func Check(path string) error {
 	return nil
 }
 
-// Parse reads a config file over the defaults and, where its data directory holds a node, over the settings that its
-// first run gave it.
+// Parse reads a configuration file without validating it. Values in the file override the settings saved by initial
+// setup, which override the defaults.
 func Parse(path string) (Config, error) {
 	raw, err := host.ReadText(path, userfile.Config)
 	if err != nil {
@@ -61,7 +60,7 @@ func Parse(path string) (Config, error) {
 	if err != nil {
 		return c, err
 	}
-	// A damaged identity is for the start of the node to report.
+	// A damaged identity file is reported when the node starts.
 	if id, err := c.Dir().ReadIdentity(); err == nil && len(id.Settings) > 0 {
 		dir := c.DataDir
 		c, err = withSettings(id.Settings, path, raw)
@@ -74,7 +73,7 @@ func Parse(path string) (Config, error) {
 	return c, nil
 }
 
-// withSettings reads the settings of a first run and then, over them, the text of a config file.
+// withSettings decodes the settings from initial setup and then the configuration file over them.
 func withSettings(settings []byte, path string, raw []byte) (Config, error) {
 	c, err := Default().decode("the settings of the first run", settings)
 	if err != nil {
@@ -85,7 +84,7 @@ func withSettings(settings []byte, path string, raw []byte) (Config, error) {
 	return c, err
 }
 
-// decode reads a text over c. What names it in errors.
+// decode decodes a YAML document over c. what names the document in errors.
 func (c Config) decode(what string, raw []byte) (Config, error) {
 	d := yaml.NewDecoder(bytes.NewReader(raw), yaml.Strict(), yaml.DisallowUnknownField(), durationsWithDays(raw))
 	if err := d.Decode(&c); errors.Is(err, io.EOF) {
@@ -133,7 +132,7 @@ func settingWithValue(document []byte, value string) string {
 	return found[0]
 }
 
-// Write stores the config as a file that Load reads, in place of what is there.
+// Write atomically replaces the file at path with c, in the format that Load reads.
 func (c *Config) Write(path string) error {
 	raw, err := yaml.Marshal(c)
 	if err != nil {

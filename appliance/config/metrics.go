@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// MetricsConfig says where Prometheus reads the node's metrics, by HTTPS with the certificate of the API.
+// MetricsConfig configures the Prometheus endpoint, which is served over HTTPS with the API certificate.
 type MetricsConfig struct {
 	// Listen is the address, host:port; empty is nowhere.
 	Listen string `yaml:"listen,omitempty"`

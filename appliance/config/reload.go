@@ -15,7 +15,7 @@ func (c *Config) RestartRequired(next *Config) []string {
 	return changedSections(c, &rest)
 }
 
-// changedSections returns the names of the settings that differ, those of the outermost level.
+// changedSections returns the names of the top-level settings that differ.
 func changedSections(a, b *Config) (names []string) {
 	x, y := reflect.ValueOf(a).Elem(), reflect.ValueOf(b).Elem()
 	for i := range x.NumField() {

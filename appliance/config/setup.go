@@ -80,7 +80,7 @@ func settingNames(place string, tree map[string]any) []string {
 	return list
 }
 
-// setupDefaults returns what a new node has where nobody said otherwise.
+// setupDefaults returns the defaults that initial setup adds for settings that are unset.
 func (c *Config) setupDefaults() map[string]any {
 	more := map[string]any{}
 	if c.HSM.SoftHSMDir != "" && c.HSM.PINFile == "" {
@@ -105,7 +105,7 @@ func setPath(in map[string]any, path []string, value any) {
 	in[path[0]] = value
 }
 
-// conflictingSetting returns the name of a setting that both have, with different values.
+// conflictingSetting returns the name of a setting that has different values in input and written, or "".
 func conflictingSetting(place string, input, written map[string]any) string {
 	for name, value := range input {
 		other, both := written[name]

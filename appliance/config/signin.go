@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// SignInConfig names the identity providers that people sign in at, besides passwords.
+// SignInConfig configures single sign-on and passkeys.
 type SignInConfig struct {
 	// BaseURL is what browsers reach the API under, such as https://keys.example.org. Providers send people back to
 	// BaseURL/auth/callback/NAME. It is needed with a provider, and for passkeys, which are made for its DNS name.
@@ -24,7 +24,7 @@ type SignInConfig struct {
 	Providers []ProviderConfig `yaml:"providers"`
 }
 
-// ProviderConfig is one identity provider.
+// ProviderConfig configures an identity provider.
 type ProviderConfig struct {
 	// Name stands in paths: lower-case letters, digits and hyphens, at most 32.
 	Name string `yaml:"name"`
@@ -55,7 +55,7 @@ type ProviderConfig struct {
 	Organisations []string `yaml:"organisations"`
 }
 
-// problems reports every wrong value.
+// problems reports all invalid values in the sign_in section.
 func (c *SignInConfig) problems() []error {
 	var list []error
 	bad := func(format string, args ...any) { list = append(list, fmt.Errorf("sign_in."+format, args...)) }
@@ -87,7 +87,7 @@ func (c *SignInConfig) problems() []error {
 			}
 		}
 	}
-	stand := secret.New([]byte("stands for a key and for secrets")) // 32 bytes, as long as a key is
+	stand := secret.New([]byte("stands for a key and for secrets")) // placeholder of key length, 32 bytes
 	defer stand.Destroy()
 	if _, err := c.build(stand,
 		func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error) { return stand, nil, nil }); err != nil {
@@ -98,13 +98,13 @@ func (c *SignInConfig) problems() []error {
 	return list
 }
 
-// fileProblems reports every file that is not there or cannot be used.
+// fileProblems reports the provider files that are missing or unusable.
 func (c *SignInConfig) fileProblems() []error {
 	var list []error
 	for i := range c.Providers {
 		p := &c.Providers[i]
 		if p.ClientSecretFile == "" {
-			continue // problems has it
+			continue // reported by problems
 		}
 		key, _, err := p.readFiles()
 		key.Destroy()
@@ -115,7 +115,7 @@ func (c *SignInConfig) fileProblems() []error {
 	return list
 }
 
-// readFiles reads what a provider's configuration names.
+// readFiles reads the provider's client secret and CA certificates.
 func (p *ProviderConfig) readFiles() (secret.Bytes, *x509.CertPool, error) {
 	clientSecret, err := host.ReadSecret(p.ClientSecretFile, "client secret")
 	if err != nil || p.CAFile == "" {
@@ -128,7 +128,7 @@ func (p *ProviderConfig) readFiles() (secret.Bytes, *x509.CertPool, error) {
 	return clientSecret, pool, nil
 }
 
-// build makes the providers of what the configuration says and its files hold.
+// build constructs the providers, calling files to obtain the client secret and CA pool of each.
 func (c *SignInConfig) build(
 	key secret.Bytes, files func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error),
 ) (*signin.SignIn, error) {
@@ -151,7 +151,7 @@ func (c *SignInConfig) build(
 	return signin.New(cfg)
 }
 
-// Rules says what each provider may decide.
+// Rules returns, by provider name, which role assignments each provider controls.
 func (c *SignInConfig) Rules() map[string]iam.ProviderRules {
 	rules := make(map[string]iam.ProviderRules, len(c.Providers))
 	for _, p := range c.Providers {
@@ -160,8 +160,8 @@ func (c *SignInConfig) Rules() map[string]iam.ProviderRules {
 	return rules
 }
 
-// RelyingPartyID returns the DNS name that passkeys are made for. It is empty without BaseURL, or where that is an
-// address.
+// RelyingPartyID returns the WebAuthn relying party ID for passkeys, or "" if BaseURL is unset or has an IP address as
+// its host.
 func (c *SignInConfig) RelyingPartyID() string {
 	id, err := passkey.ID(c.BaseURL)
 	if err != nil {

@@ -18,8 +18,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// SinkConfig is a collector that gets the node's audit records. Each kind has settings of its own; docs/operate/audit-forwarding.md
-// shows them.
+// SinkConfig configures the forwarding of audit records to a collector. See docs/operate/audit-forwarding.md.
 type SinkConfig struct {
 	// Name is 1 to 63 of a-z, 0-9 and hyphens. What the collector has is stored under it, so another name sends all
 	// records again.
@@ -47,7 +46,7 @@ type SinkConfig struct {
 	HMACKeyFile string `yaml:"hmac_key_file,omitempty"`
 }
 
-// The kinds of sink.
+// Values of SinkConfig.Kind.
 const (
 	sinkRELP   = "relp"
 	sinkHTTPS  = "https"
@@ -55,7 +54,7 @@ const (
 	sinkFile   = "file"
 )
 
-// kindSettings returns what stands in the settings that not every kind has.
+// kindSettings returns the kind-specific settings, each with its value and the kinds that accept it.
 func (c *SinkConfig) kindSettings() []struct{ name, value, kinds string } {
 	unencrypted := ""
 	if c.Unencrypted {
@@ -76,7 +75,7 @@ func (c *SinkConfig) kindSettings() []struct{ name, value, kinds string } {
 	}
 }
 
-// sinkProblems reports every wrong value. dirs are the node's own folders.
+// sinkProblems reports all invalid sink settings. dirs are the node's directories, which a file sink must not use.
 func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 	var problems []error
 	seen := map[string]bool{}
@@ -143,7 +142,7 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 func checkSinkURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
-	case err != nil || u.Host == "" || u.Fragment != "": // the error repeats the text
+	case err != nil || u.Host == "" || u.Fragment != "": // err would echo the URL, which may hold a secret
 		return errors.New("must have the form https://host:port/path")
 	case u.User != nil:
 		return errors.New("holds a password: put it into a file of its own, and name that in token_file")
@@ -154,7 +153,7 @@ func checkSinkURL(text string) error {
 	return errors.New("must begin with https://; http:// is only for this machine")
 }
 
-// checkSinkPath refuses a file among those of the node, whose end nobody else may write.
+// checkSinkPath rejects a path inside the node's own directories, where a sink could corrupt the node's files.
 func checkSinkPath(path string, dirs []string) error {
 	if !filepath.IsAbs(path) {
 		return fmt.Errorf("%q is not an absolute path", path)
@@ -167,7 +166,7 @@ func checkSinkPath(path string, dirs []string) error {
 	return nil
 }
 
-// sinkFileProblems reports what is not there or cannot be used.
+// sinkFileProblems reports the sink files that are missing or unusable.
 func sinkFileProblems(sinks []SinkConfig) []error {
 	var problems []error
 	for i := range sinks {
@@ -186,7 +185,7 @@ func sinkFileProblems(sinks []SinkConfig) []error {
 	return problems
 }
 
-// checkReadable reads a secret only to see whether it can be read.
+// checkReadable verifies that a secret can be read, and discards it.
 func checkReadable(read func() (secret.Bytes, error)) error {
 	s, err := read()
 	s.Destroy()
@@ -201,7 +200,7 @@ func (c *SinkConfig) readHMACKey() (secret.Bytes, error) {
 	return host.ReadSecret(c.HMACKeyFile, "HMAC key")
 }
 
-// tlsConfig returns what connections to the collector are made with.
+// tlsConfig loads the TLS client configuration for the collector.
 func (c *SinkConfig) tlsConfig() (*tls.Config, error) {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
 	var err error
@@ -230,7 +229,7 @@ func (c *SinkConfig) tlsConfig() (*tls.Config, error) {
 	return cfg, nil
 }
 
-// Target returns the way to the collector. Its files are read for each connection: they can be exchanged while the node
+// Target returns the sink's transport. Its files are reread for each connection, so they can be replaced while the node
 // runs.
 func (c *SinkConfig) Target() sink.Target {
 	stream := sink.Stream{Address: c.Address, TLS: c.tlsConfig}

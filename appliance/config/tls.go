@@ -8,7 +8,7 @@ import (
 	"cryptoserve/appliance/internal/pki"
 )
 
-// TLSConfig is how clients reach the API.
+// TLSConfig configures TLS for the API.
 type TLSConfig struct {
 	// Allow12 lets clients use TLS 1.2 with AEAD cipher suites; otherwise only TLS 1.3 is spoken.
 	Allow12 bool `yaml:"allow_tls12"`
@@ -22,7 +22,7 @@ type TLSConfig struct {
 	KeyFile string `yaml:"key_file,omitempty"`
 }
 
-// The values of ClientCertificates; empty is off.
+// Values of ClientCertificates. Empty means off.
 const (
 	ClientCertificatesOff     = "off"
 	ClientCertificatesRequest = "request"

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// Validate reports every wrong value at once, in the order of the fields.
+// Validate reports all invalid values together, in field order.
 func (c *Config) Validate() error {
 	var problems []error
 	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
@@ -85,7 +85,7 @@ func (c *Config) Validate() error {
 	return errors.Join(problems...)
 }
 
-// CheckFiles reports every file that is not there or cannot be used. Validate has the fields that are empty.
+// CheckFiles reports all configured files that are missing or unusable. Required settings are checked by Validate.
 func (c *Config) CheckFiles() error {
 	var problems []error
 	bad := func(field string, err error) {
@@ -140,8 +140,8 @@ func (c *Config) CheckFiles() error {
 	return errors.Join(problems...)
 }
 
-// CheckNewNode is checkFiles for a node that does not exist yet. It skips the files that setup creates and the backup
-// targets, and verifies that the node can create its directories and its certificate.
+// CheckNewNode is CheckFiles for an unprovisioned node. It skips the files that setup creates and the backup targets,
+// and verifies that the node can create its directories and its certificate.
 func (c *Config) CheckNewNode() error {
 	existing := *c
 	existing.Backup = BackupConfig{}

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/audit/witness"
 )
 
-// WitnessConfig is a witness of the audit log that somebody else runs (c2sp.org/tlog-witness).
+// WitnessConfig is an external witness that cosigns audit log checkpoints (c2sp.org/tlog-witness).
 type WitnessConfig struct {
 	// Key is its verifier key, NAME+ID+BASE64.
 	Key string `yaml:"key"`
@@ -62,11 +62,11 @@ func (c *AuditConfig) WitnessKeys() (verifiers []string) {
 	return verifiers
 }
 
-// witnessTimeout bounds one request to an outside witness.
+// witnessTimeout limits one request to an external witness.
 const witnessTimeout = 10 * time.Second
 
-// Open returns the witness. A CA that cannot be read is a trouble with this witness alone, and it is looked for again
-// each time.
+// Open returns the witness client. An unreadable CA file fails only the requests to this witness, and is retried on
+// each request.
 func (c *WitnessConfig) Open() notary.Witness {
 	var kept *http.Client
 	client := func() (*http.Client, error) {

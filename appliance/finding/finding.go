@@ -1,5 +1,5 @@
-// Package finding lists what can need a person. The node decides each finding once; metrics, alerts, the overview and the command line
-// show the same ones, in the same words.
+// Package finding defines the conditions that require operator action. The node evaluates each finding in one place, so
+// that metrics, alerts, the console and the CLI agree.
 package finding
 
 import (
@@ -12,25 +12,26 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// Urgency is how soon somebody has to look.
+// Urgency is how soon an operator must respond to a finding.
 type Urgency string
 
-// The urgencies, the worst first.
+// Urgencies, from most to least urgent.
 const (
-	Page   Urgency = "page"   // at once
-	Ticket Urgency = "ticket" // in the next days
-	Notice Urgency = "notice" // when there is time
+	Page   Urgency = "page"   // immediately
+	Ticket Urgency = "ticket" // within days
+	Notice Urgency = "notice" // when convenient
 )
 
 var urgencyOrder = []Urgency{Page, Ticket, Notice}
 
-// Kind is a row of the table.
+// Kind is a finding code and its urgency.
 type Kind struct {
 	Code    string
 	Urgency Urgency
 }
 
-// Kinds are all that a node can find. appliance/deploy/prometheus/rules.yml has an alert for each that is no notice.
+// Kinds lists every finding that a node can report. appliance/deploy/prometheus/rules.yml has an alert for each one
+// that is not a notice.
 var Kinds = []Kind{
 	// Reasons of /health/state.
 	{"hsm-unavailable", Page},
@@ -61,7 +62,7 @@ var Kinds = []Kind{
 	{"upgrade-not-finalised", Notice},
 	{"one-operator", Notice},
 	{"one-owner", Notice},
-	// Of the cluster and the machine.
+	// Cluster and host findings.
 	{"no-majority", Page},
 	{"no-spare-node", Page},
 	{"data-disk-full", Page},
@@ -69,13 +70,13 @@ var Kinds = []Kind{
 	{"clock-skew", Ticket},
 }
 
-// Finding is something that needs a person.
+// Finding is a condition that requires operator action.
 type Finding struct {
 	Code             string
 	Detail, NextStep string
 }
 
-// Urgency returns how soon somebody has to look. What the table lacks is urgent.
+// Urgency returns the urgency of the finding's code. Unknown codes are treated as Page.
 func (f *Finding) Urgency() Urgency {
 	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Code == f.Code }); i >= 0 {
 		return Kinds[i].Urgency
@@ -83,21 +84,21 @@ func (f *Finding) Urgency() Urgency {
 	return Page
 }
 
-// Sort puts the worst first and keeps the order of equals.
+// Sort sorts findings by urgency, most urgent first. The sort is stable.
 func Sort(list []Finding) {
 	slices.SortStableFunc(list, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(urgencyOrder, a.Urgency()), slices.Index(urgencyOrder, b.Urgency()))
 	})
 }
 
-// When a cluster needs a person.
+// Thresholds for the cluster and disk findings.
 const (
 	maxSkew            = time.Second
-	slowWriteThreshold = 50 * time.Millisecond // a quarter of the time after which leaders change
+	slowWriteThreshold = 50 * time.Millisecond // a quarter of the election timeout
 	minFreeBytes       = 2 << 30
 )
 
-// CheckCluster returns what is wrong between the nodes. Its details name nodes.
+// CheckCluster returns the quorum, clock skew and slow disk findings. Their details include node names.
 func CheckCluster(s *fleet.ClusterStatus) (list []Finding) {
 	if spare := s.Quorum.Spare(); s.Quorum.Voters >= 3 && spare <= 0 {
 		code := "no-spare-node"
@@ -135,7 +136,7 @@ func CheckCluster(s *fleet.ClusterStatus) (list []Finding) {
 	return list
 }
 
-// CheckDisk returns what is wrong with the disk of the data directory, which has so many bytes free.
+// CheckDisk returns a finding if free, the available bytes on the data disk, is too low.
 func CheckDisk(free uint64) []Finding {
 	if free >= minFreeBytes {
 		return nil
@@ -146,7 +147,8 @@ func CheckDisk(free uint64) []Finding {
 	}}
 }
 
-// CheckInstalledVersion returns what is wrong when a node runs one version of the program and another one is installed on its machine; empty is not known.
+// CheckInstalledVersion returns a finding if the running version differs from the installed one. An empty installed
+// means unknown.
 func CheckInstalledVersion(running, installed string) []Finding {
 	if installed == "" || installed == running {
 		return nil
@@ -164,8 +166,8 @@ func sentence(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:] + "."
 }
 
-// Summary says in a sentence or two how things are: the worst finding of a list that Sort has sorted, or, when there are notices at most,
-// that all is well.
+// Summary returns a short status text for a list sorted by Sort. It describes the most urgent finding, or reports a
+// healthy node if the list has only notices.
 func Summary(list []Finding, healthyDetail string) string {
 	serious := 0
 	for i := range list {

@@ -18,21 +18,21 @@ import (
 // maxConcurrentScrapes limits concurrent scrapes; further ones get status 503.
 const maxConcurrentScrapes = 2
 
-// Config is what a Handler works with.
+// Config configures a Handler.
 type Config struct {
 	Read func() *Snapshot
-	// Token returns what callers have to bring as a bearer token; nil lets everybody read.
+	// Token returns the bearer token that scrapers must present. If nil, no authentication is required.
 	Token func() (secret.Bytes, error)
 	Log   *slog.Logger
 }
 
-// Handler answers GET /metrics.
+// Handler serves GET /metrics.
 func Handler(c Config) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(newCollector(c.Read), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{Namespace: strings.TrimSuffix(Prefix, "_")}))
 	show := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
 		ErrorLog: errorLogger{c.Log}, MaxRequestsInFlight: maxConcurrentScrapes, Timeout: 10 * time.Second,
-		DisableCompression: true, // it would cost more than everything else
+		DisableCompression: true, // compression would dominate the cost of a scrape
 	})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
@@ -56,7 +56,7 @@ func Handler(c Config) http.Handler {
 	return mux
 }
 
-// hasToken reports whether a request presents the bearer token. The time that it takes tells nothing of it.
+// hasToken reports whether r presents the bearer token. The comparison takes constant time.
 func hasToken(r *http.Request, token secret.Bytes) bool {
 	scheme, presented, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	want, got := sha256.Sum256(token.Reveal()), sha256.Sum256([]byte(presented))
@@ -65,5 +65,5 @@ func hasToken(r *http.Request, token secret.Bytes) bool {
 
 type errorLogger struct{ log *slog.Logger }
 
-// Println logs an error of the library.
+// Println implements promhttp.Logger.
 func (f errorLogger) Println(v ...any) { f.log.Error("metrics could not be shown", "error", v) }

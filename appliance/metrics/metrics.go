@@ -1,6 +1,8 @@
-// Package metrics shows how a node is in the format of Prometheus. Its table lists every metric; appliance/docs/reference/metrics.md is made of it.
+// Package metrics exports a node's metrics in the Prometheus format. The list in appliance/docs/reference/metrics.md is
+// generated from its table.
 //
-// Labels come from closed lists: routes, codes, algorithms, states, nodes. None holds the name of a tenant, context, key or user.
+// Label values come from fixed sets, such as routes, codes, states and nodes. They never name a tenant, context, key or
+// user.
 package metrics
 
 import (
@@ -18,10 +20,11 @@ import (
 	"cryptoserve/hsm"
 )
 
-// Prefix begins the name of each metric.
+// Prefix is the prefix of every metric name.
 const Prefix = "cryptoserve_"
 
-// Snapshot is how a node is at one moment. Reading it makes no call to the token, the disk of the log or another node.
+// Snapshot holds a node's metric values at one point in time. Taking it does not access the HSM, the log files or
+// another node.
 type Snapshot struct {
 	Version  string
 	State    string
@@ -32,7 +35,7 @@ type Snapshot struct {
 	Audit    audit.Status
 	Sinks    []auditsink.Status
 	Raft     cluster.Status
-	// Lease is for how long the node may still answer from its state; a cluster of one needs none and has math.MaxInt64.
+	// Lease is the time left on the node's lease. It is math.MaxInt64 in a single-node cluster, which needs no lease.
 	Lease        time.Duration
 	Cluster      Cluster
 	Traffic      []api.Traffic
@@ -45,29 +48,29 @@ type Snapshot struct {
 	Records      Records
 }
 
-// Cluster is what this node knows of the others.
+// Cluster is this node's view of the cluster.
 type Cluster struct {
 	Voters         int
-	FaultTolerance int              // how many more nodes can fail; -1 is none, and writes have stopped, or it is not known
-	Skew           map[string]int64 // of the clock of each other node, in milliseconds, by its id
+	FaultTolerance int              // how many more nodes can fail; -1 if quorum is lost or unknown
+	Skew           map[string]int64 // clock offset in milliseconds, by node ID
 }
 
-// Certificate is one that ends.
+// Certificate is the purpose and expiry of a certificate.
 type Certificate struct {
 	Purpose  string
 	NotAfter time.Time
 }
 
-// Disk is where the node writes.
+// Disk is the capacity of a file system that the node writes to.
 type Disk struct {
 	Name       string // data or audit
 	Free, Size uint64 // bytes
 }
 
-// Backups are the times of the last good ones; zero is never.
+// Backups holds the times of the last successful backup and rehearsal. Zero means never.
 type Backups struct{ LastSuccess, LastRehearsal time.Time }
 
-// Metric is a row of the table.
+// Metric describes an exported metric.
 type Metric struct {
 	Name    string // without Prefix
 	Kind    string // gauge, counter or histogram
@@ -113,10 +116,10 @@ func (s emitter) histogram(c *latency.Counts, labels ...string) {
 	s.out <- prometheus.MustNewConstHistogram(s.desc, c.Total(), c.Sum.Seconds(), buckets, labels...)
 }
 
-// Table returns the metrics in the order of the page.
+// Table returns the metrics in documentation order.
 func Table() []Metric { return slices.Clone(table) }
 
-// collector shows readings.
+// collector is a prometheus.Collector that takes a Snapshot for each scrape.
 type collector struct {
 	read  func() *Snapshot
 	descs []*prometheus.Desc
@@ -149,7 +152,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// Names returns the names under which a metric is stored: a histogram has three.
+// Names returns the metric's series names. A histogram has three.
 func (m *Metric) Names() []string {
 	name := Prefix + m.Name
 	if m.Kind == histogram {

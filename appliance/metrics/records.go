@@ -9,16 +9,16 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Records are numbers of which each takes a look at many records.
+// Records holds the metrics that require a scan of the replicated state.
 type Records struct {
-	Versions [keys.Destroyed + 1]int // of keys, by state
-	// KeyUsed is how much of the messages that one key may encrypt the active version with the most has drawn, DecryptUsed how much of its
-	// budget for decryption the application that is nearest to it: 1 is all.
+	Versions [keys.Destroyed + 1]int // key versions, by state
+	// KeyUsed is the highest fraction of the message limit that any active key version has leased. DecryptUsed is the
+	// highest fraction of its decryption budget that any application has used.
 	KeyUsed, DecryptUsed float64
 	ApprovalsWaiting     int
 }
 
-// CountRecords counts what a view holds. DecryptUsed is not in it.
+// CountRecords computes Records from a view. It leaves DecryptUsed unset.
 func CountRecords(view *cluster.View, now time.Time) (r Records) {
 	for _, t := range view.Tenants() {
 		tenant := view.Tenant(t.ID)
@@ -44,14 +44,14 @@ const (
 	countCostRatio = 2000
 )
 
-// RecordsCache keeps Records for a while, since scrapes must cost little. Its zero value is ready, and goroutines may share it.
+// RecordsCache caches Records to keep scrapes cheap. Its zero value is ready to use, and it is safe for concurrent use.
 type RecordsCache struct {
 	mu      sync.Mutex
 	expires time.Time
 	last    Records
 }
 
-// Read returns what count returned a short time ago, or returns now.
+// Read returns the cached Records, calling count to refresh them if they have expired.
 func (c *RecordsCache) Read(count func() Records) Records {
 	c.mu.Lock()
 	defer c.mu.Unlock()

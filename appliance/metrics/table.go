@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// The kinds of metric.
+// Values of Metric.Kind.
 const (
 	gauge     = "gauge"
 	counter   = "counter"
@@ -22,10 +22,10 @@ const (
 
 const secondsPerDay = 24 * 60 * 60
 
-// States are those that a node can be in.
+// States lists the possible node states.
 var States = []string{wire.StateUnprovisioned, wire.StateSealed, wire.StateOperational, wire.StateDegraded, wire.StateFailed}
 
-// table lists every metric of a node. Each node shows its own numbers, and all of them whether it leads or not.
+// table lists every metric. Each node exports all of them with its own values, whether or not it is the leader.
 var table = []Metric{
 	{"build_info", gauge, []string{"version"}, "Always 1; the version of the program.", func(r *Snapshot, s emitter) {
 		s.value(1, r.Version)

@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// WriteAuthority writes the certificate of the cluster CA that the node of a data directory has, in PEM. The node may
-// run. It is for programs and operators who cannot ask a node any more because the one that they trust has ended.
+// WriteAuthority writes the CA certificates that API clients must trust, in PEM. It reads them from the data directory,
+// so it works when a client's copy has expired and the API is unreachable. The node may be running.
 func WriteAuthority(cfg config.Config, out io.Writer) error {
 	id, err := cfg.Dir().ReadIdentity()
 	if err != nil {
@@ -50,7 +50,7 @@ func WriteAuthority(cfg config.Config, out io.Writer) error {
 	return nil
 }
 
-// WriteRequest writes the request for a certificate of another CA, in PEM. The node may run; it has made the request.
+// WriteRequest writes the node's certificate signing request for an external CA, in PEM. The node may be running.
 func WriteRequest(cfg config.Config, out, notes io.Writer) error {
 	path := cfg.Dir().Path(datadir.RequestFile)
 	request, err := pki.ReadRequest(cfg.Dir())
@@ -75,8 +75,8 @@ func WriteRequest(cfg config.Config, out, notes io.Writer) error {
 	return err
 }
 
-// InstallCertificate puts a certificate that another CA has issued for the request in place. A node that runs takes it
-// within seconds.
+// InstallCertificate installs the certificate that an external CA issued for the node's signing request. A running node
+// loads it within seconds.
 func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 	if cfg.TLS.CertificateFile != "" {
 		return fmt.Errorf("the configuration names a certificate of its own: put the new one into %s",

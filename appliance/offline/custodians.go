@@ -14,11 +14,11 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// ceremonyFile is what NewCustodians writes beside the shares.
+// ceremonyFile is the name of the ceremony description, which is written next to the shares.
 const ceremonyFile = "ceremony.pem"
 
-// NewCustodians makes a recovery key and writes its shares into a new directory, a file for each custodian to print,
-// with the description of the ceremony for SetCustodians. It needs no node.
+// NewCustodians generates a recovery key and writes one printable share per custodian to a new or empty directory,
+// along with the ceremony description for SetCustodians. It does not need a node.
 func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
@@ -59,8 +59,8 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	return err
 }
 
-// CheckShare reads one share from in and says whether it is right. File is the description of the ceremony or a backup;
-// without it only the digits are checked.
+// CheckShare reads one share from in and verifies it against file, which is a ceremony description or a backup. If file
+// is empty, it only checks the share for typing errors.
 func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err

@@ -22,15 +22,15 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// doctorTimeout bounds the question to the node.
+// doctorTimeout limits the status request to the node.
 const doctorTimeout = 10 * time.Second
 
-// diagnosis writes what it looks at, and counts what is wrong.
+// diagnosis prints check results and counts the failures.
 type diagnosis struct {
 	out      io.Writer
-	version  string // of this program
+	version  string // of this binary
 	failures int
-	err      error // of out
+	err      error // first write error
 }
 
 func (d *diagnosis) printf(format string, args ...any) {
@@ -47,9 +47,9 @@ func (d *diagnosis) fail(what, found, next string) {
 	d.printf("       next: %s", next)
 }
 
-// Examine looks at the machine of a node and at the node, whether it runs or not, and writes what is wrong with what to
-// do. It changes nothing and does not log in to the token. The error tells that something is wrong. version is that of
-// this program.
+// Examine checks a node's host and the node itself, running or not, and prints each result with a fix for each failure.
+// It changes nothing and does not log in to the HSM. It returns an error if any check fails. version is the version of
+// this binary.
 func Examine(ctx context.Context, path, version string, out io.Writer) error {
 	d := &diagnosis{out: out, version: version}
 	if err := config.Check(path); err != nil {
@@ -94,7 +94,7 @@ func (d *diagnosis) disks(c *config.Config) {
 	}
 }
 
-// node says whether there is a node and whether it runs, and has one that runs tell how it is.
+// node checks that the node is provisioned and running, and reports its findings.
 func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 	id, err := c.Dir().ReadIdentity()
 	if errors.Is(err, datadir.ErrUnprovisioned) {
@@ -145,7 +145,7 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 	d.printf("\n%s", state.Summary)
 }
 
-// fetchState asks the node of this machine how it is.
+// fetchState requests /health/state from the node on this host.
 func fetchState(
 	ctx context.Context, c *config.Config, id *datadir.Identity, ca *x509.Certificate,
 ) (s wire.State, err error) {
@@ -168,6 +168,6 @@ func fetchState(
 	if err != nil {
 		return s, err
 	}
-	defer func() { _ = answer.Body.Close() }() // only read from
+	defer func() { _ = answer.Body.Close() }() // read-only
 	return s, json.NewDecoder(io.LimitReader(answer.Body, 1<<20)).Decode(&s)
 }

@@ -16,8 +16,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// ProbeToken writes what the token of a config can do to out, as text. It logs in once, and makes, uses and deletes
-// trial keys. It fails when the token cannot be used.
+// ProbeToken tests the capabilities of the configured HSM and writes a report to out. It logs in once, and creates,
+// uses and deletes test keys. It returns an error if the HSM is unusable.
 func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
@@ -43,11 +43,11 @@ func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
 	return err
 }
 
-// drillTimeout bounds a drill. A token that hangs takes seconds to be noticed.
+// drillTimeout limits a drill. Detecting a hung HSM takes several seconds.
 const drillTimeout = 5 * time.Minute
 
-// DrillToken opens the token of a config, causes the faults that can be caused from here, and writes to out how long
-// the token was away each time.
+// DrillToken opens the configured HSM, injects the faults that can be simulated locally, and writes the duration of
+// each outage to out.
 func DrillToken(ctx context.Context, cfg config.Config, out io.Writer, log *slog.Logger) (err error) {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
@@ -56,7 +56,7 @@ func DrillToken(ctx context.Context, cfg config.Config, out io.Writer, log *slog
 	defer cancel()
 	id, err := cfg.Dir().ReadIdentity()
 	if errors.Is(err, datadir.ErrUnprovisioned) {
-		id = &datadir.Identity{} // a token for tests needs no node
+		id = &datadir.Identity{} // a test HSM needs no node
 	} else if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func DrillToken(ctx context.Context, cfg config.Config, out io.Writer, log *slog
 	token := device.Token()
 	running := make(chan error, 1)
 	defer func() {
-		err = errors.Join(err, device.Close(), <-running) // Run ends with the token
+		err = errors.Join(err, device.Close(), <-running) // Run returns once the HSM is closed
 	}()
 	go func() { running <- token.Run(ctx) }()
 	provisioned, err := token.Provisioned(ctx)

@@ -16,9 +16,9 @@ import (
 	"cryptoserve/engine/custodian"
 )
 
-// Recover gives a new token the keys of a cluster that a backup has for its custodians, who type their shares into in.
-// The recovery key and the keys are in the memory of this process meanwhile, so the machine must be off line and hold
-// no node. Restore then brings the site back. It may be repeated.
+// Recover imports a cluster's keys from a backup into a new HSM, using custodian shares read from in. The recovery key
+// and the cluster's keys pass through this process's memory, so the host must be offline and must not contain a node.
+// Recover is idempotent. Run Restore afterward to rebuild the site.
 func Recover(
 	ctx context.Context, cfg config.Config, from string, in io.Reader, out io.Writer, log *slog.Logger,
 ) (err error) {

@@ -16,11 +16,11 @@ func (s *Signer) File(ctx context.Context, id, path string) ([]byte, error) {
 	return s.fetch(ctx, id, peers.MethodTile, path, func() ([]byte, error) { return s.localTile(path) })
 }
 
-// proveRetry is the time between two questions for the proof of a record that is in no checkpoint yet.
+// proveRetry is the polling interval for the proof of a record that no checkpoint covers yet.
 const proveRetry = 200 * time.Millisecond
 
-// Prove implements auditquery.SignedLogs. It waits here, and not in a call to the node: there is room for few calls,
-// and the cluster lives by them.
+// Prove implements auditquery.SignedLogs. It polls instead of blocking in the peer RPC, because concurrent RPCs are
+// limited and the cluster depends on them.
 func (s *Signer) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	for {
 		proof, err := s.fetch(ctx, of.Node, peers.MethodProve, of.String(),
@@ -36,7 +36,7 @@ func (s *Signer) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	}
 }
 
-// fetch asks the node whose log it is, which may be this one.
+// fetch sends a request to the node with the given ID, or calls local if that is this node.
 func (s *Signer) fetch(
 	ctx context.Context, id string, method peers.Method[string, []byte], request string, local func() ([]byte, error),
 ) ([]byte, error) {
@@ -62,7 +62,7 @@ func (s *Signer) fetch(
 	return response, nil
 }
 
-// localProof answers another node that was asked for the proof of a record of this one.
+// localProof returns the inclusion proof for a record in this node's log.
 func (s *Signer) localProof(ctx context.Context, receipt string) ([]byte, error) {
 	of, err := audit.ParseReceipt(receipt)
 	opened := s.notary.Load()
@@ -80,20 +80,20 @@ func (s *Signer) localTile(path string) ([]byte, error) {
 	return opened.File(path)
 }
 
-// handleProve answers another node that was asked for the proof of a record of this one, at once.
+// handleProve serves a peer's proof request without waiting for the next checkpoint.
 func (s *Signer) handleProve(ctx context.Context, _, receipt string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Millisecond)
 	defer cancel()
 	return toRemoteError(s.localProof(ctx, receipt))
 }
 
-// What a node answers that has no such record or file, or has not signed it yet.
+// Peer RPC error codes for a record or file that does not exist or is not signed yet.
 const (
 	codeNotFound = "not-found"
 	codeNotYet   = "not-yet"
 )
 
-// toRemoteError is the answer to another node that asked for something of the signed log.
+// toRemoteError maps errors from the signed log to peer RPC error codes.
 func toRemoteError(response []byte, err error) ([]byte, error) {
 	switch fault.Of(err) {
 	case fault.NotFound:

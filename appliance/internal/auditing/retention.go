@@ -15,12 +15,12 @@ import (
 	"cryptoserve/engine/clock"
 )
 
-// RetentionConfig is what a Retention works with.
+// RetentionConfig holds the dependencies of a Retention.
 type RetentionConfig struct {
 	Audit  *audit.Log
 	Key    crypto.Signer // signs retention statements
 	Clock  *clock.Guard
-	Engine *engine.Engine // knows the legal holds
+	Engine *engine.Engine // provides the legal holds
 	Sinks  sink.Group
 	Log    *slog.Logger
 }
@@ -79,7 +79,8 @@ func (r *Retention) needed(s audit.Span, nearlyFull bool) bool {
 	return r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
 }
 
-// held reports whether a hold keeps a segment, or this node cannot know. Its log says once which hold it is.
+// held reports whether a legal hold covers a segment. It returns true if the holds cannot be determined, and logs each
+// hold once.
 func (r *Retention) held(s *audit.Span) bool {
 	hold, err := r.cfg.Engine.HoldOn(s)
 	if err != nil {

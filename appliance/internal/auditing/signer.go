@@ -32,7 +32,7 @@ import (
 	"cryptoserve/hsm"
 )
 
-// SignerConfig is what a Signer works with.
+// SignerConfig holds the dependencies of a Signer.
 type SignerConfig struct {
 	Identity *datadir.Identity
 	Dir      datadir.Dir
@@ -78,16 +78,16 @@ func NewSigner(c SignerConfig) *Signer {
 
 const (
 	notaryDir = "notary"
-	// notaryKeysFile has the seeds of the two Ed25519 keys with which the node signs its audit log and cosigns those of
-	// others, sealed under a key of the token.
+	// notaryKeysFile holds the seeds of the node's two Ed25519 keys, one for signing its own audit log and one for
+	// cosigning those of other nodes. They are encrypted under a key derived in the HSM.
 	notaryKeysFile = "keys"
-	// notaryRetry is the time between two tries to open the notary, as while the token is away.
+	// notaryRetry is the interval between attempts to open the notary, for example during an HSM outage.
 	notaryRetry = 5 * time.Second
-	// recordTimeout bounds how long a checkpoint waits for the cluster.
+	// recordTimeout limits the time to commit a checkpoint to the cluster.
 	recordTimeout = 5 * time.Second
 )
 
-// notaryKeys reads the node's keys for checkpoints, or makes them.
+// notaryKeys loads the node's checkpoint keys, generating them on first use.
 func (s *Signer) notaryKeys(ctx context.Context) (memory, cosigner ed25519.PrivateKey, err error) {
 	path := filepath.Join(s.dir.Path(notaryDir), notaryKeysFile)
 	of := derive.Owner{KeyID: s.nodeID, Algorithm: "Ed25519"}
@@ -115,7 +115,7 @@ func (s *Signer) notaryKeys(ctx context.Context) (memory, cosigner ed25519.Priva
 	return ed25519.NewKeyFromSeed(b[:ed25519.SeedSize]), ed25519.NewKeyFromSeed(b[ed25519.SeedSize:]), nil
 }
 
-// Run has the audit log signed and cosigned until ctx ends.
+// Run signs the audit log and collects cosignatures until ctx is canceled.
 func (s *Signer) Run(ctx context.Context) {
 	logged := ""
 	for ctx.Err() == nil {
@@ -161,7 +161,7 @@ func (s *Signer) runNotary(ctx context.Context) error {
 	return opened.Close()
 }
 
-// TamperFinding says that an audit log was changed behind its node's back, as far as this node knows.
+// TamperFinding returns a finding if this node has evidence that an audit log was forked, or nil.
 func (s *Signer) TamperFinding() *fleet.Problem {
 	opened := s.notary.Load()
 	if opened == nil {
@@ -182,7 +182,7 @@ func (s *Signer) TamperFinding() *fleet.Problem {
 	return t
 }
 
-// auditKeys returns the keys that sign for the audit log with an origin.
+// auditKeys returns the verifier keys of the audit log with the given origin.
 func (s *Signer) auditKeys(origin string) []string {
 	if l := s.cluster().View().AuditLog(origin); l != nil {
 		return l.Keys
@@ -190,7 +190,7 @@ func (s *Signer) auditKeys(origin string) []string {
 	return nil
 }
 
-// witnesses are the other nodes.
+// witnesses returns the other members as witnesses.
 func (s *Signer) witnesses() (list []notary.Witness) {
 
 	logs := auditquery.ActiveLogs(s.cluster().View().AuditLogs())
@@ -200,7 +200,7 @@ func (s *Signer) witnesses() (list []notary.Witness) {
 			continue
 		}
 		post := func(ctx context.Context, body []byte) (int, []byte, error) {
-			current, ok := s.peers.Members().Find(m.ID) // it may have moved
+			current, ok := s.peers.Members().Find(m.ID) // its address may have changed
 			if !ok {
 				return 0, nil, errors.New("it is no member any more")
 			}
@@ -221,7 +221,7 @@ func (s *Signer) witnesses() (list []notary.Witness) {
 var errNotSigned = fault.New(fault.Unavailable, "audit.notary",
 	"the node does not sign its audit log yet: try again in some seconds")
 
-// handleCosign answers another node that wants its checkpoint cosigned.
+// handleCosign cosigns another node's checkpoint.
 func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	opened := s.notary.Load()
 	if opened == nil {
@@ -234,10 +234,10 @@ func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byt
 	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), response...), nil // #nosec G115 -- of HTTP
 }
 
-// recordCheckpoint tells the cluster how far the audit log has come.
+// recordCheckpoint commits a signed checkpoint to the replicated state.
 func (s *Signer) recordCheckpoint(ctx context.Context, signed *notary.Signed) error {
 	if c := s.cluster().View().Cluster(); c == nil || !c.Since3() {
-		return nil // nodes with an older program do not know the command
+		return nil // older versions lack this command
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()

@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	// compareInterval is the time between two comparisons of the audit logs with what is signed of them.
+	// compareInterval is how often the audit logs are compared with their checkpoints.
 	compareInterval = time.Minute
-	// maxUnsigned is how long a log may differ from its newest checkpoint, and maxNeverSigned that of a node that has
-	// signed nothing yet: it may have to read a long log first.
+	// maxUnsigned is how long a log may differ from its newest checkpoint. maxNeverSigned applies instead to a node
+	// without any checkpoint, which may first have to read a long log.
 	maxUnsigned    = 5 * time.Minute
 	maxNeverSigned = time.Hour
 )
 
-// progress is how far the audit log of a node has come, and how far it is signed, as the numbers of records.
+// progress holds the sequence numbers of a log's last record and last signed record.
 type progress struct{ last, signed uint64 }
 
-// stallTracker remembers which logs do not go on being signed, by node.
+// stallTracker records, by node ID, since when signing has made no progress.
 type stallTracker map[string]stall
 
 type stall struct {
@@ -33,9 +33,8 @@ type stall struct {
 	since  time.Time
 }
 
-// observe takes how the logs are now and returns the nodes whose logs have differed for too long from what is signed of
-// them. A log that is signed, however late, is well, and so is one that does not grow. A node that did not answer is as
-// it was.
+// observe updates the tracker and returns the nodes whose signing has stalled for too long. A log is not stalled if it
+// is fully signed or its checkpoint is advancing, however far behind. Nodes missing from logs keep their previous state.
 func (u stallTracker) observe(now time.Time, logs map[string]progress) (nodes []string) {
 	for id, l := range logs {
 		before, known := u[id]
@@ -52,11 +51,11 @@ func (u stallTracker) observe(now time.Time, logs map[string]progress) (nodes []
 	return nodes
 }
 
-// signedUpTo returns the last record that a log's newest checkpoint has.
+// signedUpTo returns the sequence number of the last record that a log's newest checkpoint covers.
 func signedUpTo(l *directory.AuditLog) uint64 {
 	_, _, first, err := checkpoint.ParseOrigin(l.Origin)
 	if err != nil {
-		return 0 // the cluster takes no such origin
+		return 0 // the cluster rejects such origins
 	}
 	return first - 1 + uint64(l.Size) // #nosec G115 -- Valid has it above 0
 }
@@ -73,7 +72,7 @@ func (s *Signer) Watch(ctx context.Context, logs *peers.AuditLogs, current func(
 			return
 		case <-tick.C:
 		}
-		// Without a majority nothing is recorded, which is told already, and before version 3 nothing is signed.
+		// Checkpoints cannot be committed without a quorum, which has its own finding, or before protocol version 3.
 		if c := s.cluster().View().Cluster(); c == nil || !c.Since3() || !s.cluster().Status().Healthy || !current() {
 			clear(seen)
 			s.unsigned.Store(nil)

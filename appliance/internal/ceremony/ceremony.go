@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// ShareSheet is what a custodian keeps. Every line but those of the digits begins with a letter. Before a token has wrapped
-// its keys, the master key is not known.
+// ShareSheet returns the printable sheet for one share. Every line except the digit lines starts with a letter. The
+// master key check value is left blank if the HSM has not wrapped its keys for this ceremony yet.
 func ShareSheet(c *directory.Custodians, s *custodian.Share) string {
 	master := "Master key, as 'custodians set' said it: ________________"
 	if c.Wrapped(1) != nil {
@@ -30,7 +30,7 @@ func ShareSheet(c *directory.Custodians, s *custodian.Share) string {
 		RecoveryFingerprint(c), s.Digits(), master)
 }
 
-// ShareSheets returns what each custodian of a ceremony keeps, with the check value of the master key.
+// ShareSheets returns the printable sheet for each share.
 func ShareSheets(c *directory.Custodians, shares []custodian.Share) []string {
 	var list []string
 	for i := range shares {
@@ -39,7 +39,7 @@ func ShareSheets(c *directory.Custodians, shares []custodian.Share) []string {
 	return list
 }
 
-// MasterCheckValue is the check value of the first master key, as people compare it.
+// MasterCheckValue returns the check value of the first master key in hex, or "unknown".
 func MasterCheckValue(c *directory.Custodians) string {
 	if t := c.Wrapped(1); t != nil {
 		return hex.EncodeToString(t.Check.Master)
@@ -47,8 +47,8 @@ func MasterCheckValue(c *directory.Custodians) string {
 	return "unknown"
 }
 
-// RecoveryFingerprint is the fingerprint of the recovery key, as people compare it: whoever could put another key into
-// a ceremony could read the backups.
+// RecoveryFingerprint returns the fingerprint of the recovery key for manual comparison. An attacker who substituted
+// another key in a ceremony could read the backups.
 func RecoveryFingerprint(c *directory.Custodians) string {
 	return directory.FormatFingerprint(sha256.Sum256(c.PublicKey))
 }
@@ -79,7 +79,7 @@ func ReadManifest(path string) (m backup.Manifest, err error) {
 	return backup.ReadManifest(f)
 }
 
-// FromManifest returns what a backup has for custodians.
+// FromManifest returns the ceremony and wrapped keys stored in a backup manifest.
 func FromManifest(m *backup.Manifest) (*directory.Custodians, error) {
 	i := slices.IndexFunc(m.Recovery, func(b backup.Blob) bool { return b.Name == fleet.RecoveryBlob })
 	if i < 0 {

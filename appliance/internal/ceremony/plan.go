@@ -9,10 +9,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Plan is what the answers of a first run say about custodians.
+// Plan is the custodian configuration chosen during initial setup.
 type Plan struct {
-	existing       *directory.Custodians // the ceremony, if one was held before
-	needed, shares int                   // else of the shares to make; 0 for no custodians
+	existing       *directory.Custodians // a ceremony that was held beforehand
+	needed, shares int                   // for a new ceremony; 0 for no custodians
 }
 
 // ParsePlan parses the custodians setting of initial setup: none, "3 of 5", or the text of a ceremony file.
@@ -33,7 +33,8 @@ func (c *Plan) numbers() string { return fmt.Sprintf("%d of %d", c.needed, c.sha
 // Wanted reports whether there will be custodians.
 func (c *Plan) Wanted() bool { return c.existing != nil || c.shares > 0 }
 
-// Hold returns the ceremony whose custodians get the keys, nil for none, and its shares if it is held now.
+// Hold returns the planned ceremony, or nil if there are no custodians. For a new ceremony it also generates and
+// returns the shares.
 func (c *Plan) Hold() (*directory.Custodians, []custodian.Share, error) {
 	if c.shares == 0 {
 		return c.existing, nil, nil

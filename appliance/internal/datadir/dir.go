@@ -29,8 +29,8 @@ const (
 	// PreviousClusterFile lists the IDs of the members that force-new removed, as a JSON array. The node probes them
 	// for as long as the file exists.
 	PreviousClusterFile = "previous-cluster.json"
-	// JoinFile holds a join that is not finished, so that a restart goes on with it. It has the invitation's secret: it
-	// is readable by the owner only, and removed at the end.
+	// JoinFile holds the progress of an unfinished join, so that it can resume. It contains the invitation secret, so
+	// only its owner can read it, and it is removed when the join completes.
 	JoinFile = "join.json"
 )
 
@@ -51,7 +51,7 @@ func (d Dir) Create() error {
 	return nil
 }
 
-// Lock makes this process the only one that works in a data directory, until the lock is closed.
+// Lock takes an exclusive lock on the data directory. Close the result to release it.
 func (d Dir) Lock() (io.Closer, error) {
 	lock, err := filelock.Try(d.Path("lock"))
 	if errors.Is(err, filelock.ErrLocked) {

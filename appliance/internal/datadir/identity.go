@@ -14,43 +14,44 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// Identity says which node of which cluster a data directory belongs to. It names nobody and is not secret; it stays on
-// its node whatever is restored there.
+// Identity identifies the node and cluster that a data directory belongs to. It contains no user names or plaintext
+// secrets, and restoring a backup on the node does not change it.
 type Identity struct {
 	Format    int    `json:"format"`
 	ClusterID string `json:"cluster_id"`
 	NodeID    string `json:"node_id"`
 	CreatedAt string `json:"created_at"`
-	// MasterKCV is the check value of the master key, in hex: the token must hold that key.
+	// MasterKCV is the hex check value of the master key that the HSM must hold.
 	MasterKCV string `json:"master_kcv"`
-	// NodeLabel is the label of the node's key in a token that other nodes use or were copied from; empty is cs-node.
+	// NodeLabel is the label of the node key in an HSM that is shared with, or copied from, another node. Empty means
+	// cs-node.
 	NodeLabel string `json:"node_label,omitempty"`
-	// CACertificate is the certificate of the cluster CA, DER, and CAKey its key, wrapped or sealed by the token: with
-	// them a node can talk to the others before it has the cluster's state.
+	// CACertificate is the DER certificate of the cluster CA, and CAKey is its HSM-protected private key. They let the
+	// node connect to its peers before it has the replicated state.
 	CACertificate []byte `json:"ca_certificate,omitempty"`
 	CAKey         []byte `json:"ca_key,omitempty"`
-	// FormerCA is the certificate that CACertificate has renewed, DER.
+	// FormerCA is the DER certificate that CACertificate replaced.
 	FormerCA []byte `json:"former_ca,omitempty"`
-	// APITrusted are the certificates, DER, that programs must trust, the one in use first; none is CACertificate
-	// alone.
+	// APITrusted lists the DER certificates that API clients must trust, starting with the active one. Empty means only
+	// CACertificate.
 	APITrusted [][]byte `json:"api_trusted,omitempty"`
-	// TokenAdopted says that the token was there before the node: a first run that starts over leaves it alone.
+	// TokenAdopted is set if the PKCS#11 token existed before the node. A restarted setup must not remove it.
 	TokenAdopted bool `json:"token_adopted,omitempty"`
-	// TokenEmpty says that the first run found no keys in a token that somebody had made ready: those in it now are its
-	// own.
+	// TokenEmpty is set if initial setup found no keys in an external HSM, so any keys it holds now were created by
+	// that setup.
 	TokenEmpty bool `json:"token_empty,omitempty"`
-	// EmptyToken is the serial number of that token, where the first run wrote it down.
+	// EmptyToken is the serial number of the HSM that was found empty, if it was recorded.
 	EmptyToken string `json:"empty_token,omitempty"`
 	// KeysOf is the cluster ID of an earlier, unconfirmed setup attempt that created keys in an existing HSM.
 	KeysOf string `json:"keys_of,omitempty"`
-	// Made are the files and folders of the token that a first run makes. One that starts over removes them.
+	// Made lists the SoftHSM2 files and directories that initial setup creates. A restarted setup removes them.
 	Made []string `json:"made,omitempty"`
-	// Joined says that the node joined a cluster: it never makes a Raft log of its own.
+	// Joined is set if the node joined an existing cluster, in which case it never bootstraps its own.
 	Joined bool `json:"joined,omitempty"`
-	// Settings are those that the first run gave the node, as JSON with the names of the configuration file, which
-	// stands above them.
+	// Settings holds the settings from initial setup as JSON, with the same keys as the configuration file. The file
+	// takes precedence.
 	Settings json.RawMessage `json:"settings,omitempty"`
-	// LogMade says that a node that joined has its Raft log: from then on a missing one is a loss.
+	// LogMade is set once a joined node has created its Raft log. After that, a missing log means data loss.
 	LogMade bool `json:"log_made,omitempty"`
 }
 
@@ -66,7 +67,7 @@ func NewIdentity() *Identity {
 	}
 }
 
-// IdentityFormat is the version of the identity file that this program reads and writes.
+// IdentityFormat is the identity file version that this build reads and writes.
 const IdentityFormat = 1
 
 // ErrUnprovisioned means that the directory has no identity.
@@ -102,7 +103,7 @@ func (d Dir) readIdentity(name string) (*Identity, error) {
 	return &id, nil
 }
 
-// CheckMasterKey reports whether the token holds the master key that the directory was made with.
+// CheckMasterKey verifies that kcv is the check value of the master key that this node was provisioned with.
 func (id *Identity) CheckMasterKey(kcv []byte) error {
 	if got := hex.EncodeToString(kcv); got != id.MasterKCV {
 		return fmt.Errorf("the token holds another master key (check value %s, this node was made with %s): connect the right token", got, id.MasterKCV)
@@ -110,8 +111,8 @@ func (id *Identity) CheckMasterKey(kcv []byte) error {
 	return nil
 }
 
-// RemoveUnfinished removes the mark of an unfinished first run, which must not be there when the identity is lost some
-// day.
+// RemoveUnfinished removes UnfinishedFile. If it remained and the identity file were ever lost, the node's data would
+// be mistaken for an interrupted setup.
 func (d Dir) RemoveUnfinished() error {
 	err := os.Remove(d.Path(UnfinishedFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -120,7 +121,7 @@ func (d Dir) RemoveUnfinished() error {
 	return errors.Join(err, atomicfile.SyncDir(string(d)))
 }
 
-// InterruptedSetup returns the identity of a first run that was cut off, nil for none.
+// InterruptedSetup returns the identity of an interrupted initial setup, or nil if there is none.
 func (d Dir) InterruptedSetup() (*Identity, error) {
 	id, err := d.ReadUnfinished()
 	switch {
@@ -135,8 +136,8 @@ func (d Dir) InterruptedSetup() (*Identity, error) {
 	return id, nil
 }
 
-// CheckNoRaftLog refuses a directory that holds the records of a node without its identity: they may be somebody's only
-// ones.
+// CheckNoRaftLog rejects a directory that has a Raft log but no identity, because the log may be the only copy of a
+// cluster's data.
 func (d Dir) CheckNoRaftLog() error {
 	there, err := host.HasContent(d.RaftDir())
 	if err != nil || !there {
@@ -145,7 +146,7 @@ func (d Dir) CheckNoRaftLog() error {
 	return d.OrphanError(d.RaftDir())
 }
 
-// OrphanError refuses a directory that has part of a node but not its identity.
+// OrphanError returns the error for a directory that contains part of a node but no identity.
 func (d Dir) OrphanError(part string) error {
 	return fmt.Errorf("%s is there but %s is not: put %s back from a backup, or choose an empty data directory",
 		part, d.Path(IdentityFile), IdentityFile)

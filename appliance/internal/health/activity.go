@@ -10,15 +10,16 @@ import (
 	"cryptoserve/hsm"
 )
 
-// Activity remembers what the node did with data in each minute of the last hour. Its zero value knows of nothing.
+// Activity records per-minute counts and latencies of cryptographic requests for the last hour. Its zero value records
+// nothing until Watch is called.
 type Activity struct {
 	mu      sync.Mutex
-	totals  func() fleet.MinuteActivity // since the start
-	sampled fleet.MinuteActivity        // what of it is in minutes
-	minutes []fleet.MinuteActivity      // the oldest first
+	totals  func() fleet.MinuteActivity // cumulative since startup
+	sampled fleet.MinuteActivity        // totals at the last sample
+	minutes []fleet.MinuteActivity      // oldest first
 }
 
-// Watch begins to count what a server and a token do.
+// Watch starts recording the activity of an API server and an HSM.
 func (a *Activity) Watch(server *api.Server, token *hsm.Token) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -26,8 +27,8 @@ func (a *Activity) Watch(server *api.Server, token *hsm.Token) {
 	a.sampled = a.totals()
 }
 
-// Sample adds what was done since the last look to the present minute, and returns all minutes. Whoever asks sees the
-// newest, and a look in each minute keeps them apart.
+// Sample adds the activity since the previous call to the current minute and returns all minutes. It must be called at
+// least once a minute to attribute activity correctly.
 func (a *Activity) Sample(now time.Time) []fleet.MinuteActivity {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -41,7 +42,7 @@ func (a *Activity) Sample(now time.Time) []fleet.MinuteActivity {
 	}
 	a.sampled = total
 	if last := len(a.minutes) - 1; last >= 0 && at <= a.minutes[last].At {
-		// a clock that was put back goes on where it was
+		// If the clock moved backward, keep adding to the latest minute.
 		a.minutes[last].Add(&next)
 	} else {
 		a.minutes = append(a.minutes, next)
@@ -52,7 +53,7 @@ func (a *Activity) Sample(now time.Time) []fleet.MinuteActivity {
 	return append([]fleet.MinuteActivity(nil), a.minutes...)
 }
 
-// sumCryptoTraffic sums what was done with data up, and what the token did.
+// sumCryptoTraffic totals the cryptographic requests and the HSM calls.
 func sumCryptoTraffic(traffic []api.Traffic, work hsm.Work) (m fleet.MinuteActivity) {
 	for i := range traffic {
 		t := &traffic[i]

@@ -1,3 +1,3 @@
-// Package health turns the status of a node's parts into its state and its findings, each with a next step. It also
+// Package health derives a node's state and findings, each with a next step, from the status of its components. It also
 // records recent activity. It performs no I/O.
 package health

@@ -14,33 +14,33 @@ import (
 	"cryptoserve/hsm"
 )
 
-// Unprovisioned is what a node says before its first run: nothing about its machine.
+// Unprovisioned is the state of a node before initial setup. It reveals nothing about the host.
 var Unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.Reason{{
 	Code: wire.StateUnprovisioned, Detail: "This node has not been set up.",
 	NextStep: "Run 'cryptoserve init' on its machine, or let it join a cluster with 'cryptoserve join CODE'.",
 }}}
 
-// minAuditFreeBytes is more than the audit record of one operation needs, in bytes. With less left and no next segment
-// the node refuses operations, so it must not be sent any. Batches have longer records and are refused earlier.
+// minAuditFreeBytes exceeds the size of the audit record for a single operation. With less space and no spare segment
+// the node rejects operations, so it reports itself as failed. Batches have longer records and are rejected sooner.
 const minAuditFreeBytes = 8192
 
-// diskWarningDays is how many days before the disk of the audit log is full its operator is told.
+// diskWarningDays is how many days in advance the node warns that the audit disk will be full.
 const diskWarningDays = 21
 
 // NoQuorum describes a node that has lost contact with the quorum.
 const NoQuorum = "The node has no contact with a majority of the cluster, so it cannot know whether rights were taken away. " +
 	"It serves contexts with consistency strict only, and those only when the majority answers."
 
-// Report is what the states of the parts mean for the node. Its reasons are in the order of the parts.
+// Report is a node's overall state and the reasons for it, in component order.
 type Report struct {
 	State   string
 	Reasons []wire.Reason
 }
 
-// Conditions is how this node stands with the rest of the cluster.
+// Conditions holds the inputs to Evaluate other than the HSM, audit log and Raft status.
 type Conditions struct {
-	Current    bool   // it may answer from its records
-	RejectedBy int    // how many nodes do not accept it as a member
+	Current    bool   // the node holds a lease
+	RejectedBy int    // number of nodes that reject it as a member
 	Socket     string // path of the local socket; empty for none
 	Upgrade    *fleet.Upgrade
 	Notices    []fleet.Notice
@@ -51,15 +51,16 @@ type Conditions struct {
 	Clock        *fleet.Problem
 	MasterKey    *fleet.Problem
 	Rotation     *fleet.Problem
-	Reload       *fleet.Problem // the configuration that was read again
-	AuditLog     *fleet.Problem // a signed log that was changed
-	Unsigned     *fleet.Problem // a log that is not signed any more
+	Reload       *fleet.Problem // the last configuration reload failed
+	AuditLog     *fleet.Problem // a signed audit log was forked
+	Unsigned     *fleet.Problem // an audit log is no longer being signed
 	Sinks        []*fleet.Problem
-	PreviousCA   string // that the former certificate of the cluster CA ends
+	PreviousCA   string // notice that the previous CA certificate expires soon
 }
 
-// Evaluate says what the node is, why, and what to do. Anybody may ask, so no text of the system, such as a path, is in
-// it. The exception is the local socket of a blocked node, which the operator must pass to a command.
+// Evaluate returns the node's state with reasons and next steps. The result is served without authentication, so it
+// contains no system details such as paths. The exception is the local socket of a blocked node, which the operator
+// must pass to a command.
 func Evaluate(
 	token hsm.Status, grace time.Duration, records audit.Status, raft cluster.Status, c Conditions, now time.Time,
 ) Report {
@@ -104,16 +105,16 @@ func Evaluate(
 	for _, t := range c.Sinks {
 		r.addFinding(t)
 	}
-	if t := c.Clock; t != nil { // the node serves normally, so its state stays
+	if t := c.Clock; t != nil { // does not affect the node's state
 		r.Reasons = append(r.Reasons, wire.Reason{Code: t.Code, Detail: t.Detail, NextStep: t.NextStep})
 	}
-	if c.PreviousCA != "" { // nothing is wrong with the node either
+	if c.PreviousCA != "" { // does not affect the node's state
 		r.Reasons = append(r.Reasons, wire.Reason{
 			Code: "certificate-ends", Detail: c.PreviousCA,
 			NextStep: "Give them the certificate that 'cryptoserve cluster ca' prints.",
 		})
 	}
-	if u := c.Upgrade; u != nil { // nothing is wrong with the node, so its state stays
+	if u := c.Upgrade; u != nil { // does not affect the node's state
 		r.Reasons = append(r.Reasons, wire.Reason{
 			Code: "upgrade-not-finalised", Detail: u.Detail, NextStep: u.NextStep,
 		})
@@ -135,7 +136,7 @@ func (r *Report) addCode(state, code, detail, next string) {
 	r.Reasons = append(r.Reasons, wire.Reason{Code: code, Detail: detail, NextStep: next})
 }
 
-// addFinding adds what does not keep the node from serving.
+// addFinding adds a problem that degrades the node but does not stop it from serving. It ignores nil.
 func (r *Report) addFinding(t *fleet.Problem) {
 	if t != nil {
 		r.addCode(wire.StateDegraded, t.Code, t.Detail, t.NextStep)
@@ -182,8 +183,8 @@ func (r *Report) addAudit(records audit.Status) {
 // shellSafe matches a word that needs no quoting.
 var shellSafe = regexp.MustCompile(`^[\w/.+-]+$`)
 
-// nonVoterNextStep tells the operator what to do about a node that has no vote yet. socket is the path of its local
-// socket, empty if it has none.
+// nonVoterNextStep returns the next step for a node that is still a non-voter. socket is the path of its local socket,
+// or empty if it has none.
 func nonVoterNextStep(status cluster.Status, socket string) string {
 	switch {
 	case status.Blocked != nil && socket != "":

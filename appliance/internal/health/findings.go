@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// maxSinkOutage is how long a collector may take nothing, and maxSinkLag how old a record may be that it lacks,
-	// until a person is told.
+	// A sink is reported as behind if delivery has failed for maxSinkOutage or its oldest undelivered record is older
+	// than maxSinkLag.
 	maxSinkOutage = 2 * time.Minute
 	maxSinkLag    = 15 * time.Minute
 )
 
-// SinkFindings says which collectors are behind, and which will never have some records.
+// SinkFindings returns findings for the audit sinks that are behind or have permanently missed records.
 func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 	for i := range sinks {
 		s := &sinks[i]
@@ -57,8 +57,8 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 	return list
 }
 
-// BackupFindings returns what the operator should know about backups, apart from what degrades the node. A development
-// node reports nothing until backups are used on it.
+// BackupFindings returns the backup findings that do not degrade the node. A development node reports none until
+// backups are used on it.
 func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 	if dev && !s.Scheduled && !s.Expected {
 		return nil
@@ -94,7 +94,7 @@ func BackupTimes(s fleet.BackupStatus, runs []*directory.BackupRun) (made, rehea
 	return made, rehearsed
 }
 
-// lastBackups returns when the last good backup was made, and one last rehearsed with success; zero is never.
+// lastBackups returns the times of the last successful backup and rehearsal. Zero means never.
 func lastBackups(runs []*directory.BackupRun) (made, rehearsed time.Time) {
 	for _, run := range runs {
 		switch {

@@ -8,11 +8,11 @@ import (
 // Now is the wall clock of the appliance. Tests replace it.
 var Now = time.Now
 
-// earliestDate is before anybody had this program.
+// earliestDate precedes the first release, so an earlier clock reading must be wrong.
 var earliestDate = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// CheckClock refuses to make a node by a clock that cannot be right, as that of a machine whose battery is empty: its
-// certificates would have ended as soon as the clock is set.
+// CheckClock rejects an implausible clock, such as one reset by a dead battery. Certificates issued with it would
+// expire as soon as the clock was corrected.
 func CheckClock(now time.Time) error {
 	if now.Before(earliestDate) {
 		return fmt.Errorf("the clock of this machine says %s, which is long over: set it, then run the same command again", now.UTC().Format(time.RFC3339))
@@ -20,5 +20,5 @@ func CheckClock(now time.Time) error {
 	return nil
 }
 
-// TimeSyncAdvice is what to do about a clock that nothing synchronises.
+// TimeSyncAdvice is the next step for an unsynchronized clock.
 const TimeSyncAdvice = "Install and start chrony, and name your company's time servers in its configuration: certificates, tokens and audit times depend on the clock."

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// OwnerOf returns the id of the user who owns a file, 0 if it is not known.
+// OwnerOf returns the UID of a file's owner, or 0 if it cannot be determined.
 func OwnerOf(path string) int {
 	if info, err := os.Stat(path); err == nil {
 		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
@@ -33,8 +33,7 @@ func Exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// HasContent reports whether there is something at a path other than an empty folder, such as a disk that was just
-// mounted.
+// HasContent reports whether path is a file or a non-empty directory. A freshly formatted mount point counts as empty.
 func HasContent(path string) (bool, error) {
 	entries, err := os.ReadDir(path)
 	switch {
@@ -100,7 +99,7 @@ func unwritableError(dir, existing string, err error) error {
 		"another location", existing, err, dir)
 }
 
-// WithAdvice adds to an error of the system what a person can do about it.
+// WithAdvice appends a suggested fix to common operating system errors. dir is the directory involved.
 func WithAdvice(err error, dir string) error {
 	var next string
 	switch {

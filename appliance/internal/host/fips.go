@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// CheckFIPS refuses to start a node with fips.mode enabled whose program does not have a frozen Go Cryptographic Module
-// in its FIPS mode. The module has run its integrity and self-tests by then: it ends the program when one fails.
+// CheckFIPS verifies that, if mode is enabled, the binary has a frozen Go Cryptographic Module running in FIPS mode.
+// The module runs its own integrity check and self-tests at startup and exits the process if they fail.
 func CheckFIPS(mode algs.Mode) error {
 	if mode != algs.Enabled {
 		return nil

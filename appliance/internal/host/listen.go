@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// Listen opens a host:port address. A hostname stands for each of its addresses that belongs to this host, because a
+// Listen listens on host:port. For a hostname it listens on every local address that the name resolves to, because a
 // client may try any of them.
 func Listen(ctx context.Context, address string) (listeners []net.Listener, err error) {
 	name, port, err := net.SplitHostPort(address)
@@ -32,7 +32,7 @@ func Listen(ctx context.Context, address string) (listeners []net.Listener, err 
 		addresses[i] = addresses[i].Unmap()
 	}
 	slices.SortFunc(addresses, netip.Addr.Compare)
-	// With port 0 the first address gets a free port, which another program may have on the second.
+	// With port 0, the free port chosen for the first address may be taken on the second.
 	const attempts = 10
 	for attempt := 1; ; attempt++ {
 		listeners, err = listenAll(ctx, slices.Compact(addresses), port)
@@ -42,7 +42,7 @@ func Listen(ctx context.Context, address string) (listeners []net.Listener, err 
 	}
 }
 
-// listenAll opens one port on each address. One that this machine does not have is left out if there is another.
+// listenAll listens on the same port of each address. It skips addresses that are not local, and fails if none is.
 func listenAll(ctx context.Context, addresses []netip.Addr, port string) ([]net.Listener, error) {
 	var listeners []net.Listener
 	var missing error
@@ -53,7 +53,7 @@ func listenAll(ctx context.Context, addresses []netip.Addr, port string) ([]net.
 			missing = err
 		case err != nil:
 			for _, l := range listeners {
-				_ = l.Close() // nobody has connected
+				_ = l.Close() // no connections yet
 			}
 			return nil, err
 		default:
@@ -74,6 +74,6 @@ func ListenTCP(ctx context.Context, address string) (net.Listener, error) {
 
 // Port returns the port of a TCP listener.
 func Port(l net.Listener) string {
-	_, port, _ := net.SplitHostPort(l.Addr().String()) // it always has one
+	_, port, _ := net.SplitHostPort(l.Addr().String()) // cannot fail for TCP
 	return port
 }

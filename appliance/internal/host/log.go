@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// NewLog returns the node's log: JSON lines at a level named as in the log.level setting.
+// NewLog returns the node's logger, which writes JSON lines. level is a log.level value.
 func NewLog(w io.Writer, level string) (*slog.Logger, error) {
 	l, err := ParseLogLevel(level)
 	if err != nil {
@@ -20,7 +20,7 @@ func NewLog(w io.Writer, level string) (*slog.Logger, error) {
 	return slog.New(levelHandler{handler, current}), nil
 }
 
-// redactAttr is where all text enters the log, also what callers typed and what libraries say in their errors.
+// redactAttr removes credentials from log attributes, which can include caller input and library errors.
 func redactAttr(_ []string, a slog.Attr) slog.Attr {
 	switch v := a.Value.Any().(type) {
 	case string:

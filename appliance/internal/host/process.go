@@ -8,13 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// gcPercent lets the heap grow to five times what is live before it is collected. What lives is a few megabytes and
-// each request makes garbage, so the usual factor of two collects dozens of times a second under load: measured with a
-// factor of four, a tenth more operations without that. The variable GOGC overrides it, as usual.
+// gcPercent lets the heap grow to five times the live data between collections. The live heap is only a few megabytes
+// and every request allocates, so the default of 100 collects dozens of times per second under load. A growth factor of
+// four was measured to raise throughput by about 10%. GOGC overrides it.
 const gcPercent = 400
 
-// memoryLimit is what the collector tries to stay below when requests hold much memory for a moment. It is no hard
-// bound. The variable GOMEMLIMIT overrides it, as usual.
+// memoryLimit is the soft memory limit, which contains the heap during bursts of large requests. GOMEMLIMIT overrides
+// it.
 const memoryLimit = 512 << 20
 
 // TuneGC applies the garbage collector settings, unless the environment overrides them.

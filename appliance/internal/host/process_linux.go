@@ -2,10 +2,10 @@ package host
 
 import "golang.org/x/sys/unix"
 
-// hideMemory makes the process undumpable: no core file, and no other process without privilege may read its memory.
+// hideMemory marks the process as non-dumpable, which prevents core files and memory access by unprivileged processes.
 func hideMemory() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) }
 
-// ClockSynchronized reports whether something keeps the system's clock right, as far as the kernel was told.
+// ClockSynchronized reports whether the kernel considers the system clock synchronized.
 func ClockSynchronized() (synchronized, known bool) {
 	var t unix.Timex
 	_, err := unix.Adjtimex(&t)

@@ -2,8 +2,8 @@
 
 package host
 
-// hideMemory has nothing to add where core dumps are limited by size alone.
+// hideMemory does nothing on this platform, where only RLIMIT_CORE applies.
 func hideMemory() error { return nil }
 
-// ClockSynchronized cannot tell on this system.
+// ClockSynchronized always reports known as false on this platform.
 func ClockSynchronized() (synchronized, known bool) { return false, false }

@@ -13,20 +13,20 @@ import (
 	"time"
 )
 
-// programTimeout bounds a question to the installed program.
+// programTimeout limits one run of the installed binary.
 const programTimeout = 20 * time.Second
 
-// InstalledProgram is the program on disk where this one was started from. A package puts another one there while this
-// one runs.
+// InstalledProgram tracks the binary at the path that this process was started from. A package upgrade can replace it
+// while the process runs.
 type InstalledProgram struct {
 	mu      sync.Mutex
-	checked fs.FileInfo // the file that was asked last
+	checked fs.FileInfo // the file that version and err describe
 	version string
 	err     error
 }
 
-// Version returns the installed version, which is running unless the file has been replaced. It executes each new
-// file once.
+// Version returns the version of the installed binary. If the file has not been replaced, that is running. Otherwise
+// Version executes the new file once and caches the result.
 func (p *InstalledProgram) Version(ctx context.Context, running string) (string, error) {
 	path, err := os.Executable()
 	if err != nil {
@@ -54,7 +54,7 @@ func (p *InstalledProgram) Version(ctx context.Context, running string) (string,
 	return p.version, p.err
 }
 
-// RunInstalled has the installed program go on in the place of this one. It returns only when that fails.
+// RunInstalled replaces this process with the installed binary. It returns only on failure.
 func RunInstalled() error {
 	path, err := os.Executable()
 	if err != nil {
@@ -63,7 +63,7 @@ func RunInstalled() error {
 	return fmt.Errorf("%s: %w", path, syscall.Exec(path, os.Args, os.Environ())) // #nosec G204 G702 -- where this program came from
 }
 
-// RunProgram runs the installed program and returns what it prints. An error has what it complains about.
+// RunProgram runs the binary at path and returns its standard output. An error includes its standard error.
 func RunProgram(ctx context.Context, path string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, programTimeout)
 	defer cancel()

@@ -12,10 +12,10 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// maxFileBytes bounds what people write for a node: configuration, certificates, PINs.
+// maxFileBytes limits the size of operator-provided files, such as the configuration, certificates and PINs.
 const maxFileBytes = 4 << 20
 
-// ReadText reads a file of text, as parse returns it.
+// ReadText reads a text file and passes its content through parse.
 func ReadText(path string, parse func([]byte) ([]byte, error)) ([]byte, error) {
 	raw, err := userfile.Read(context.Background(), path, maxFileBytes)
 	if err == nil {
@@ -45,11 +45,11 @@ func ReadCertPool(path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// ReadPIN reads a PIN from a file that nobody but its owner may read.
+// ReadPIN reads a PIN with ReadSecret.
 func ReadPIN(path string) (secret.Bytes, error) { return ReadSecret(path, "PIN") }
 
-// ReadSecret reads a line from a file that nobody but its owner may read. A doubtful one is refused: a token counts
-// wrong PINs. What names it in errors.
+// ReadSecret reads a one-line secret from a file that only its owner can access. It rejects ambiguous content instead
+// of guessing, because an HSM counts failed logins. what names the secret in errors.
 func ReadSecret(path, what string) (secret.Bytes, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -57,7 +57,7 @@ func ReadSecret(path, what string) (secret.Bytes, error) {
 	}
 	others := fs.FileMode(0o077)
 	if isCredential(path) {
-		others = 0o007 // systemd gives the user of the service a right that shows in the bits of the group
+		others = 0o007 // systemd grants access with an ACL, which shows in the group bits
 	}
 	if info.Mode().Perm()&others != 0 {
 		return secret.Bytes{}, fmt.Errorf("the %s file %s is open to others (mode %04o): run chmod 600 on it", what,

@@ -19,10 +19,10 @@ type Notifier struct{ log *slog.Logger }
 // NewNotifier returns a Notifier that logs its failures.
 func NewNotifier(log *slog.Logger) Notifier { return Notifier{log.With("part", "systemd")} }
 
-// Ready says that the program answers, and in what state it is.
+// Ready reports that the service is ready, with a status text.
 func (s Notifier) Ready(state string) { s.notify(daemon.SdNotifyReady + "\nSTATUS=" + state) }
 
-// Reloading says that the configuration is read again; ready follows.
+// Reloading reports that the configuration is being reloaded. Ready must follow.
 func (s Notifier) Reloading() {
 	var at unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &at); err != nil {
@@ -40,11 +40,11 @@ func (s Notifier) notify(message string) {
 	}
 }
 
-// startupExtension is how much longer each message of starting lets a start take.
+// startupExtension is how far each notification extends the systemd start timeout.
 const startupExtension = time.Minute
 
-// ExtendStartup keeps systemd from ending a start that takes long, as some tokens do, until the returned function is
-// called.
+// ExtendStartup keeps extending the systemd start timeout until the returned function is called. Some HSMs are slow to
+// open.
 func (s Notifier) ExtendStartup() (started func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	go s.every(ctx, startupExtension/3,
@@ -52,8 +52,8 @@ func (s Notifier) ExtendStartup() (started func()) {
 	return stop
 }
 
-// RunWatchdog proves to the watchdog of systemd that the node works: alive must return. Without a watchdog it does
-// nothing.
+// RunWatchdog pings the systemd watchdog until ctx is canceled. It calls alive before each ping, so the pings stop if
+// alive hangs. It returns immediately if no watchdog is configured.
 func (s Notifier) RunWatchdog(ctx context.Context, alive func()) {
 	most, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
@@ -81,7 +81,7 @@ func (s Notifier) every(ctx context.Context, interval time.Duration, do func()) 
 	}
 }
 
-// Credential returns the path of a credential of the service, empty if there is none.
+// Credential returns the path of a systemd credential, or "" if it does not exist.
 func Credential(name string) string {
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
@@ -94,8 +94,8 @@ func Credential(name string) string {
 	return path
 }
 
-// isCredential reports whether systemd gives a file to a service: to this process, or to the node whose configuration
-// somebody checks.
+// isCredential reports whether path is a systemd credential, either of this process or of the service whose
+// configuration is being checked.
 func isCredential(path string) bool {
 	return filepath.Dir(path) == os.Getenv("CREDENTIALS_DIRECTORY") ||
 		strings.HasPrefix(filepath.Clean(path), "/run/credentials/")

@@ -24,7 +24,7 @@ func DisableEcho(fd int) (restore func() error, err error) {
 	return func() error { return unix.IoctlSetTermios(fd, ioctlFlushAndSetTermios, before) }, nil
 }
 
-// IsTerminal reports whether a person reads what is written, and not a log.
+// IsTerminal reports whether out is a terminal.
 func IsTerminal(out io.Writer) bool {
 	f, ok := out.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd())) // #nosec G115 -- a descriptor

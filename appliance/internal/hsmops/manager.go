@@ -18,13 +18,13 @@ import (
 // closeTimeout bounds how long Close waits for the HSM.
 const closeTimeout = 30 * time.Second
 
-// Config is what a Manager works with.
+// Config configures a Manager.
 type Config struct {
 	HSM config.HSMConfig
 	Dir datadir.Dir
 	// Identity may be empty if there is no node. Provision records its progress in it.
 	Identity *datadir.Identity
-	// Cluster returns the replicated state, or nil until it is open. A nil function means that it never is.
+	// Cluster returns the replicated state, or nil until it is open. It may be nil if the state is never opened.
 	Cluster func() *cluster.Node
 	// InvitedSince4 is set if the node joins a cluster that has finalized protocol version 4.
 	InvitedSince4 bool
@@ -69,7 +69,7 @@ func (m *Manager) Open(ctx context.Context, pin secret.Bytes) error {
 			return err
 		}
 	}
-	defer c.PIN.Destroy() // the token keeps a copy of its own
+	defer c.PIN.Destroy() // hsm.Open makes its own copy
 	c.Generation, c.CheckValue, c.Cluster = m.Generation, m.masterCheckValue, m.hsmCluster
 	c.NodeLabel, c.Log, c.AfterLogin = m.identity.NodeLabel, m.log.With("part", "hsm"), m.afterLogin(c.Module, store)
 	if m.token, err = hsm.Open(ctx, c); err != nil {
@@ -88,9 +88,8 @@ func (m *Manager) Close() error {
 	return m.token.Close(ctx)
 }
 
-// afterLogin returns what makes a SoftHSM2 token durable after each login and each change of its keys, or nil for any
-// other token. A copy that a full disk has no room for fails nothing: what cannot be kept a second time is still there
-// once.
+// afterLogin returns the hook that flushes a SoftHSM2 token to disk after each login and key change, or nil for other
+// HSMs. Failure to write the redundant copy of the token's files is only logged, because the originals are intact.
 func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 	if store == nil {
 		if softhsm.IsModule(module) {
@@ -137,8 +136,7 @@ func (m *Manager) masterCheckValue(generation uint32) []byte {
 	return nil
 }
 
-// Generation returns the generation of the master key under which new keys of a tenant are made, or of the cluster if
-// that is empty.
+// Generation returns the master key generation for a tenant's new keys, or the cluster's generation if tenant is empty.
 func (m *Manager) Generation(tenant string) uint32 {
 	if c := m.cluster(); c != nil {
 		return c.View().Generation(tenant)

@@ -21,7 +21,7 @@ type MasterKeys struct{ m *Manager }
 // MasterKeys returns the master key operations of the open HSM.
 func (m *Manager) MasterKeys() MasterKeys { return MasterKeys{m} }
 
-// MasterKeys returns the check values of the generations that the token has.
+// MasterKeys returns the check values of the master keys in the HSM, by generation.
 func (k MasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
 	list := map[uint32]directory.KeyCheckValues{}
 	for generation, kcvs := range k.m.token.Generations() {
@@ -30,18 +30,18 @@ func (k MasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
 	return list
 }
 
-// FindMasterKeys loads what the token has by now.
+// FindMasterKeys reloads the master keys from the HSM.
 func (k MasterKeys) FindMasterKeys(ctx context.Context) error {
 	return hsm.Explain(k.m.token.Load(ctx))
 }
 
-// GenerateMasterKey makes a generation in the token.
+// GenerateMasterKey generates the keys of a generation in the HSM.
 func (k MasterKeys) GenerateMasterKey(ctx context.Context, generation uint32) error {
 	_, err := k.m.token.MakeGeneration(ctx, generation)
 	return hsm.Explain(err)
 }
 
-// CanGenerateMasterKey checks the profile and the existing objects.
+// CanGenerateMasterKey verifies that the HSM's profile and existing objects allow generating the keys of a generation.
 func (k MasterKeys) CanGenerateMasterKey(ctx context.Context, generation uint32) error {
 	return hsm.Explain(k.m.token.CanMakeGeneration(ctx, generation))
 }
@@ -53,7 +53,7 @@ func (k MasterKeys) CanWrapMasterKey() error {
 	return err
 }
 
-// MasterKeyCreator reads the cluster ID of a generation's objects.
+// MasterKeyCreator reports which cluster created a generation's HSM objects.
 func (k MasterKeys) MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error) {
 	creator, err := k.m.token.Creator(ctx, generation)
 	return creator, hsm.Explain(err)
@@ -62,7 +62,8 @@ func (k MasterKeys) MasterKeyCreator(ctx context.Context, generation uint32) (ke
 // InheritedKeys reports whether the cluster started with another cluster's master key.
 func (k MasterKeys) InheritedKeys() bool { return k.m.hsmCluster().Inherited }
 
-// RequestMasterKey has the token make a pair for the keys, and the node key sign the request.
+// RequestMasterKey generates a transport key pair in the HSM and returns a request for a generation, signed with the
+// node key.
 func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in directory.MasterRequest, err error) {
 	keys, err := k.m.token.PrepareGeneration(ctx)
 	if errors.Is(err, hsm.ErrNoTransfer) {
@@ -79,8 +80,8 @@ func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in
 	return in, err
 }
 
-// WrapMasterKey has the token wrap a generation for another node's. The security officer makes it trust the key that
-// asks.
+// WrapMasterKey wraps the keys of a generation for another node's HSM. It logs in as the security officer to mark the
+// requester's key as trusted.
 func (k MasterKeys) WrapMasterKey(
 	ctx context.Context, generation uint32, in *directory.MasterRequest,
 ) (directory.KeyTransfer, error) {
@@ -88,12 +89,12 @@ func (k MasterKeys) WrapMasterKey(
 	return transfer, hsm.Explain(err)
 }
 
-// ReceiveMasterKey brings the keys into the token.
+// ReceiveMasterKey unwraps the keys of a generation into the HSM.
 func (k MasterKeys) ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error {
 	return hsm.Explain(k.m.token.ReceiveGeneration(ctx, generation, ToTransfer(in)))
 }
 
-// DropMasterKey deletes a generation from the token.
+// DropMasterKey deletes the keys of a generation from the HSM.
 func (k MasterKeys) DropMasterKey(ctx context.Context, generation uint32) error {
 	return hsm.Explain(k.m.token.DropGeneration(ctx, generation))
 }
@@ -103,13 +104,13 @@ func (k MasterKeys) DiscardMasterKey(ctx context.Context, generation uint32) err
 	return hsm.Explain(k.m.token.DiscardGeneration(ctx, generation))
 }
 
-// TransferKeys has the token wrap the cluster's keys for a joining node.
+// TransferKeys wraps the cluster's keys for a joining node.
 func (k MasterKeys) TransferKeys(ctx context.Context, joinKey []byte, hash algs.Name) (directory.KeyTransfer, error) {
 	return k.m.transferKeys(ctx, 1, joinKey, hash)
 }
 
-// transferKeys has the token wrap the keys of a generation for another token. The security officer makes this one trust
-// the join key in a short session.
+// transferKeys wraps the keys of a generation under joinKey, after a short security officer session marks that key as
+// trusted.
 func (m *Manager) transferKeys(
 	ctx context.Context, generation uint32, joinKey []byte, hash algs.Name,
 ) (directory.KeyTransfer, error) {
@@ -125,7 +126,7 @@ func (m *Manager) transferKeys(
 	}, nil
 }
 
-// KeyCheckValues says which keys the token has.
+// KeyCheckValues returns the check values of the cluster keys in the HSM.
 func (k MasterKeys) KeyCheckValues() directory.KeyCheckValues {
 	return CheckValues(k.m.token.KeyCheckValues())
 }
@@ -133,7 +134,7 @@ func (k MasterKeys) KeyCheckValues() directory.KeyCheckValues {
 // CheckValues converts key check values to their form in the replicated state.
 func CheckValues(c hsm.KCVs) directory.KeyCheckValues { return directory.KeyCheckValues(c) }
 
-// ToTransfer is the keys of a record as the token takes them.
+// ToTransfer converts wrapped keys from their form in the replicated state to an hsm.Transfer.
 func ToTransfer(t *directory.KeyTransfer) hsm.Transfer {
 	return hsm.Transfer{
 		OAEPHash: algs.Name(t.OAEP), Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret,
@@ -141,8 +142,8 @@ func ToTransfer(t *directory.KeyTransfer) hsm.Transfer {
 	}
 }
 
-// TrustKey has the security officer of the token mark a join key as trusted (hsm.Trust). A PIN that the token refused
-// is never tried again by this process; ErrPIN is in that error's chain. The token must be open in this process.
+// TrustKey logs in as the security officer and marks a join key as trusted (see hsm.Trust). The HSM must be open in
+// this process. A rejected PIN is never retried by this process, and the error then wraps hsm.ErrPIN.
 func TrustKey(c config.HSMConfig, label string, fingerprint [sha256.Size]byte) error {
 	const op = "appliance.TrustKey"
 	pin, err := c.ReadSOPIN()

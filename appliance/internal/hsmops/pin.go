@@ -16,17 +16,18 @@ import (
 )
 
 const (
-	// pinChangeFile is there while nobody knows which of two PINs the token has. It is below DataDir.
+	// pinChangeFile is the journal of a PIN change, in the data directory. It exists while the HSM could have either
+	// PIN.
 	pinChangeFile = "pin-change.json"
-	// newPINSuffix is what the file with the new PIN is called until it takes the place of the former one.
+	// newPINSuffix is appended to the PIN file's name to store the new PIN until the change is committed.
 	newPINSuffix = ".new"
 )
 
-// pinJournal says what is known of a change that was cut off. It names files, and has no PIN.
+// pinJournal records the progress of a PIN change. It contains file names, never a PIN.
 type pinJournal struct {
-	File    string   `json:"file"`    // with the former PIN; the new one is beside it
-	Tried   []string `json:"tried"`   // files whose PIN was tried, or was about to be
-	Refused []string `json:"refused"` // and that the token refused
+	File    string   `json:"file"`    // holds the old PIN
+	Tried   []string `json:"tried"`   // files whose PIN may have been tried
+	Refused []string `json:"refused"` // files whose PIN the HSM rejected
 }
 
 // ChangePIN changes the user PIN from before to after, and stores the new one in file. The HSM must not be open.
@@ -52,7 +53,7 @@ func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
 	return err
 }
 
-// writeNewPIN writes a PIN into a file beside another one, for the same user.
+// writeNewPIN writes pin next to file, with the same owner.
 func writeNewPIN(file string, pin secret.Bytes) error {
 	path := file + newPINSuffix
 	if err := atomicfile.Replace(path, append(slices.Clone(pin.Reveal()), '\n')); err != nil {
@@ -64,7 +65,7 @@ func writeNewPIN(file string, pin secret.Bytes) error {
 	return nil
 }
 
-// currentPIN reads the PIN that the node has, also after a change that was cut off.
+// currentPIN returns the HSM's PIN, first resolving any interrupted PIN change.
 func (m *Manager) currentPIN() (secret.Bytes, error) {
 	file, err := m.FinishPINChange()
 	switch {
@@ -72,14 +73,15 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 		return secret.Bytes{}, err
 	case file == "":
 		return m.cfg.ReadPIN()
-	case err != nil: // the right PIN is there, in another place
+	case err != nil: // file has the correct PIN but was not renamed
 		m.log.Error("a change of the PIN was cut off and is not finished", "error", err)
 	}
 	return host.ReadPIN(file)
 }
 
-// FinishPINChange ends a change that was cut off: it finds out which PIN the token has, tries each at most once unless
-// it must be the right one, and keeps that. It returns the file that has it, empty if no change was begun.
+// FinishPINChange resolves an interrupted PIN change by finding out which PIN the HSM accepts. It tries each PIN at
+// most once, unless the other has been rejected. It returns the file that holds the valid PIN, or "" if no change was
+// in progress.
 func (m *Manager) FinishPINChange() (file string, err error) {
 	raw, err := os.ReadFile(m.dir.Path(pinChangeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -95,7 +97,7 @@ func (m *Manager) FinishPINChange() (file string, err error) {
 	next := change.File + newPINSuffix
 	if there, err := host.Exists(next); err != nil {
 		return "", err
-	} else if !there { // it has taken its place
+	} else if !there { // already renamed
 		return change.File, m.commitPIN(change, change.File)
 	}
 	for _, try := range [][2]string{{next, change.File}, {change.File, next}, {next, change.File}} {
@@ -120,7 +122,7 @@ func (m *Manager) FinishPINChange() (file string, err error) {
 		m.dir.Path(pinChangeFile))
 }
 
-// tryPIN logs in with the PIN of a file. That it is tried is written down before, and that it was refused after.
+// tryPIN logs in with the PIN in file. It journals the attempt beforehand and a rejection afterward.
 func (m *Manager) tryPIN(change *pinJournal, file string) error {
 	c, store, err := m.cfg.ClientConfig()
 	if err != nil {
@@ -141,7 +143,7 @@ func (m *Manager) tryPIN(change *pinJournal, file string) error {
 	case errors.Is(err, hsm.ErrPIN):
 		change.Refused = append(change.Refused, file)
 	case err != nil:
-		change.Tried = before // the token did not answer
+		change.Tried = before // the HSM was unavailable
 	default:
 		return nil
 	}
@@ -156,7 +158,7 @@ func (m *Manager) writePINJournal(change *pinJournal) error {
 	return atomicfile.Replace(m.dir.Path(pinChangeFile), raw)
 }
 
-// commitPIN has the former file hold the PIN of one of the two, and ends the change.
+// commitPIN makes the file valid the configured PIN file, and removes the other file and the journal.
 func (m *Manager) commitPIN(change *pinJournal, valid string) error {
 	var err error
 	if valid == change.File {

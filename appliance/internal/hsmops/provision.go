@@ -17,8 +17,8 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// Provision opens the HSM during initial setup and gives it its keys: new ones, or those it has if the identity adopts
-// it.
+// Provision opens the HSM during initial setup and generates the cluster's keys, or loads the existing keys if the
+// identity adopts the HSM.
 func (m *Manager) Provision(ctx context.Context) error {
 	if m.identity.TokenAdopted {
 		if err := m.Open(ctx, secret.Bytes{}); err != nil {
@@ -44,8 +44,8 @@ func (m *Manager) Provision(ctx context.Context) error {
 	return m.syncSoftHSM()
 }
 
-// provisionExternal makes the keys in a token that somebody has made ready. Those that a first run had made before it
-// was cut off are used: they have protected nothing yet.
+// provisionExternal generates the keys in an HSM that the operator has initialized. It reuses keys from an interrupted
+// setup, which have not encrypted any user data.
 func (m *Manager) provisionExternal(ctx context.Context) error {
 	if err := m.Open(ctx, secret.Bytes{}); err != nil {
 		return err
@@ -175,7 +175,7 @@ func (m *Manager) Sync() error {
 	return softhsm.SyncShared()
 }
 
-// syncSoftHSM makes the new token durable, before anything says that it is there.
+// syncSoftHSM flushes a new SoftHSM2 token to disk. It must precede any record that the token exists.
 func (m *Manager) syncSoftHSM() error {
 	store, err := softhsm.Open(m.cfg.SoftHSMDir)
 	if err != nil {

@@ -45,7 +45,7 @@ func (m *Manager) OpenForRecovery(ctx context.Context, recoveryKey RecoveryKeyFu
 	})
 }
 
-// RecoverKeys brings the keys of every generation into the token, unless it has them.
+// RecoverKeys imports every master key generation that the HSM does not have yet.
 func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, recoveryKey RecoveryKeyFunc) error {
 	first := c.Wrapped(1)
 	rewrapped := func(
@@ -78,7 +78,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 			return err
 		}
 	}
-	if err := m.token.ReceiveKeys(ctx, transfer); err != nil { // which compares those that are there
+	if err := m.token.ReceiveKeys(ctx, transfer); err != nil { // verifies any existing keys
 		return fmt.Errorf("token: %w", err)
 	}
 	for i := range c.Keys {

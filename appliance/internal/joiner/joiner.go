@@ -29,31 +29,34 @@ import (
 )
 
 const (
-	// pollInterval is how often the joining node asks whether it was approved.
+	// pollInterval is how often the joining node polls for approval.
 	pollInterval = time.Second
-	// stepTimeout bounds each step but the wait for the operator: the token makes an RSA-4096 pair in one of them.
+	// stepTimeout limits each step except the wait for approval. The slowest step generates an RSA-4096 key pair in the
+	// HSM.
 	stepTimeout = 2 * time.Minute
-	// maxSkew is how far the clock of a node that joins may be off. With more than five minutes the nodes refuse each
-	// other's certificates.
+	// maxSkew is the largest clock offset allowed for a joining node. Beyond five minutes, nodes reject each other's
+	// certificates.
 	maxSkew = time.Minute
 )
 
-// journal is what datadir.JoinFile holds.
+// journal is the content of datadir.JoinFile.
 type journal struct {
 	Code   string `json:"code"`
 	NodeID string `json:"node_id"`
-	// MakesToken says that the token's files are being made: those of a try that was cut off there are no token.
+	// MakesToken is set while a SoftHSM2 token is being created. If the join is interrupted then, the files are
+	// incomplete.
 	MakesToken bool `json:"makes_token,omitempty"`
-	// Asked is the request as it was sent. The same again has the same answer, while another one would need a new code.
+	// Asked is the request as it was sent. Resending it is idempotent, whereas a different request needs a new code.
 	Asked   *join.Request `json:"asked,omitempty"`
-	Request string        `json:"request,omitempty"` // its id, once it was accepted
-	// Adopted says that this node made its own key beside keys that were there.
+	Request string        `json:"request,omitempty"` // request ID, once accepted
+	// Adopted is set once this node has generated its node key in an HSM that already held the cluster's keys.
 	Adopted bool `json:"adopted,omitempty"`
-	// Complete says that the token has the keys: only the cluster does not know yet.
+	// Complete is set once the HSM has the keys and only the cluster remains to be notified.
 	Complete bool `json:"complete,omitempty"`
 }
 
-// Finish removes what the join of a node has left, and says that it joined. It refuses a node that was there before.
+// Finish removes the journal of a completed join and prints the result. It fails if the node did not come from a join
+// with this code.
 func Finish(dir datadir.Dir, id *datadir.Identity, code string, out io.Writer) error {
 	path := dir.Path(datadir.JoinFile)
 	raw, err := os.ReadFile(path)
@@ -76,10 +79,10 @@ type Config struct {
 	Settings json.RawMessage
 	Method   directory.JoinMethod
 	Code     string // the invitation code
-	Program  string // version of this program
+	Program  string // version of this binary
 	// Out receives the progress and the fingerprint for the operator.
 	Out io.Writer
-	// OnRequest is called with what the operator must approve. It may be nil.
+	// OnRequest, if set, is called with the request ID and fingerprint that an operator must approve.
 	OnRequest func(id, fingerprint string)
 	Log       *slog.Logger
 }
@@ -134,7 +137,7 @@ func Run(ctx context.Context, c Config) (err error) {
 		return err
 	}
 	j.client = &join.Client{HTTP: transport.JoinClient(code.Fingerprint, code.ClusterID), Addresses: code.Addresses}
-	if j.journal.Request == "" || j.journal.Asked != nil { // again, so that the fingerprint is shown again
+	if j.journal.Request == "" || j.journal.Asked != nil { // resend to show the fingerprint again
 		if err := j.request(ctx); err != nil {
 			return err
 		}
@@ -149,13 +152,13 @@ func Run(ctx context.Context, c Config) (err error) {
 	return j.finish(ctx, approved)
 }
 
-// begin reads the progress of an earlier try with the same code, or starts a new one.
+// begin loads the journal of an earlier attempt with the same code, or starts a new journal.
 func (j *attempt) begin() error {
 	path := j.Node.Dir().Path(datadir.JoinFile)
 	raw, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		// Configuration and token may be there already. Records without an identity may be somebody's only ones.
+		// A configuration and an HSM may already exist, but a Raft log without an identity may be a cluster's only copy.
 		if err := j.Node.Dir().CheckNoRaftLog(); err != nil {
 			return err
 		}
@@ -185,7 +188,7 @@ func (j *attempt) save() error {
 	return atomicfile.Replace(j.Node.Dir().Path(datadir.JoinFile), raw)
 }
 
-// request makes the node's keys and asks to join.
+// request generates the node's keys if necessary and sends the join request.
 func (j *attempt) request(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -198,7 +201,7 @@ func (j *attempt) request(ctx context.Context) error {
 	request.Secret = j.code.Secret
 	accepted, err := j.client.Request(ctx, request)
 	if err != nil {
-		if !retryable(err) { // the next try may say something else
+		if !retryable(err) { // allow a different request next time
 			j.journal.Asked = nil
 			err = errors.Join(err, j.save())
 		}
@@ -208,7 +211,7 @@ func (j *attempt) request(ctx context.Context) error {
 	if err := j.save(); err != nil {
 		return err
 	}
-	if accepted.ClockSkew.Abs() > maxSkew { // the same request has the same answer once it is set
+	if accepted.ClockSkew.Abs() > maxSkew { // the request can be resent once the clock is set
 		return skewError(accepted.ClockSkew)
 	}
 	fingerprint := directory.FormatFingerprint(directory.JoinFingerprint(request.Node, request.NodeKey,
@@ -231,7 +234,7 @@ func skewError(ahead time.Duration) error {
 		ahead.Abs().Round(time.Second), where, host.TimeSyncAdvice)
 }
 
-// prepare makes the node's keys and its request.
+// prepare generates the node's keys and journals the signed join request.
 func (j *attempt) prepare(ctx context.Context) error {
 	request := join.Request{
 		Secret: j.code.Secret, Node: j.journal.NodeID, Name: j.Node.Cluster.NodeName(j.journal.NodeID),
@@ -247,7 +250,7 @@ func (j *attempt) prepare(ctx context.Context) error {
 	if err := request.Sign(nodeSigner{ctx, j.device.Token()}); err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
-	request.Secret = join.Secret{} // it stands in the code
+	request.Secret = join.Secret{} // already journaled in the code
 	j.journal.Asked = &request
 	return j.save()
 }
@@ -285,7 +288,7 @@ func retryable(err error) bool {
 	}
 }
 
-// finish tells the cluster, makes an empty Raft log, and writes what the node starts with. node.json comes last.
+// finish saves the member list, confirms the join to the cluster, and writes the configuration and, last, the identity.
 func (j *attempt) finish(ctx context.Context, a *join.Approved) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -321,7 +324,7 @@ func (j *attempt) finish(ctx context.Context, a *join.Approved) error {
 	return Finish(dir, j.identity, j.journal.Code, j.Out)
 }
 
-// RunOnce joins, unless an earlier try has joined and the node only did not open then.
+// RunOnce is like Run, but succeeds immediately if an earlier attempt has already joined the same cluster.
 func RunOnce(ctx context.Context, c Config) error {
 	id, err := c.Node.Dir().ReadIdentity()
 	if errors.Is(err, datadir.ErrUnprovisioned) {

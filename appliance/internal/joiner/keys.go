@@ -15,7 +15,7 @@ import (
 	"cryptoserve/hsm"
 )
 
-// createKeys makes the keys of this node's own in its token, and says which they are.
+// createKeys generates this node's keys in the HSM and adds the public keys to the request.
 func (j *attempt) createKeys(ctx context.Context, in *join.Request) error {
 	if j.Method == directory.JoinWrap {
 		keys, err := j.device.Token().PrepareJoin(ctx)
@@ -39,7 +39,7 @@ func (j *attempt) createKeys(ctx context.Context, in *join.Request) error {
 	return err
 }
 
-// receive brings the cluster's keys into this node's token and compares their check values with those of the cluster.
+// receive imports the cluster's keys into the HSM and verifies their check values.
 func (j *attempt) receive(ctx context.Context, a *join.Approved) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -68,13 +68,13 @@ func (j *attempt) receive(ctx context.Context, a *join.Approved) error {
 	return j.save()
 }
 
-// nodeSigner signs with the node key, which is there before the keys of the cluster are.
+// nodeSigner signs with the node key, which is usable before the cluster's keys have been imported.
 type nodeSigner struct {
 	ctx   context.Context //nolint:containedctx // a crypto.Signer takes none
 	token *hsm.Token
 }
 
-// Public returns nil: nobody asks.
+// Public returns nil; the join protocol does not call it.
 func (nodeSigner) Public() crypto.PublicKey { return nil }
 
 // Sign signs a SHA-256 digest.

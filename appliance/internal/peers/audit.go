@@ -51,8 +51,8 @@ func (a *AuditLogs) localExtent(ctx context.Context, s timeSpan) (audit.Extent, 
 	return a.local.Extent(ctx, s.From, s.To)
 }
 
-// Search searches the logs of all members, or of the member only if that is not empty. before holds, by node, the
-// record at which the previous page ended.
+// Search searches the logs of all members, or of a single member if only is its ID. before holds, by node, the record
+// at which the previous page ended.
 func (a *AuditLogs) Search(
 	ctx context.Context, q *audit.Query, only string, before map[string]uint64,
 ) []auditquery.NodeResult {

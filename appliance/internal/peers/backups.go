@@ -15,15 +15,15 @@ import (
 
 const (
 	partBytes = 256 << 10
-	// partTimeout bounds the wait for one part.
+	// partTimeout limits the time to fetch one part of a backup.
 	partTimeout = 10 * time.Second
 )
 
-// backupListing is a target in a directory of a node, with what is in it.
+// backupListing lists the contents of a node's directory target.
 type backupListing struct {
 	Target string        `json:"target"`
 	Items  []backup.Item `json:"items"`
-	// Problem is why the directory cannot be read; empty when it can.
+	// Problem is set if the directory cannot be read.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -84,7 +84,7 @@ func (s *Service) remoteTargets(m Member, listings []backupListing, err error) (
 	return targets
 }
 
-// remoteDirectory is a directory of another node, to read from.
+// remoteDirectory is a read-only backup.Target for another node's directory.
 type remoteDirectory struct {
 	peers   *Service
 	member  Member
@@ -94,19 +94,19 @@ type remoteDirectory struct {
 var errRemoteDirectory = fault.New(fault.Conflict, "appliance.backups",
 	"the directory is another node's: only that node writes into it")
 
-// String names the place for people.
+// String describes the target in messages.
 func (d *remoteDirectory) String() string { return "a directory of " + d.member.ID }
 
-// List returns what was in the directory when the node was asked.
+// List returns the listing that RemoteBackups fetched.
 func (d *remoteDirectory) List(context.Context) ([]backup.Item, error) { return d.listing.Items, nil }
 
-// Put refuses.
+// Put always fails, because the target is read-only.
 func (*remoteDirectory) Put(context.Context, string, io.Reader) error { return errRemoteDirectory }
 
-// Delete refuses.
+// Delete always fails, because the target is read-only.
 func (*remoteDirectory) Delete(context.Context, string) error { return errRemoteDirectory }
 
-// Get returns a reader that fetches one part after the other.
+// Get returns a reader that fetches the backup in sequential parts.
 func (d *remoteDirectory) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return io.NopCloser(&remoteFile{ctx: ctx, from: d, name: name}), nil
 }

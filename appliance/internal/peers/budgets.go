@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// budgetBatchDelay is how long a node collects before it tells: so long others do not know what it lets pass.
+	// budgetBatchDelay is how long a node batches budget usage before reporting it. Its peers lag by this much.
 	budgetBatchDelay = 100 * time.Millisecond
-	// budgetBatchSize is how many budgets one message has.
+	// budgetBatchSize is the maximum number of budgets in one report.
 	budgetBatchSize = 1000
 )
 

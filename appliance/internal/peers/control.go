@@ -64,18 +64,19 @@ func (s *Service) stop(
 // shutdownTimeout bounds the wait for a member to acknowledge a shutdown.
 const shutdownTimeout = 5 * time.Second
 
-// UpgradeRequest says which user wants it, by their id; empty is somebody on the machine.
+// UpgradeRequest asks a node to restart into the installed version. By is the requesting user's ID, or empty for a
+// local request.
 type UpgradeRequest struct {
 	By        string `json:"by"`
 	Interrupt bool   `json:"interrupt,omitempty"`
 }
 
-// UpgradeResponse has the versions from and to which the node changes, or why it does not.
+// UpgradeResponse holds the old and new versions, or the reason why the node did not restart.
 type UpgradeResponse struct {
 	From    string `json:"from,omitempty"`
 	To      string `json:"to,omitempty"`
 	Refused string `json:"refused,omitempty"`
-	Later   bool   `json:"later,omitempty"` // it may do it when it is asked again
+	Later   bool   `json:"later,omitempty"` // the request can be retried
 }
 
 // Upgrade restarts another member into the version that is installed on its host, and returns both versions.

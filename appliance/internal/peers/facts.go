@@ -12,20 +12,18 @@ import (
 
 // Facts is what a node reports about itself beyond the replicated state. Later versions may add fields.
 type Facts struct {
-	Token        string                   `json:"token"` // SHA-256 of what tells it from others
+	Token        string                   `json:"token"` // SHA-256 of the HSM's serial number
 	Check        directory.KeyCheckValues `json:"check"`
 	Certificates []pki.Validity           `json:"certificates"`
-	// MasterKeyProblem is why a new master key does not come on.
+	// MasterKeyProblem is the reason why a master key rotation is stalled on the node.
 	MasterKeyProblem string `json:"master_trouble,omitempty"`
-	// Installed is the version of the program on its machine.
+	// Installed is the version of the binary that is installed on the node's host.
 	Installed string          `json:"installed,omitempty"`
 	State     *fleet.HSMState `json:"state,omitempty"`
-	// Activity is that of fleet.NodeInfo.
-	Activity []fleet.MinuteActivity `json:"activity,omitempty"`
-	// Clock is that of fleet.NodeInfo.
-	Clock *clock.Reading `json:"clock,omitempty"`
-	// Generations is that of fleet.NodeInfo.
-	Generations []uint32 `json:"generations,omitempty"`
+	// Activity, Clock and Generations are described in fleet.NodeInfo.
+	Activity    []fleet.MinuteActivity `json:"activity,omitempty"`
+	Clock       *clock.Reading         `json:"clock,omitempty"`
+	Generations []uint32               `json:"generations,omitempty"`
 }
 
 func (f Facts) toFleet(id string) fleet.NodeInfo {

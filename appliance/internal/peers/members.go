@@ -16,30 +16,29 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// membersFile holds the members as this node last knew them. With it a node finds the others before it has replayed its
-// log, and a node that just joined before it has one. It holds nothing secret; the state decides as soon as it is
-// there.
+// membersFile caches the member list, so that a node can find its peers before it has replayed its Raft log or, after a
+// join, received one. It contains no secrets. The replicated state takes precedence once it is available.
 const membersFile = "members.json"
 
-// maxMembers bounds what a node takes over from another: far above the members of any cluster.
+// maxMembers limits the members that a node learns from its peers. It far exceeds the size of any cluster.
 const maxMembers = 64
 
-// Member is a member in the file and between nodes.
+// Member is a member as it is stored in membersFile and sent in peer RPCs.
 type Member struct {
 	ID      string `json:"id"`
-	Name    string `json:"name,omitempty"` // for people
+	Name    string `json:"name,omitempty"` // display name
 	Address string `json:"address"`
 	Key     []byte `json:"key"` // SHA-256 of the SubjectPublicKeyInfo of the node key
 	Removed bool   `json:"removed,omitempty"`
 }
 
-// MemberList answers who is a member: from the newest state, and where that does not know a node and may be old, from
-// what this node or a member it trusts knew. A member that was seen removed stays removed.
+// MemberList resolves cluster members. It consults the replicated state first. If that may be stale and lacks a node,
+// it falls back to the members that were saved or learned from peers. A removed member stays removed.
 type MemberList struct {
 	path string
 	view func() *cluster.View // nil while there is no state
-	// current reports whether the state is the newest: then a node missing from it is no member, whatever others say.
-	// Nil means never.
+	// current reports whether the replicated state is up to date, in which case it is authoritative. A nil function
+	// means that it never is.
 	current func() bool
 
 	mu    sync.Mutex
@@ -77,7 +76,7 @@ func (l *MemberList) Load() error {
 	return nil
 }
 
-// Find returns a member. The record in the state decides where there is one, and alone when the state is the newest.
+// Find returns an active member. It uses the cached list only if the replicated state lacks the member and may be stale.
 func (l *MemberList) Find(id string) (Member, bool) {
 	if v := l.view(); v != nil {
 		if m := v.Member(id); m != nil {
@@ -96,8 +95,8 @@ func (l *MemberList) Find(id string) (Member, bool) {
 
 func (l *MemberList) isCurrent() bool { return l.current != nil && l.current() }
 
-// prune drops what the newest state does not know: the member that reported it was wrong or lied, and a removed
-// member's reports must not count again when this node is behind later.
+// prune drops cached members that are missing from the up-to-date replicated state. They came from a mistaken or
+// malicious peer and must not be trusted again if this node falls behind.
 func (l *MemberList) prune() {
 	if !l.isCurrent() {
 		return
@@ -124,7 +123,7 @@ func (l *MemberList) Key(id string) (key [32]byte, ok bool) {
 	return [32]byte(e.Key), true
 }
 
-// All returns the members that are known, removed ones too, in order of id.
+// All returns all known members, including removed ones, sorted by ID.
 func (l *MemberList) All() []Member {
 	l.mu.Lock()
 	entries := make(map[string]Member, len(l.known))
@@ -163,7 +162,7 @@ func (l *MemberList) Seeds() []directory.Member {
 	return seeds
 }
 
-// Learn takes over what a member said. It cannot bring back one that was removed.
+// Learn merges members reported by a peer into the list. It never reinstates a removed member.
 func (l *MemberList) Learn(entries []Member) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -176,7 +175,7 @@ func (l *MemberList) Learn(entries []Member) {
 	}
 }
 
-// LearnRecords is learn for members as records.
+// LearnRecords is like Learn for member records.
 func (l *MemberList) LearnRecords(members []directory.Member) {
 	entries := make([]Member, len(members))
 	for i := range members {
@@ -185,7 +184,7 @@ func (l *MemberList) LearnRecords(members []directory.Member) {
 	l.Learn(entries)
 }
 
-// Save writes the file when the members are other than those in it.
+// Save writes membersFile if the list has changed.
 func (l *MemberList) Save() error {
 	l.prune()
 	list := l.All()

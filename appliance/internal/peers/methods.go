@@ -12,7 +12,7 @@ var (
 	methodMembers = newMethod("members", empty, asJSON[[]Member]())
 	// methodAuthority returns the certificate of the cluster CA, in DER.
 	methodAuthority = newMethod("authority", empty, asBytes)
-	// methodFacts returns what a node reports about itself.
+	// methodFacts returns a node's Facts.
 	methodFacts = newMethod("facts", empty, asJSON[Facts]())
 	// methodSpent reports the decryptions that the caller has counted against budgets.
 	methodSpent = newMethod("spent", asJSON[[]usecase.Spent](), empty)

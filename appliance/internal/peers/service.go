@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine"
 )
 
-// Config is what a Service works with.
+// Config configures a Service.
 type Config struct {
 	ClusterID, NodeID string
 	Dir               datadir.Dir
@@ -86,7 +86,7 @@ func (s *Service) Listen(address, advertise string) (err error) {
 	return nil
 }
 
-// closeDelay is how long a node that was told to seal or shut down keeps its cluster port open.
+// closeDelay is how long a node keeps its cluster port open after a request to seal or shut down.
 const closeDelay = 500 * time.Millisecond
 
 // DelayClose makes Close wait, so that the response to a request to stop is delivered. An idle node stops within
@@ -101,7 +101,7 @@ func (s *Service) Close() error {
 	return s.port.Close()
 }
 
-// SetEngine enables what needs the engine: join requests and budget reports. Until then both are rejected.
+// SetEngine enables join requests and budget reports, which are rejected until the engine is set.
 func (s *Service) SetEngine(e *engine.Engine) {
 	s.engine.Store(e)
 	s.joins.open(join.Handler(e, s.log.With("part", "join")))
@@ -183,7 +183,7 @@ func (n network) Handle(fallback func(ctx context.Context, from, method string, 
 	})
 }
 
-// discover asks the known members for theirs, because an unknown node has connected. It does not run concurrently.
+// discover fetches the member lists of known peers after an unknown node has connected. It does not run concurrently.
 func (s *Service) discover(ctx context.Context, unknown string) {
 	for _, m := range s.Others() {
 		if m.ID == unknown {
@@ -224,12 +224,12 @@ func (s *Service) SaveMembers() {
 	}
 }
 
-// joinGate answers those who want to join once the engine is there.
+// joinGate serves join requests once the engine is open.
 type joinGate struct{ handler atomic.Pointer[http.Handler] }
 
 func (d *joinGate) open(h http.Handler) { d.handler.Store(&h) }
 
-// ServeHTTP hands the request on, or says that it is too early.
+// ServeHTTP forwards the request, or responds with 503 while the node is starting.
 func (d *joinGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h := d.handler.Load(); h != nil {
 		(*h).ServeHTTP(w, r)

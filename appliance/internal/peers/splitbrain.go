@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// probeInterval is the time between two probes of the previous cluster, and bounds each.
+	// probeInterval is both the interval between probes of the previous cluster and the timeout of each probe.
 	probeInterval = 5 * time.Second
 	// splitBrainHold is how long the finding outlasts the latest observation, so that a lost probe does not clear it.
 	splitBrainHold = 6 * probeInterval
@@ -126,10 +126,10 @@ func (s *Service) SplitBrainFinding(now time.Time) *fleet.Problem {
 	return s.splitBrain.Load().finding(now)
 }
 
-// reachTimeout bounds how long one other node is asked whether it is alive.
+// reachTimeout limits one liveness check of a peer.
 const reachTimeout = 2 * time.Second
 
-// CountReachable counts the active members, and those of them that answer, this one too: it would when it is started.
+// CountReachable returns the number of reachable members, including this node, and the number of active members.
 func (s *Service) CountReachable(ctx context.Context, view *cluster.View) (alive, members int) {
 	known := newMemberList(s.dir, func() *cluster.View { return view })
 	certificate := s.pki.NewPeerCertificate(s.log)
@@ -145,7 +145,7 @@ func (s *Service) CountReachable(ctx context.Context, view *cluster.View) (alive
 	return alive, members
 }
 
-// ping asks whether a node is alive: its cluster port must show its certificate.
+// ping checks that a member responds on its cluster port with a valid certificate.
 func (s *Service) ping(
 	ctx context.Context, certificate *pki.PeerCertificate, members *MemberList, m *directory.Member,
 ) error {

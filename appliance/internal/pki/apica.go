@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// apiIssuer returns the CA that issues the certificates of the API: the cluster's, until another one has taken its
-// place there. Nodes go on knowing each other by the cluster's.
+// apiIssuer returns the CA that issues API certificates: the cluster CA, or its replacement after a CA rotation. Peer
+// certificates always use the cluster CA.
 func (m *Manager) apiIssuer() *issuer {
 	record := m.record()
 	if record == nil || record.APIAuthority == nil {
@@ -32,7 +32,7 @@ func (m *Manager) apiIssuer() *issuer {
 	return m.clusterCA.Load()
 }
 
-// NewAPICA makes another CA for the certificates of the API.
+// NewAPICA creates a new CA for API certificates.
 func (m *Manager) NewAPICA(ctx context.Context) (next directory.Authority, err error) {
 	signer, stored, err := m.newCAKey(ctx)
 	if err != nil {
@@ -42,8 +42,8 @@ func (m *Manager) NewAPICA(ctx context.Context) (next directory.Authority, err e
 	return directory.Authority{Certificate: certificate, Key: stored}, err
 }
 
-// SaveTrusted has the node's identity know which CAs programs must trust when it is not the cluster's: 'cryptoserved
-// cluster ca' reads it there. Only the goroutine of RenewCA calls it.
+// SaveTrusted records the CAs that clients must trust in the identity file, where 'cryptoserved cluster ca' reads them.
+// It must be called from the same goroutine as RenewCA.
 func (m *Manager) SaveTrusted() error {
 	var list [][]byte
 	record := m.record()

@@ -16,29 +16,29 @@ import (
 
 const caLifetime = 10 * 365 * 24 * time.Hour
 
-// caBackdate is for clocks that were ahead when the CA was made, by a wrong time zone too: programs keep its
-// certificate for years.
+// caBackdate tolerates a clock that was ahead when the CA was created, for example because of a wrong time zone.
+// Clients keep the CA certificate for years.
 const caBackdate = 24 * time.Hour
 
 const (
-	// caOverlap is how long before its end the certificate of the CA is renewed. Programs that trust the one before
-	// have that long to take the new one.
+	// caOverlap is how long before expiry the CA certificate is renewed, and thus how long clients have to install the
+	// new one.
 	caOverlap = 2 * 365 * 24 * time.Hour
-	// caSettleTime is for how long after a renewal the nodes compare their certificates, and how long a node that does
-	// not lead waits for the one that does to renew it.
+	// caSettleTime is how long nodes compare CA certificates after a renewal, and how long a follower waits for the
+	// leader to renew first.
 	caSettleTime = 24 * time.Hour
-	// caStartupRenewal is how long before the end a node that starts renews it by itself: it could not meet the others
-	// any more.
+	// caStartupRenewal is how long before expiry a starting node renews the CA certificate on its own. With an expired
+	// certificate it could not connect to its peers.
 	caStartupRenewal = 30 * 24 * time.Hour
-	// caExpiryNotice is how long before the end of the former certificate the node's state begins to tell of it.
+	// caExpiryNotice is how long before the previous CA certificate expires that the node starts to warn.
 	caExpiryNotice = 180 * 24 * time.Hour
 )
 
-// issuer is the cluster CA as this node uses it: its certificate, and its key in the token.
+// issuer is a CA certificate with its HSM-protected signing key.
 //
-// A renewed certificate has the same name and key, so that each verifies what was issued under the other: nodes and
-// programs trust both until the former ends, whichever they have. It therefore travels beside the log, from node to
-// node, and nodes of the released version need not know of it.
+// A renewed certificate keeps the subject and key, so either version verifies certificates issued under the other.
+// Renewals can therefore spread by peer RPC instead of through the Raft log, and older versions need not know about
+// them.
 type issuer struct {
 	certificate *x509.Certificate
 	signer      crypto.Signer
@@ -67,8 +67,8 @@ func caTemplate(now time.Time) *x509.Certificate {
 	}
 }
 
-// supersedes reports whether a certificate renews another one of the same CA. Of two that end together, which nodes
-// made that started at once, all nodes take the same.
+// supersedes reports whether next is a valid renewal of before. Concurrent renewals with equal expiry are ordered by
+// their encoding, so that all nodes choose the same one.
 func supersedes(next, before *x509.Certificate, now time.Time) bool {
 	later := next.NotAfter.Compare(before.NotAfter)
 	return next.IsCA && (later > 0 || later == 0 && bytes.Compare(next.Raw, before.Raw) > 0) &&
@@ -78,18 +78,18 @@ func supersedes(next, before *x509.Certificate, now time.Time) bool {
 		before.CheckSignature(next.SignatureAlgorithm, next.RawTBSCertificate, next.Signature) == nil
 }
 
-// issuedAt returns when a certificate of the CA was made, by the clock of the node that made it.
+// issuedAt returns when a CA certificate was issued, according to the issuing node's clock.
 func issuedAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-caLifetime) }
 
-// renew returns a new certificate for the same name and key. It is valid whenever the former one was: if this node's
-// clock is wrong, the others can use it nevertheless, and so can this one when its clock has been set.
+// renew returns a new certificate for the same subject and key. Its validity covers that of the old one, so it remains
+// usable even if this node's clock is wrong.
 func (a *issuer) renew(now time.Time) (*x509.Certificate, error) {
 	serial, err := newSerial()
 	if err != nil {
 		return nil, err
 	}
 	t := caTemplate(now)
-	// The key's identifier stays too: what was issued before names it.
+	// Keep the subject key ID, which existing certificates refer to.
 	t.SerialNumber, t.RawSubject, t.SubjectKeyId = serial, a.certificate.RawSubject, a.certificate.SubjectKeyId
 	if a.certificate.NotBefore.Before(t.NotBefore) {
 		t.NotBefore = a.certificate.NotBefore
@@ -104,7 +104,7 @@ func (a *issuer) renew(now time.Time) (*x509.Certificate, error) {
 	return x509.ParseCertificate(der)
 }
 
-// CreateCA makes the cluster CA.
+// CreateCA generates the key and certificate of the cluster CA.
 func (m *Manager) CreateCA(ctx context.Context) error {
 	signer, stored, err := m.newCAKey(ctx)
 	if err != nil {
@@ -134,8 +134,8 @@ func newestCA(current *x509.Certificate, candidates [][]byte, now time.Time) *x5
 	return current
 }
 
-// LoadCA takes the CA from the node's identity. When it is about to end, has ended, or has not begun because a clock
-// was ahead when it was made, the node renews it by itself.
+// LoadCA loads the cluster CA from the node's identity. It renews a certificate that expires soon, has expired or is
+// not yet valid.
 func (m *Manager) LoadCA() error {
 	if err := m.useCA(m.identity.CACertificate, m.identity.CAKey); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (m *Manager) useCA(certificate, wrapped []byte) error {
 // certificates of the other nodes, in DER; it is called only around a renewal. RenewCA must not run concurrently.
 func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
 	a, now := m.clusterCA.Load(), host.Now()
-	early := now.Before(a.certificate.NotBefore) // no node accepts another
+	early := now.Before(a.certificate.NotBefore) // not yet valid, so peers cannot connect
 	due := early || now.After(a.certificate.NotAfter.Add(-caOverlap))
 	if !due && now.Sub(issuedAt(a.certificate)) > caSettleTime {
 		return nil
@@ -195,12 +195,12 @@ func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
 	return m.replaceCA(best)
 }
 
-// replaceCA goes on with a renewed certificate. The ones that were issued before stay good.
+// replaceCA switches to a renewed CA certificate. Certificates that were already issued stay valid.
 func (m *Manager) replaceCA(next *x509.Certificate) error {
 	before := m.clusterCA.Load()
 	previous := before.certificate
 	if f := m.previous.Load(); f != nil && host.Now().Sub(issuedAt(previous)) < caSettleTime {
-		previous = f // of two renewals in a row; programs have the one before both
+		previous = f // after two quick renewals, clients still have the original
 	}
 	m.identity.FormerCA, m.identity.CACertificate = previous.Raw, next.Raw
 	if err := m.dir.WriteIdentity(m.identity); err != nil {
@@ -209,7 +209,7 @@ func (m *Manager) replaceCA(next *x509.Certificate) error {
 	m.previous.Store(previous)
 	m.clusterCA.Store(&issuer{next, before.signer})
 	if peer := m.peer.Load(); peer != nil {
-		peer.current.Store(nil) // the next one comes with the new CA
+		peer.current.Store(nil) // reissue with the new CA in its chain
 	}
 	m.log.Warn("the certificate of the cluster CA was renewed; programs that trust the former one need the new one before that ends",
 
@@ -217,7 +217,7 @@ func (m *Manager) replaceCA(next *x509.Certificate) error {
 	return nil
 }
 
-// CABytes returns the certificate of the CA, DER; nil before it is known.
+// CABytes returns the DER certificate of the cluster CA, or nil if it is not loaded.
 func (m *Manager) CABytes() []byte {
 	if a := m.clusterCA.Load(); a != nil {
 		return a.certificate.Raw

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// newCAKey makes the key of a cluster's CA and returns its signer and what is stored of it: the key wrapped by the
-// token, or, where the token has no key that wraps others, sealed under a key that the token derives.
+// newCAKey generates a CA key and returns its signer and its stored form. The HSM wraps the key if it supports
+// wrapping. Otherwise the key is encrypted under a key that the HSM derives.
 func (m *Manager) newCAKey(ctx context.Context) (signer crypto.Signer, stored []byte, err error) {
 	if m.hsm.Profile().Wraps() {
 		public, wrapped, err := m.hsm.GenerateWrapped(ctx)
@@ -45,7 +45,7 @@ func (m *Manager) newCAKey(ctx context.Context) (signer crypto.Signer, stored []
 	return s, s.sealed, err
 }
 
-// caSigner returns the signer of the cluster CA from what is stored of its key.
+// caSigner returns the signer for a CA key in its stored form.
 func (m *Manager) caSigner(public any, stored []byte) (crypto.Signer, error) {
 	key, ok := public.(*ecdsa.PublicKey)
 	if !ok {
@@ -57,8 +57,8 @@ func (m *Manager) caSigner(public any, stored []byte) (crypto.Signer, error) {
 	return &sealedSigner{m.hsm, key, stored}, nil
 }
 
-// sealedSigner signs with a P-256 key that is sealed under a key of the token. It opens the key for each signature, so
-// that it signs as long as the token answers and no longer.
+// sealedSigner signs with a P-256 key that is encrypted under an HSM-derived key. It decrypts the key for each
+// signature, so it works only while the HSM is available.
 type sealedSigner struct {
 	hsm    *hsm.Token
 	public *ecdsa.PublicKey
@@ -89,7 +89,7 @@ func (s *sealedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerO
 	return signature, err
 }
 
-// withKey derives the key that seals. What is sealed belongs to the public half.
+// withKey derives the key that encrypts the CA key and calls use with it. The associated data is the CA's public key.
 func (s *sealedSigner) withKey(
 	ctx context.Context, generation uint32, use func(k *seal.Key, associated []byte) error,
 ) error {

@@ -23,8 +23,8 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// Files says where the certificate of a CA of the company lies, and its key; no key is that of the node, in the token.
-// An optional certificate may be absent.
+// Files names a certificate from an external CA and its private key. An empty Key means the node key in the HSM. If
+// Optional is set, the certificate file may be missing.
 type Files struct {
 	Certificate, Key string
 	Optional         bool
@@ -43,25 +43,24 @@ func (f Files) Check() error {
 	return err
 }
 
-// externalExpiryNotice is how long before its end the node's state tells of a certificate that it cannot renew itself,
-// or a quarter of its life if that is less.
+// externalExpiryNotice is how long before an external certificate expires that the node starts to warn, capped at a
+// quarter of the certificate's lifetime.
 const externalExpiryNotice = 30 * 24 * time.Hour
 
-// externalCertificate is a certificate that the company's own CA has issued for the API. Clients see it under the names
-// that it is good for, and one of the cluster's CA under all others, and when it has ended.
+// externalCertificate is an API certificate from an external CA. It is served for the names that it covers. For other
+// names, and after it expires, the node serves its own certificate.
 type externalCertificate struct {
 	nodeKey crypto.Signer
 	log     *slog.Logger
 
-	mu       sync.Mutex // one reads at a time
+	mu       sync.Mutex // serializes reloads
 	files    Files
-	checksum [sha256.Size]byte               // of the texts that were read last
+	checksum [sha256.Size]byte               // of the files at the last read
 	current  atomic.Pointer[tls.Certificate] // nil for none
-	rejected atomic.Bool                     // what the files hold now
+	rejected atomic.Bool                     // the current files are unusable
 }
 
-// prepare reads the certificate of other files, and returns what goes on with it. One that cannot be used changes
-// nothing.
+// prepare loads the certificate from files and returns a function that switches to it. Nothing changes on error.
 func (c *externalCertificate) prepare(files Files) (commit func(), err error) {
 	c.mu.Lock()
 	same := files == c.files
@@ -82,8 +81,8 @@ func (c *externalCertificate) prepare(files Files) (commit func(), err error) {
 	}, nil
 }
 
-// reload takes a certificate that has changed. One that cannot be used changes nothing; the log has the cause once, and
-// it is tried again, for the clock of the machine may have been wrong, or its key comes a moment later.
+// reload loads the certificate if its files have changed. An unusable certificate is logged once and retried on later
+// calls, because the clock may have been wrong or the key file may not have been written yet.
 func (c *externalCertificate) reload() (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,8 +109,8 @@ func (c *externalCertificate) reload() (changed bool) {
 	return err == nil
 }
 
-// load reads and checks a certificate; nil is an optional one that is not there. The sum tells whether the files have
-// changed, also when they cannot be used.
+// load reads and validates the certificate. It returns nil if an optional file is missing. sum detects changes to the
+// files and is set even on error.
 func (f Files) load(nodeKey crypto.Signer) (_ *tls.Certificate, sum [sha256.Size]byte, err error) {
 	text, err := host.ReadPEM(f.Certificate)
 	if f.Optional && errors.Is(err, fs.ErrNotExist) {
@@ -143,14 +142,14 @@ func wrapPath(path string, err error) error {
 	return fmt.Errorf("%s: %w", path, err)
 }
 
-// forHandshake returns the certificate for a handshake, nil when the cluster's own is the better one.
+// forHandshake returns the external certificate if it suits the handshake, or nil to use the node's own.
 func (c *externalCertificate) forHandshake(hello *tls.ClientHelloInfo, hsmDown bool) *tls.Certificate {
 	current := c.current.Load()
 	if current == nil || hello == nil || current.PrivateKey == c.nodeKey && hsmDown {
 		return nil
 	}
 	name := hello.ServerName
-	if name == "" && hello.Conn != nil { // clients name no address
+	if name == "" && hello.Conn != nil { // clients send no SNI for IP addresses
 		name, _, _ = net.SplitHostPort(hello.Conn.LocalAddr().String())
 	}
 	if host.Now().After(current.Leaf.NotAfter) || current.Leaf.VerifyHostname(name) != nil ||
@@ -160,7 +159,7 @@ func (c *externalCertificate) forHandshake(hello *tls.ClientHelloInfo, hsmDown b
 	return current
 }
 
-// finding says that the certificate ends, or that the next one cannot be used; nil for neither.
+// finding reports an external certificate that expires soon or could not be loaded. It returns nil otherwise.
 func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
 	if c.rejected.Load() {
 		return &fleet.Problem{
@@ -185,8 +184,8 @@ func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
 	}
 }
 
-// ReadKey reads a private key in PEM and returns its text, too. The group may read the file: certificates that several
-// services share are often kept so.
+// ReadKey reads a PEM private key and also returns the file's content. The file may be group-readable, as is common for
+// keys that several services share.
 func ReadKey(path string) (crypto.Signer, []byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -213,7 +212,7 @@ func ReadKey(path string) (crypto.Signer, []byte, error) {
 
 func parseKey(der []byte) crypto.Signer {
 	if key, err := x509.ParsePKCS8PrivateKey(der); err == nil {
-		signer, _ := key.(crypto.Signer) // nil for keys that only agree on others
+		signer, _ := key.(crypto.Signer) // nil for key agreement keys
 		return signer
 	}
 	if key, err := x509.ParseECPrivateKey(der); err == nil {
@@ -225,7 +224,7 @@ func parseKey(der []byte) crypto.Signer {
 	return nil
 }
 
-// parseChain finds the certificate of a key in a text, wherever it stands there, and puts the others behind it.
+// parseChain parses PEM certificates in any order and returns a chain that starts with the certificate for key.
 func parseChain(text []byte, key crypto.Signer, now time.Time) (*tls.Certificate, error) {
 	public, err := x509.MarshalPKIXPublicKey(key.Public())
 	if err != nil {
@@ -255,7 +254,7 @@ func parseChain(text []byte, key crypto.Signer, now time.Time) (*tls.Certificate
 	return chain, checkLeaf(chain.Leaf, now)
 }
 
-// checkLeaf refuses a certificate that clients would refuse.
+// checkLeaf rejects a server certificate that clients would not accept.
 func checkLeaf(c *x509.Certificate, now time.Time) error {
 	use := c.ExtKeyUsage
 	switch rsaKey, isRSA := c.PublicKey.(*rsa.PublicKey); {

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/hsm"
 )
 
-// Config is what a Manager works with.
+// Config configures a Manager.
 type Config struct {
 	Dir datadir.Dir
 	// Identity holds the CA certificates. The Manager updates it and saves it in Dir when they change.
@@ -108,7 +108,7 @@ type Validity struct {
 	NotAfter  time.Time `json:"not_after"`
 }
 
-// Validities says how long the certificates are good that this node shows and trusts.
+// Validities returns the validity periods of the certificates that this node presents or trusts.
 func (m *Manager) Validities() (list []Validity) {
 	add := func(use string, c *x509.Certificate) {
 		if c != nil {
@@ -137,7 +137,7 @@ func (m *Manager) Validities() (list []Validity) {
 	return list
 }
 
-// Finding says which certificates need a person: those that could not be renewed, and a former CA that ends.
+// Finding reports a CA or API certificate that requires operator action, or nil if there is none.
 func (m *Manager) Finding(now time.Time) *fleet.Problem {
 	if a := m.clusterCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
 		return &fleet.Problem{
@@ -169,8 +169,8 @@ func (m *Manager) Finding(now time.Time) *fleet.Problem {
 	return nil
 }
 
-// PreviousCANotice tells of programs that may still trust the former certificate of the CA only; empty while there is
-// time.
+// PreviousCANotice returns a warning if the previous cluster CA certificate, which clients may still rely on, expires
+// soon. It returns "" otherwise.
 func (m *Manager) PreviousCANotice(now time.Time) string {
 	previous := m.previous.Load()
 	if previous == nil || m.apiCA.Load() != nil || now.Before(previous.NotAfter.Add(-caExpiryNotice)) ||

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/cluster/transport"
 )
 
-// PeerCertificate is what the node shows on the cluster port. It is replaced when half of its lifetime is over.
+// PeerCertificate is the node's mTLS certificate for the cluster port. It is renewed halfway through its lifetime.
 type PeerCertificate struct {
 	manager *Manager
 	log     *slog.Logger
@@ -61,8 +61,8 @@ func (m *Manager) issuePeer(now time.Time) (*tls.Certificate, error) {
 	return &tls.Certificate{Certificate: [][]byte{der, ca.certificate.Raw}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// renewalDue reports whether half of a certificate's life is over, or has not begun: a clock that was set right makes
-// it one of the future.
+// renewalDue reports whether a certificate is past half of its lifetime or not yet valid, which happens after a fast
+// clock is corrected.
 func renewalDue(leaf *x509.Certificate, now time.Time) bool {
 	return now.Before(leaf.NotBefore) || now.After(leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore)/2))
 }

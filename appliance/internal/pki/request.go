@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// updateRequest has the request for a certificate of another CA ready, for the names of a configuration. A node can do
-// without it.
+// updateRequest keeps the certificate signing request for an external CA in sync with names. A failure is only logged,
+// because the node works without the request.
 func (m *Manager) updateRequest(names []string) {
 	if err := m.writeRequest(names); err != nil {
 		m.log.Warn("the request for a certificate of another CA could not be written", "error", err)
@@ -67,7 +67,7 @@ func RequestCovers(r *x509.CertificateRequest, names []string) bool {
 	return slices.Equal(r.DNSNames, dns) && slices.EqualFunc(r.IPAddresses, addresses, net.IP.Equal)
 }
 
-// splitNames tells addresses from names of DNS.
+// splitNames separates DNS names from IP addresses.
 func splitNames(names []string) (dns []string, addresses []net.IP) {
 	for _, n := range names {
 		if ip := net.ParseIP(n); ip != nil {
@@ -79,7 +79,7 @@ func splitNames(names []string) (dns []string, addresses []net.IP) {
 	return dns, addresses
 }
 
-// publicKeyOnly stands for a key that the token has.
+// publicKeyOnly is a crypto.Signer that cannot sign. It stands in for a key that is stored in the HSM.
 type publicKeyOnly struct{ key crypto.PublicKey }
 
 func (p publicKeyOnly) Public() crypto.PublicKey { return p.key }

@@ -28,9 +28,9 @@ const (
 	backdate        = 5 * time.Minute // for clients whose clocks are behind
 )
 
-// ServerCertificates holds what the API listener shows. The node certificate's key is cs-node, in the token; the
-// standby's key is in process memory and lives two days. The standby answers handshakes while the token does not, so
-// that callers get their problem document over TLS instead of a broken connection.
+// ServerCertificates holds the certificates of the API listener. The node certificate uses the node key in the HSM. The
+// standby certificate has an in-memory key and is valid for two days. It is served during an HSM outage, so that
+// clients get an error response instead of a failed TLS handshake.
 type ServerCertificates struct {
 	currentIssuer func() *issuer
 	nodeKey       crypto.Signer
@@ -39,14 +39,14 @@ type ServerCertificates struct {
 	hsmDown       func() (time.Time, bool)
 	log           *slog.Logger
 	external      *externalCertificate // nil for none
-	onChange      func()               // called when the corporate certificate or the issuing CA may have changed
+	onChange      func()               // called when the external certificate or the issuing CA may have changed
 
-	mu      sync.Mutex // one issues at a time
+	mu      sync.Mutex // serializes issuance
 	node    atomic.Pointer[tls.Certificate]
 	standby atomic.Pointer[tls.Certificate]
 }
 
-// setNames makes certificates for other names. When that fails, the ones before go on.
+// setNames reissues the certificates for new names. On failure the previous certificates stay in use.
 func (c *ServerCertificates) setNames(names []string, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -113,7 +113,7 @@ func (c *ServerCertificates) issueLeaf(key crypto.Signer, now time.Time, life ti
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// GetCertificate chooses the certificate of a handshake.
+// GetCertificate implements tls.Config.GetCertificate.
 func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	_, down := c.hsmDown()
 	if c.external != nil {
@@ -127,8 +127,8 @@ func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Ce
 	return c.node.Load(), nil
 }
 
-// Run issues new certificates when half of the shorter life is over, and tries again each interval while that fails.
-// The log has one line for a row of failures.
+// Run renews both certificates halfway through the standby's lifetime, checking every interval until ctx is canceled.
+// Consecutive failures are logged once.
 func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -144,9 +144,9 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 		}
 		leaf := c.standby.Load().Leaf
 		now, until := host.Now(), leaf.NotAfter
-		// another CA issues them now
+		// Reissue after a CA rotation.
 		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.currentIssuer().certificate.SubjectKeyId)
-		// A clock that was ahead at the start and has been set right made certificates of the future.
+		// Also reissue certificates that are not yet valid, which happens after a fast clock is corrected.
 		if now.Before(until.Add(-standbyLifetime/2)) && !now.Before(leaf.NotBefore) && !replaced {
 			continue
 		}
@@ -169,7 +169,8 @@ func (c *ServerCertificates) CAPEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.currentIssuer().certificate.Raw})
 }
 
-// TrustPEM returns what a client must trust under any of the node's names: the cluster CA, then the corporate chain.
+// TrustPEM returns the certificates that a client needs for any of the node's names: the issuing CA, then the external
+// chain.
 func (c *ServerCertificates) TrustPEM() []byte {
 	text := c.CAPEM()
 	if external := c.external.current.Load(); external != nil {

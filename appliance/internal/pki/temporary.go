@@ -11,11 +11,12 @@ import (
 	"time"
 )
 
-// noExpiry is the end of a certificate that has none: RFC 5280 section 4.1.2.5.
+// noExpiry is the NotAfter value for a certificate without an expiry (RFC 5280, section 4.1.2.5).
 var noExpiry = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
 
-// TemporaryCertificate returns a certificate for a node that has no CA yet. Its key stays in memory, and who trusts it
-// knows it by its fingerprint. So it is good at any time: the clock of a new machine may be set while it waits.
+// TemporaryCertificate returns a self-signed certificate for an unprovisioned or sealed node. Its key stays in memory,
+// and clients pin it by fingerprint. It is valid at any time, because the clock of a new host may be set while the node
+// waits.
 func TemporaryCertificate(names []string) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// checks collects what is wrong with the answers of a first run, and what is worth telling.
+// checks collects the problems and notes from validating setup input.
 type checks struct {
 	notes    []wire.AnswerNote
 	problems []fault.Field
@@ -46,7 +46,7 @@ func (k *checks) settingProblems(err error) {
 	}
 }
 
-// err returns all problems as one refusal, nil without any.
+// err returns a single error that lists all problems, or nil if there are none.
 func (k *checks) err() error {
 	if len(k.problems) == 0 {
 		return nil
@@ -82,7 +82,8 @@ func (k *checks) owners(names []string) {
 	}
 }
 
-// hsm logs in to the token and tries it, or says that one is made. With custodians it has to wrap its keys for them.
+// hsm probes an external HSM, or notes that a SoftHSM2 token will be created. If custodians is set, the HSM must be
+// able to wrap its keys.
 func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	if !c.HSM.External() {
 		if _, err := softhsm.Library(); err != nil && c.HSM.Module == "" {
@@ -118,12 +119,12 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	}
 }
 
-// minPlausiblePeriod is the shortest retention or waiting period that a production node is likely to mean. Anything
-// shorter is usually months written as "m", which is minutes.
+// minPlausiblePeriod is the shortest retention or waiting period that is plausible in production. A shorter one is
+// usually months written as "m", which means minutes.
 const minPlausiblePeriod = 24 * time.Hour
 
-// retention reports implausibly short periods. It rejects only an audit.keep among the answers: that one deletes data,
-// and a configuration file that a node starts with must stay valid.
+// retention flags implausibly short periods. Only an audit.keep in the setup input is an error, because it deletes
+// data. The others are notes, so that a configuration file that the node started with stays valid.
 func (k *checks) retention(c *config.Config, input map[string]any) {
 	for _, p := range []struct {
 		name   string

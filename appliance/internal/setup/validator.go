@@ -33,11 +33,11 @@ type Result struct {
 	Config config.Config
 	// Settings are the input with the defaults of a new node, as the identity stores them.
 	Settings json.RawMessage
-	// Notes are what the operator should know.
+	// Notes are warnings and hints for the operator.
 	Notes []wire.AnswerNote
 }
 
-// Version is the version of first-run.yaml that this program reads.
+// Version is the first-run.yaml version that this build reads.
 const Version = 1
 
 // CheckFirstRun checks the input of initial setup. An error lists all problems as its fields.
@@ -64,7 +64,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 		return Result{}, found.err()
 	}
 	v.checkSettings(ctx, found, &c, in.Config)
-	if len(found.problems) == 0 { // each trial of a token takes a login
+	if len(found.problems) == 0 { // each probe uses a login attempt
 		found.hsm(ctx, &c, custodians.Wanted())
 	}
 	return Result{Config: c, Settings: settings, Notes: found.notes}, found.err()
@@ -112,7 +112,7 @@ func (v *Validator) checkAddresses(ctx context.Context, found *checks, c *config
 	var open []net.Listener
 	defer func() {
 		for _, l := range open {
-			_ = l.Close() // nobody has connected
+			_ = l.Close() // no connections yet
 		}
 	}()
 	try := func(setting, address string) {
@@ -149,7 +149,7 @@ func (v *Validator) checkAddresses(ctx context.Context, found *checks, c *config
 	}
 }
 
-// checkBackups writes a file to each place for backups and removes it.
+// checkBackups writes and deletes a test file in each backup target.
 func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.Config) {
 	targets, err := c.Backup.Open(c.DataDir, v.Log)
 	if err != nil {
