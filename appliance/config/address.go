@@ -18,11 +18,11 @@ const localhost = "localhost"
 func (c *Config) ProxyNetworks() ([]net.IPNet, error) {
 	list, err := realclientip.AddressesAndRangesToIPNets(c.Proxies...)
 	if err != nil {
-		return nil, fmt.Errorf("each must be an address, or a network such as 10.1.0.0/16: %w", err)
+		return nil, fmt.Errorf("each entry must be an IP address or a CIDR range such as 10.1.0.0/16: %w", err)
 	}
 	for _, n := range list {
 		if ones, _ := n.Mask.Size(); ones == 0 {
-			return nil, fmt.Errorf("%s is everybody, who could then claim any address: name the proxies", &n)
+			return nil, fmt.Errorf("%s would let any client forge its address; list only your proxies", &n)
 		}
 	}
 	return list, nil

@@ -55,10 +55,10 @@ func (c *BackupConfig) problems() []error {
 			problems = append(problems, fmt.Errorf("backup.targets[%d]%s", i, fmt.Sprintf(format, args...)))
 		}
 		if !targetName.MatchString(t.Name) {
-			bad(".name: %q is not 1 to 63 of a-z, 0-9 and -", t.Name)
+			bad(".name: %q must be 1 to 63 characters from a-z, 0-9 and -", t.Name)
 		}
 		if seen[t.Name] {
-			bad(".name: %q is there twice", t.Name)
+			bad(".name: duplicate name %q", t.Name)
 		}
 		seen[t.Name] = true
 		switch {
@@ -104,7 +104,7 @@ func (t *BackupTargetConfig) open() (backup.Target, error) {
 	if t.S3 == nil {
 		return backup.NewDirectory(t.Directory)
 	}
-	key, err := host.ReadSecret(t.S3.SecretKeyFile, "secret key of the bucket")
+	key, err := host.ReadSecret(t.S3.SecretKeyFile, "S3 secret key")
 	if err != nil {
 		return nil, err
 	}
@@ -126,23 +126,23 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 		t := &c.Targets[i]
 		if t.Inside(dataDir) {
 			if err := os.MkdirAll(t.Directory, 0o700); err != nil {
-				return nil, fmt.Errorf("the place %q for backups: %w", t.Name, err)
+				return nil, fmt.Errorf("backup target %q: %w", t.Name, err)
 			}
 		}
 		place, err := t.open()
 		if errors.Is(err, backup.ErrNoTarget) {
-			log.Error("a place for backups is not there; backups to it fail until it is",
+			log.Error("backup target is missing; backups to it will fail",
 				"target", t.Name, "error", err)
 			err = nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the place %q for backups: %w", t.Name, err)
+			return nil, fmt.Errorf("backup target %q: %w", t.Name, err)
 		}
 		if d, ok := place.(*backup.Directory); ok {
 			d.Track(dataDir, t.Name)
 		}
 		if err := atomicfile.CheckWritable(t.Directory); err != nil {
-			log.Error("a backup target is read-only; backups to it will fail", "target", t.Name, "error", err)
+			log.Error("backup target is read-only; backups to it will fail", "target", t.Name, "error", err)
 		}
 		targets = append(targets, fleet.BackupTarget{Name: t.Name, Storage: place})
 	}

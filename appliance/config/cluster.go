@@ -25,7 +25,7 @@ func (c *ClusterConfig) problems() []error {
 	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	if c.Listen == "" {
 		if c.Advertise != "" {
-			bad("cluster.advertise: is set, but cluster.listen is not")
+			bad("cluster.advertise: requires cluster.listen")
 		}
 		return problems
 	}
@@ -34,7 +34,7 @@ func (c *ClusterConfig) problems() []error {
 	case err != nil:
 		bad("cluster.listen: %q is not host:port", c.Listen)
 	case c.Advertise == "" && unspecified(host):
-		bad("cluster.advertise: must say how other nodes reach this one, because cluster.listen names no host")
+		bad("cluster.advertise: is required when cluster.listen is a wildcard address")
 	}
 	if c.Advertise != "" {
 		if host, port, err := net.SplitHostPort(c.Advertise); err != nil || unspecified(host) || port == "" ||
@@ -43,7 +43,7 @@ func (c *ClusterConfig) problems() []error {
 		}
 	}
 	if len(c.Name) > MaxNodeName {
-		bad("cluster.name: has more than %d characters", MaxNodeName)
+		bad("cluster.name: must be at most %d characters", MaxNodeName)
 	}
 	return problems
 }

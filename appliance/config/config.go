@@ -130,7 +130,7 @@ func (c *FIPSConfig) EffectiveMode() (algs.Mode, error) {
 		return algs.Enabled, fmt.Errorf("environment variable %s: %w", fipsVariable, err)
 	}
 	if c.Mode != "" && mode != file {
-		return algs.Enabled, fmt.Errorf("is %s, and the environment variable %s says %s: make them agree, or remove one", file, fipsVariable, mode)
+		return algs.Enabled, fmt.Errorf("is %s, but the environment variable %s is %s; make them match or remove one", file, fipsVariable, mode)
 	}
 	return mode, nil
 }
@@ -191,7 +191,7 @@ func (c *AuditConfig) ParseDurability() (audit.Durability, error) {
 	case "relaxed":
 		return audit.Relaxed, nil
 	default:
-		return 0, fmt.Errorf("%q is neither strict nor relaxed", c.Durability)
+		return 0, fmt.Errorf("%q must be strict or relaxed", c.Durability)
 	}
 }
 

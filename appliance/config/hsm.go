@@ -61,8 +61,9 @@ func (c *HSMConfig) GracePeriod() time.Duration {
 // returns that SoftHSM2 store.
 func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	if c.owner != 0 && os.Geteuid() == 0 {
-		return hsm.Config{}, nil, fmt.Errorf("root does not load a PKCS#11 module that another user chose, nor leave files that this user cannot read: run this as "+
-			"the user of the node, 'runuser -u \"$(id -nu %d)\" -- COMMAND'", c.owner)
+		return hsm.Config{}, nil, fmt.Errorf("root must not load a PKCS#11 module that another user configured, "+
+			"or create files that user cannot read; run this command as the service account: 'runuser -u \"$(id "+
+			"-nu %d)\" -- COMMAND'", c.owner)
 	}
 	library, store, err := c.Library()
 	if err != nil {
@@ -90,7 +91,8 @@ func (c *HSMConfig) Library() (library string, store *softhsm.Store, err error) 
 		}
 		store, err = softhsm.Open(c.SoftHSMDir)
 		if err != nil {
-			return "", nil, fmt.Errorf("the SoftHSM2 token directory %s cannot be used: %w; without its token this node cannot start", c.SoftHSMDir, err)
+			return "", nil, fmt.Errorf("cannot use the SoftHSM2 token directory %s: %w; the node cannot start "+
+				"without it", c.SoftHSMDir, err)
 		}
 	}
 	if c.Module != "" {
@@ -127,7 +129,7 @@ func (c *HSMConfig) problems() []error {
 	}
 	if c.Profile != "" && !filepath.IsAbs(c.Profile) {
 		if _, err := hsm.ProfileNamed(c.Profile); err != nil {
-			problems = append(problems, fmt.Errorf("hsm.profile: %w; a file has an absolute path", err))
+			problems = append(problems, fmt.Errorf("hsm.profile: %w; use an absolute path for a profile file", err))
 		}
 	}
 	if c.Sessions < 0 || c.Sessions > 1024 {
@@ -152,7 +154,7 @@ func (c *HSMConfig) SOPINPath() string { return cmp.Or(c.SOPINFile, host.Credent
 func (c *HSMConfig) ReadPIN() (secret.Bytes, error) {
 	file := c.PINPath()
 	if file == "" {
-		return secret.Bytes{}, errors.New("there is no PIN for the token: name its file in hsm.pin_file, or pass it as the systemd credential " + pinCredential)
+		return secret.Bytes{}, errors.New("no HSM PIN is configured; set hsm.pin_file or pass the systemd credential " + pinCredential)
 	}
 	return host.ReadPIN(file)
 }
@@ -163,11 +165,11 @@ func (c *HSMConfig) ReadSOPIN() (secret.Bytes, error) {
 	file := c.SOPINPath()
 	if file == "" {
 		return secret.Bytes{}, fault.New(fault.Unavailable, op,
-			"hsm.so_pin_file is not configured, and only the security officer of the token lets another "+
-				"node's token, or custodians, have the keys: write the officer's PIN into a file with mode 0600 and name it there. A node can also join with "+
-				"the keys shared or preloaded")
+			"hsm.so_pin_file is not set, but wrapping keys for another HSM or for custodians requires the "+
+				"security officer PIN; write the PIN to a file with mode 0600 and set hsm.so_pin_file, or join "+
+				"nodes with the shared or preloaded method")
 	}
-	pin, err := host.ReadSecret(file, "security officer's PIN")
+	pin, err := host.ReadSecret(file, "security officer PIN")
 	if err != nil {
 		return secret.Bytes{}, fault.Wrap(fault.Unavailable, op, "hsm.so_pin_file cannot be used", err)
 	}
@@ -224,11 +226,11 @@ func checkPINFile(path string) error {
 	}
 	pin, err := host.ReadPIN(path)
 	if err != nil {
-		return fmt.Errorf("%w; existing PIN files are never overwritten, so fix %s or move it away", err, path)
+		return fmt.Errorf("%w; existing PIN files are never overwritten, so fix or move %s", err, path)
 	}
 	defer pin.Destroy()
 	if pin.Len() < shortest || pin.Len() > longest {
-		return fmt.Errorf("the PIN in %s must have %d to %d characters: fix the file or move it away",
+		return fmt.Errorf("the PIN in %s must have %d to %d characters; fix or move the file",
 			path, shortest, longest)
 	}
 	return nil

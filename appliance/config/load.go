@@ -67,7 +67,8 @@ func Parse(path string) (Config, error) {
 		c.HSM.owner = host.OwnerOf(filepath.Join(dir, datadir.IdentityFile))
 		return c, err
 	} else if errors.Is(err, fs.ErrPermission) {
-		return c, fmt.Errorf("config %s: the settings of the node's first run cannot be read: %w: run this as the user of the node, who must own its files", path, err)
+		return c, fmt.Errorf("config %s: cannot read the settings from initial setup: %w; run this command as the "+
+			"service account, which must own the node's files", path, err)
 	}
 	c.file = path
 	return c, nil
@@ -75,7 +76,7 @@ func Parse(path string) (Config, error) {
 
 // withSettings decodes the settings from initial setup and then the configuration file over them.
 func withSettings(settings []byte, path string, raw []byte) (Config, error) {
-	c, err := Default().decode("the settings of the first run", settings)
+	c, err := Default().decode("settings from initial setup", settings)
 	if err != nil {
 		return c, err
 	}
@@ -88,12 +89,12 @@ func withSettings(settings []byte, path string, raw []byte) (Config, error) {
 func (c Config) decode(what string, raw []byte) (Config, error) {
 	d := yaml.NewDecoder(bytes.NewReader(raw), yaml.Strict(), yaml.DisallowUnknownField(), durationsWithDays(raw))
 	if err := d.Decode(&c); errors.Is(err, io.EOF) {
-		return c, fmt.Errorf("%s: it is empty: check that it is the right file", what)
+		return c, fmt.Errorf("%s: the file is empty; check the path", what)
 	} else if err != nil {
 		return c, fmt.Errorf("%s: %s", what, yaml.FormatError(err, false, true))
 	}
 	if err := d.Decode(new(any)); !errors.Is(err, io.EOF) {
-		return c, fmt.Errorf("%s: a second document begins where the file should end", what)
+		return c, fmt.Errorf("%s: unexpected second YAML document", what)
 	}
 	return c, nil
 }
@@ -103,7 +104,7 @@ func durationsWithDays(document []byte) yaml.DecodeOption {
 	return yaml.CustomUnmarshaler(func(d *time.Duration, value []byte) (err error) {
 		var text string
 		if err := yaml.Unmarshal(value, &text); err != nil {
-			return fmt.Errorf("a duration must be a single value, such as 400d, and not %q", value)
+			return fmt.Errorf("a duration must be a single value such as 400d, not %q", value)
 		}
 		if *d, err = userfile.Duration(text); err != nil {
 			return fmt.Errorf("%s%w", settingWithValue(document, text), err)

@@ -21,7 +21,7 @@ type MetricsConfig struct {
 func (c *MetricsConfig) problems() []error {
 	if c.Listen == "" {
 		if c.TokenFile != "" {
-			return []error{errors.New("metrics.token_file: is set, but metrics.listen is not")}
+			return []error{errors.New("metrics.token_file: requires metrics.listen")}
 		}
 		return nil
 	}
@@ -30,7 +30,7 @@ func (c *MetricsConfig) problems() []error {
 		return []error{fmt.Errorf("metrics.listen: %q is not host:port", c.Listen)}
 	}
 	if ip := net.ParseIP(host); c.TokenFile == "" && host != localhost && !ip.IsLoopback() {
-		return []error{errors.New("metrics.token_file: is needed, because other machines reach metrics.listen")}
+		return []error{errors.New("metrics.token_file: is required unless metrics.listen is a loopback address")}
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func (c *Config) MergeSettings(input map[string]any) (merged Config, settings js
 	}
 	for _, name := range []string{"version", "data_dir"} {
 		if _, there := input[name]; there {
-			return merged, nil, fmt.Errorf("%s: only the configuration file can say this", name)
+			return merged, nil, fmt.Errorf("%s: can only be set in the configuration file", name)
 		}
 	}
 	file, written, err := c.readFile()
@@ -32,7 +32,8 @@ func (c *Config) MergeSettings(input map[string]any) (merged Config, settings js
 		return merged, nil, err
 	}
 	if name := conflictingSetting("", input, written); name != "" {
-		return merged, nil, fmt.Errorf("%s: the configuration file %s has another value, which would count: remove it from one of the two", name, c.file)
+		return merged, nil, fmt.Errorf("%s: the configuration file %s sets a different value, which takes "+
+			"precedence; remove the setting from the file or from the setup input", name, c.file)
 	}
 	read := func() (Config, error) {
 		if settings, err = json.Marshal(input); err != nil {

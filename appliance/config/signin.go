@@ -64,7 +64,7 @@ func (c *SignInConfig) problems() []error {
 	}
 	if u, err := url.Parse(c.BaseURL); err != nil || u.Scheme != "https" || u.Host == "" ||
 		c.BaseURL != "https://"+u.Host {
-		bad("base_url: must be https:// and a host, without a slash at the end")
+		bad("base_url: must have the form https://HOST[:PORT], without a trailing slash")
 	}
 	for i := range c.Providers {
 		p := &c.Providers[i]
@@ -80,10 +80,10 @@ func (c *SignInConfig) problems() []error {
 		for _, role := range slices.Compact(roles) {
 			switch r := directory.Role(role); {
 			case !slices.Contains(directory.Roles, r):
-				bad("%s: there is no role %q", place, role)
+				bad("%s: unknown role %q", place, role)
 			case !p.ApplianceRoles &&
 				slices.Contains([]directory.Role{directory.Operator, directory.Auditor, directory.Backup}, r):
-				bad("%s: the role %s needs appliance_roles: true", place, role)
+				bad("%s: the role %s requires appliance_roles: true", place, role)
 			}
 		}
 	}

@@ -85,22 +85,22 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 			problems = append(problems, fmt.Errorf("audit.sinks["+strconv.Itoa(i)+"]."+format, args...))
 		}
 		if !targetName.MatchString(c.Name) {
-			bad("name: %q is not 1 to 63 of a-z, 0-9 and -", c.Name)
+			bad("name: %q must be 1 to 63 characters from a-z, 0-9 and -", c.Name)
 		}
 		if seen[c.Name] {
-			bad("name: %q is there twice", c.Name)
+			bad("name: duplicate name %q", c.Name)
 		}
 		seen[c.Name] = true
 		if _, err := sink.ParseFormat(c.Format); err != nil {
 			bad("format: %w", err)
 		}
 		if !slices.Contains([]string{sinkRELP, sinkHTTPS, sinkSyslog, sinkFile}, c.Kind) {
-			bad("kind: %q is none of relp, https, syslog and file", c.Kind)
+			bad("kind: %q must be relp, https, syslog or file", c.Kind)
 			continue
 		}
 		for _, s := range c.kindSettings() {
 			if s.value != "" && !slices.Contains(strings.Fields(s.kinds), c.Kind) {
-				bad("%s: is not for the kind %s", s.name, c.Kind)
+				bad("%s: does not apply to kind %s", s.name, c.Kind)
 			}
 			if strings.HasSuffix(s.name, "_file") && s.value != "" && !filepath.IsAbs(s.value) {
 				bad("%s: %q is not an absolute path", s.name, s.value)
@@ -115,10 +115,11 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 				bad("body: %w", err)
 			} else if format, err := sink.ParseFormat(c.Format); err == nil && body == sink.Elasticsearch &&
 				format == sink.Native {
-				bad("format: must be ecs or ocsf with the body elasticsearch, which takes no lists that mix numbers and text")
+				bad("format: must be ecs or ocsf when body is elasticsearch, which rejects arrays that mix " +
+					"numbers and strings")
 			}
 			if c.TokenScheme != "" && c.TokenFile == "" {
-				bad("token_file: is needed with token_scheme")
+				bad("token_file: is required with token_scheme")
 			}
 		case sinkFile:
 			if err := checkSinkPath(c.Path, dirs); err != nil {
@@ -129,11 +130,11 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 				bad("address: %q is not host:port", c.Address)
 			}
 			if c.Unencrypted && c.CAFile+c.CertificateFile+c.KeyFile != "" {
-				bad("unencrypted: is true, and the files are for TLS: remove one or the other")
+				bad("unencrypted: conflicts with ca_file, certificate_file and key_file")
 			}
 		}
 		if (c.CertificateFile == "") != (c.KeyFile == "") {
-			bad("certificate_file: is needed with key_file, and the other way round")
+			bad("certificate_file: must be set together with key_file")
 		}
 	}
 	return problems
@@ -145,12 +146,12 @@ func checkSinkURL(text string) error {
 	case err != nil || u.Host == "" || u.Fragment != "": // err would echo the URL, which may hold a secret
 		return errors.New("must have the form https://host:port/path")
 	case u.User != nil:
-		return errors.New("holds a password: put it into a file of its own, and name that in token_file")
+		return errors.New("must not contain credentials; put them in a file and set token_file")
 	case u.Scheme == "https", u.Scheme == "http" &&
 		(u.Hostname() == localhost || net.ParseIP(u.Hostname()).IsLoopback()):
 		return nil
 	}
-	return errors.New("must begin with https://; http:// is only for this machine")
+	return errors.New("must start with https://; http:// is allowed only for loopback addresses")
 }
 
 // checkSinkPath rejects a path inside the node's own directories, where a sink could corrupt the node's files.
@@ -160,7 +161,8 @@ func checkSinkPath(path string, dirs []string) error {
 	}
 	for _, dir := range dirs {
 		if below, err := filepath.Rel(dir, path); err == nil && filepath.IsLocal(below) {
-			return fmt.Errorf("is below %s, which belongs to the node alone: choose another folder, such as /var/log/cryptoserve", dir)
+			return fmt.Errorf("is inside %s, which is reserved for the node; choose another directory, such as "+
+				"/var/log/cryptoserve", dir)
 		}
 	}
 	return nil
@@ -193,7 +195,7 @@ func checkReadable(read func() (secret.Bytes, error)) error {
 }
 
 func (c *SinkConfig) readToken() (secret.Bytes, error) {
-	return host.ReadSecret(c.TokenFile, "collector's token")
+	return host.ReadSecret(c.TokenFile, "collector token")
 }
 
 func (c *SinkConfig) readHMACKey() (secret.Bytes, error) {

@@ -19,7 +19,7 @@ func (c *Config) Validate() error {
 	var problems []error
 	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	if c.Version != Version {
-		bad("version: is %d, this program reads version %d", c.Version, Version)
+		bad("version: %d is not supported; use %d", c.Version, Version)
 	}
 	if !filepath.IsAbs(c.DataDir) {
 		bad("data_dir: %q is not an absolute path", c.DataDir)
@@ -57,9 +57,10 @@ func (c *Config) Validate() error {
 	switch keep := c.Audit.Keep; {
 	case keep <= 0:
 	case keep < 24*time.Hour && c.HSM.SoftHSMDir == "":
-		bad("audit.keep: must be at least 24h, or 0 to keep all: less is for development, with hsm.softhsm_dir")
+		bad("audit.keep: must be at least 24h, or 0 to keep all records; shorter periods are for development and " +
+			"require hsm.softhsm_dir")
 	case c.Audit.Searchable > keep:
-		bad("audit.searchable: is longer than audit.keep, after which nothing is left to search")
+		bad("audit.searchable: must not exceed audit.keep")
 	}
 	problems = append(problems, witnessProblems(c.Audit.Witnesses)...)
 	problems = append(problems, sinkProblems(c.Audit.Sinks, c.DataDir, c.AuditDir())...)
@@ -69,7 +70,8 @@ func (c *Config) Validate() error {
 	notNegative("keys.idle", c.Keys.Idle)
 	notNegative("keys.destroy_minimum", c.Keys.MinimumDestroyWait())
 	if c.Keys.MinimumDestroyWait() < 24*time.Hour && c.HSM.SoftHSMDir == "" {
-		bad("keys.destroy_minimum: must be at least 24h: less is for development, with hsm.softhsm_dir")
+		bad("keys.destroy_minimum: must be at least 24h; shorter periods are for development and require " +
+			"hsm.softhsm_dir")
 	}
 	problems = append(problems, c.Cluster.problems()...)
 	problems = append(problems, c.Backup.problems()...)
@@ -117,7 +119,7 @@ func (c *Config) CheckFiles() error {
 		bad(fmt.Sprintf("audit.witnesses[%d]", i), err)
 	}
 	if c.HSM.SOPINFile != "" {
-		pin, err := host.ReadSecret(c.HSM.SOPINFile, "security officer's PIN")
+		pin, err := host.ReadSecret(c.HSM.SOPINFile, "security officer PIN")
 		pin.Destroy()
 		bad("hsm.so_pin_file", err)
 	}

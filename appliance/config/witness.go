@@ -36,16 +36,16 @@ func witnessProblems(witnesses []WitnessConfig) (problems []error) {
 		if _, err := checkpoint.NewWitnessVerifier(c.Key); err != nil {
 			bad("key: %w", err)
 		} else if seen[c.Key] {
-			bad("key: %q is there twice", c.Key)
+			bad("key: duplicate key %q", c.Key)
 		}
 		seen[c.Key] = true
 		u, err := url.Parse(c.URL)
 		switch {
 		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.RawQuery != "" ||
 			u.User != nil:
-			bad("url: %q is no address such as https://witness.example", c.URL)
+			bad("url: %q is not a URL such as https://witness.example", c.URL)
 		case strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), witness.AddPath):
-			bad("url: leave out %s at its end: the node adds it", witness.AddPath)
+			bad("url: remove the trailing %s; the node appends it", witness.AddPath)
 		}
 		if c.CAFile != "" && !filepath.IsAbs(c.CAFile) {
 			bad("ca_file: %q is not an absolute path", c.CAFile)

@@ -124,13 +124,14 @@ func CheckCluster(s *fleet.ClusterStatus) (list []Finding) {
 	if len(skewed) > 0 {
 		list = append(list, Finding{
 			"clock-skew", "Clocks differ from the leader's: " + strings.Join(skewed, ", ") + ".",
-			"Run time synchronisation, such as chrony, on every node: certificates, tokens and audit times depend on it.",
+			"Run time synchronization, such as chrony, on every node. Certificates, access tokens and audit " +
+				"timestamps depend on it.",
 		})
 	}
 	if len(slow) > 0 {
 		list = append(list, Finding{
-			"slow-disk", "Writing to the log of the cluster is slow: " + strings.Join(slow, ", ") + ".",
-			"Look at the disk of the data directory and at what else uses it: when a write takes a second, the leader changes.",
+			"slow-disk", "Raft log writes are slow: " + strings.Join(slow, ", ") + ".",
+			"Check the data disk and other workloads that use it. A write that takes a second causes a leader change.",
 		})
 	}
 	return list
@@ -142,8 +143,8 @@ func CheckDisk(free uint64) []Finding {
 		return nil
 	}
 	return []Finding{{
-		"data-disk-full", fmt.Sprintf("The disk of the data directory has %d MiB left. When it is full, changes are refused.", free>>20),
-		"Free space on it, or give it more.",
+		"data-disk-full", fmt.Sprintf("The data disk has %d MiB free. Writes are rejected once it is full.", free>>20),
+		"Free up space or enlarge the disk.",
 	}}
 }
 
@@ -154,8 +155,8 @@ func CheckInstalledVersion(running, installed string) []Finding {
 		return nil
 	}
 	return []Finding{{
-		"restart-needed", fmt.Sprintf("The node still runs %s; %s is installed.", running, installed),
-		"Run 'cryptoserve upgrade' on its machine, or 'cryptoserve upgrade --all' as an operator.",
+		"restart-needed", fmt.Sprintf("The node is running version %s, but %s is installed.", running, installed),
+		"Run 'cryptoserve upgrade' on the node's host, or 'cryptoserve upgrade --all' as an operator.",
 	}}
 }
 
@@ -177,12 +178,12 @@ func Summary(list []Finding, healthyDetail string) string {
 	}
 	switch {
 	case serious > 1:
-		return fmt.Sprintf("%s That is the worst of %d things that are wrong.", list[0].Detail, serious)
+		return fmt.Sprintf("%s This is the most urgent of %d problems.", list[0].Detail, serious)
 	case serious == 1:
 		return list[0].Detail
 	case len(list) > 0:
-		return fmt.Sprintf("All well. %s Notices: %d.", healthyDetail, len(list))
+		return fmt.Sprintf("Healthy. %s Notices: %d.", healthyDetail, len(list))
 	default:
-		return "All well. " + healthyDetail
+		return "Healthy. " + healthyDetail
 	}
 }

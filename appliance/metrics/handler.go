@@ -39,15 +39,15 @@ func Handler(c Config) http.Handler {
 		if c.Token != nil {
 			token, err := c.Token()
 			if err != nil {
-				c.Log.Error("metrics are refused to everybody: the file of their token cannot be used", "error", err)
-				http.Error(w, "the node cannot read metrics.token_file; its log says why", http.StatusServiceUnavailable)
+				c.Log.Error("failed to read metrics token file; rejecting scrapes", "error", err)
+				http.Error(w, "cannot read metrics.token_file; see the node's log", http.StatusServiceUnavailable)
 				return
 			}
 			good := hasToken(r, token)
 			token.Destroy()
 			if !good {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="cryptoserve metrics"`)
-				http.Error(w, "metrics need the token of the node's metrics.token_file: Authorization: Bearer TOKEN", http.StatusUnauthorized)
+				http.Error(w, "send the token from metrics.token_file in the header Authorization: Bearer TOKEN", http.StatusUnauthorized)
 				return
 			}
 		}
@@ -66,4 +66,4 @@ func hasToken(r *http.Request, token secret.Bytes) bool {
 type errorLogger struct{ log *slog.Logger }
 
 // Println implements promhttp.Logger.
-func (f errorLogger) Println(v ...any) { f.log.Error("metrics could not be shown", "error", v) }
+func (f errorLogger) Println(v ...any) { f.log.Error("failed to serve metrics", "error", v) }

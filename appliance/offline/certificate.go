@@ -27,7 +27,7 @@ func WriteAuthority(cfg config.Config, out io.Writer) error {
 		return fmt.Errorf("%s: %w", cfg.DataDir, err)
 	}
 	if len(id.CACertificate) == 0 {
-		return errors.New("this node was made by an older program: start it once, then try again")
+		return errors.New("this node was created by an older version; start it once and retry")
 	}
 	trusted := id.APITrusted
 	if len(trusted) == 0 {
@@ -35,11 +35,11 @@ func WriteAuthority(cfg config.Config, out io.Writer) error {
 	}
 	c, err := x509.ParseCertificate(trusted[0])
 	if err != nil {
-		return fmt.Errorf("certificate of the cluster CA: %w", err)
+		return fmt.Errorf("cluster CA certificate: %w", err)
 	}
 	if now := host.Now(); now.Before(c.NotBefore) || now.After(c.NotAfter) {
-		return fmt.Errorf("the certificate is good from %s to %s, and the clock of this machine says %s: if the clock is right, start the node, "+
-			"which renews it, then try again", c.NotBefore.UTC().Format(time.RFC3339),
+		return fmt.Errorf("the CA certificate is valid from %s to %s, but this host's clock reads %s; if the "+
+			"clock is correct, start the node to renew the certificate and retry", c.NotBefore.UTC().Format(time.RFC3339),
 			c.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	for _, der := range trusted {
@@ -57,20 +57,23 @@ func WriteRequest(cfg config.Config, out, notes io.Writer) error {
 	names := cfg.RequestedNames()
 	switch {
 	case len(names) == 0:
-		return errors.New("the configuration has no name that a CA could confirm: write those that clients use into names, and have the node read it again (systemctl reload cryptoserve)")
+		return errors.New("the configuration has no name that an external CA would certify; add the hostnames " +
+			"that clients use to the names setting and reload (systemctl reload cryptoserve)")
 	case errors.Is(err, fs.ErrNotExist):
-		return errors.New("the node has not made a request yet: start it once, and set it up if it is new")
+		return errors.New("the node has not created a certificate signing request yet; start it, and complete " +
+			"initial setup if it is new")
 	case err != nil:
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	if !pki.RequestCovers(request, names) {
-		return fmt.Errorf("the names in the configuration were changed, to %s: have the node read it again first (systemctl reload cryptoserve)", strings.Join(names, ", "))
+		return fmt.Errorf("the configured names have changed to %s; reload the node first (systemctl reload "+
+			"cryptoserve)", strings.Join(names, ", "))
 	}
 	err = pem.Encode(out, &pem.Block{Type: "CERTIFICATE REQUEST", Bytes: request.Raw})
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(notes, "This asks for a certificate for %s. The key stays in the token.\n",
+	_, err = fmt.Fprintf(notes, "This is a certificate signing request for %s. The private key stays in the HSM.\n",
 		strings.Join(names, ", "))
 	return err
 }
@@ -79,15 +82,16 @@ func WriteRequest(cfg config.Config, out, notes io.Writer) error {
 // loads it within seconds.
 func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 	if cfg.TLS.CertificateFile != "" {
-		return fmt.Errorf("the configuration names a certificate of its own: put the new one into %s",
+		return fmt.Errorf("tls.certificate_file is set; write the new certificate to %s instead",
 			cfg.TLS.CertificateFile)
 	}
 	if owner := host.OwnerOf(cfg.DataDir); owner != os.Geteuid() {
-		return fmt.Errorf("the node could not read a file of yours: run this as its user, 'runuser -u \"$(id -nu %d)\" -- COMMAND'", owner)
+		return fmt.Errorf("the node could not read a file that this user creates; run this command as the service "+
+			"account: 'runuser -u \"$(id -nu %d)\" -- COMMAND'", owner)
 	}
 	request, err := pki.ReadRequest(cfg.Dir())
 	if err != nil {
-		return fmt.Errorf("the certificate is for a request that is not there: %w", err)
+		return fmt.Errorf("cannot read the node's certificate signing request: %w", err)
 	}
 	text, err := host.ReadPEM(from)
 	if err != nil {
@@ -104,7 +108,7 @@ func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 		}
 	}
 	if len(missing) == len(cfg.RequestedNames()) {
-		return fmt.Errorf("%s was not installed: it is good for none of the node's names, %s", from,
+		return fmt.Errorf("%s was not installed: it is not valid for any of the node's names (%s)", from,
 			strings.Join(missing, ", "))
 	}
 	var clean bytes.Buffer
@@ -116,10 +120,11 @@ func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 	if err := atomicfile.Replace(cfg.Dir().Path(datadir.CertificateFile), clean.Bytes()); err != nil {
 		return host.WithAdvice(err, cfg.DataDir)
 	}
-	_, err = fmt.Fprintf(out, "installed, good until %s\nissued by %s: programs must trust that CA\n",
+	_, err = fmt.Fprintf(out, "installed, valid until %s\nissued by %s: clients must trust that CA\n",
 		chain.Leaf.NotAfter.UTC().Format(time.RFC3339), chain.Leaf.Issuer)
 	if err == nil && len(missing) > 0 {
-		_, err = fmt.Fprintf(out, "it lacks %s: under these names clients see a certificate of the cluster's CA\n",
+		_, err = fmt.Fprintf(out, "not valid for %s: clients that use these names get a certificate from the "+
+			"cluster CA\n",
 			strings.Join(missing, ", "))
 	}
 	return err

@@ -29,12 +29,12 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	used, err := host.HasContent(dir)
 	switch {
 	case used:
-		return fmt.Errorf("%s is not empty: the shares get a new directory, or an empty one", dir)
+		return fmt.Errorf("%s is not empty; choose a new or empty directory for the shares", dir)
 	case err == nil:
 		err = os.MkdirAll(dir, 0o700)
 	}
 	if err != nil {
-		return fmt.Errorf("the shares get a new directory: %w", err)
+		return fmt.Errorf("cannot prepare the directory for the shares: %w", err)
 	}
 	c, list, err := custodian.New(needed, shares, host.Now())
 	if err != nil {
@@ -53,8 +53,8 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	if err := atomicfile.Replace(filepath.Join(dir, ceremonyFile), text); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "ceremony %s: %d shares in %s, any %d of which bring the keys back\n"+
-		"print each for one custodian, then give %s to a node: cryptoserved custodians set --config FILE %[5]s\n",
+	_, err = fmt.Fprintf(out, "ceremony %s: wrote %d shares to %s; recovery requires any %d\nprint one share for "+
+		"each custodian, then copy %s to a node and run: cryptoserved custodians set --config FILE %[5]s\n",
 		c.ID, c.Shares, dir, c.Needed, filepath.Join(dir, ceremonyFile))
 	return err
 }
@@ -76,13 +76,13 @@ func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	said := "no digit is wrong; name the ceremony's file or a backup to see whether it opens that"
+	said := "no typing errors found; specify the ceremony file or a backup to verify the share against it"
 	if c != nil {
 		if err := custodian.Verify(c, s); err != nil {
 			return err
 		}
-		said = "it is right; its recovery key, which must be that on the paper, is " + ceremony.RecoveryFingerprint(c)
+		said = "the share is valid; verify that the printed sheet shows recovery key " + ceremony.RecoveryFingerprint(c)
 	}
-	_, err = fmt.Fprintf(out, "share %d of ceremony %s, which needs %d: %s\n", s.Number, s.Ceremony, s.Needed, said)
+	_, err = fmt.Fprintf(out, "share %d of ceremony %s (threshold %d): %s\n", s.Number, s.Ceremony, s.Needed, said)
 	return err
 }

@@ -43,7 +43,7 @@ func (d *diagnosis) pass(what, found string) { d.printf("ok     %s: %s", what, f
 
 func (d *diagnosis) fail(what, found, next string) {
 	d.failures++
-	d.printf("WRONG  %s: %s", what, found)
+	d.printf("FAIL   %s: %s", what, found)
 	d.printf("       next: %s", next)
 }
 
@@ -64,7 +64,7 @@ func Examine(ctx context.Context, path, version string, out io.Writer) error {
 		d.node(ctx, &cfg)
 	}
 	if d.err == nil && d.failures > 0 {
-		return fmt.Errorf("%d of these need you", d.failures)
+		return fmt.Errorf("%d of the checks failed", d.failures)
 	}
 	return d.err
 }
@@ -73,21 +73,21 @@ func (d *diagnosis) clock() {
 	switch synchronized, known := host.ClockSynchronized(); {
 	case !known:
 	case synchronized:
-		d.pass("clock", "synchronised, "+host.Now().UTC().Format(time.RFC3339))
+		d.pass("clock", "synchronized, "+host.Now().UTC().Format(time.RFC3339))
 	default:
-		d.fail("clock", "nothing synchronises it; it says "+host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
+		d.fail("clock", "not synchronized; it reads "+host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
 	}
 }
 
 func (d *diagnosis) disks(c *config.Config) {
-	for _, disk := range []struct{ what, dir string }{{"disk of the data directory", c.DataDir},
-		{"disk of the audit log", c.AuditDir()}} {
+	for _, disk := range []struct{ what, dir string }{{"data disk", c.DataDir},
+		{"audit disk", c.AuditDir()}} {
 		free, size, err := audit.Space(disk.dir)
 		switch {
 		case err != nil:
-			d.fail(disk.what, err.Error(), "Check that "+disk.dir+" is there and its disk mounted.")
+			d.fail(disk.what, err.Error(), "Check that "+disk.dir+" exists and that its disk is mounted.")
 		case len(finding.CheckDisk(uint64(max(free, 0)))) > 0:
-			d.fail(disk.what, fmt.Sprintf("%d MiB free", free>>20), "Free space on it, or give it more.")
+			d.fail(disk.what, fmt.Sprintf("%d MiB free", free>>20), "Free up space or enlarge the disk.")
 		default:
 			d.pass(disk.what, fmt.Sprintf("%d of %d GiB free", free>>30, size>>30))
 		}
@@ -99,40 +99,40 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 	id, err := c.Dir().ReadIdentity()
 	if errors.Is(err, datadir.ErrUnprovisioned) {
 		d.fail("node", err.Error(),
-			"Start it, then run 'cryptoserve init', or 'cryptoserve join CODE' to join an existing cluster.")
+			"Start the node, then run 'cryptoserve init', or 'cryptoserve join CODE' to join an existing cluster.")
 		return
 	} else if err != nil {
-		d.fail("node", err.Error(), "Look at the file and who may read it.")
+		d.fail("node", err.Error(), "Check the file and its permissions.")
 		return
 	}
 	ca, err := x509.ParseCertificate(id.CACertificate)
 	if err != nil {
-		d.fail("certificate of the cluster CA", "this node has not kept it", "Start the node once; it keeps it then.")
+		d.fail("cluster CA certificate", "missing from the identity file", "Start the node once to save it.")
 		return
 	}
 	if ends := ca.NotAfter.UTC().Format(time.DateOnly); host.Now().After(ca.NotAfter) {
-		d.fail("certificate of the cluster CA", "it ended on "+ends,
-			"Check the clock; if it is right, start the node, which renews the certificate.")
+		d.fail("cluster CA certificate", "expired on "+ends,
+			"Check the clock. If it is correct, start the node to renew the certificate.")
 	} else {
-		d.pass("certificate of the cluster CA", "good until "+ends)
+		d.pass("cluster CA certificate", "valid until "+ends)
 	}
 	lock, err := c.Dir().Lock()
 	if err == nil {
 		_ = lock.Close()
-		d.fail("node", id.NodeID+" does not run",
-			"Start it, and read its log if it ends again. 'cryptoserved hsm probe' tries its token.")
+		d.fail("node", id.NodeID+" is not running",
+			"Start the node, and check its log if it exits again. 'cryptoserved hsm probe' tests its HSM.")
 		return
 	}
 	state, err := fetchState(ctx, c, id, ca)
 	if err != nil {
-		d.fail("node", "it runs and does not answer: "+err.Error(),
-			"Read its log. A node that starts waits for its token and for the other nodes.")
+		d.fail("node", "running but not responding: "+err.Error(),
+			"Check the node's log. During startup it waits for its HSM and for the other nodes.")
 		return
 	}
-	d.pass("node", id.NodeID+" runs, version "+state.Version)
+	d.pass("node", id.NodeID+" is running version "+state.Version)
 	if state.Version != d.version {
-		d.fail("version", "this program is "+d.version,
-			"Restart the node when the cluster can do without it, so that it runs what is installed.")
+		d.fail("version", "the installed version is "+d.version,
+			"Restart the node into the installed version when the cluster can tolerate its absence.")
 	}
 	for _, r := range state.Reasons {
 		if r.Urgency == string(finding.Notice) {

@@ -38,7 +38,7 @@ func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
 		return err
 	}
 	if _, err = report.WriteTo(out); err == nil && report.Verdict.Keys == "" {
-		err = errors.New("the token cannot be used: " + report.Verdict.Why)
+		err = errors.New("the HSM cannot be used: " + report.Verdict.Why)
 	}
 	return err
 }
@@ -75,7 +75,7 @@ func DrillToken(ctx context.Context, cfg config.Config, out io.Writer, log *slog
 		err = token.Load(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	outages, err := token.Drill(ctx)
 	return errors.Join(err, hsm.WriteOutages(out, outages))

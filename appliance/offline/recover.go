@@ -27,7 +27,7 @@ func Recover(
 	}
 	m, err := ceremony.ReadManifest(from)
 	if err != nil {
-		return fmt.Errorf("%w; name the file of a backup", err)
+		return fmt.Errorf("%w; specify a backup file", err)
 	}
 	id := &datadir.Identity{}
 	if m.Commands >= 4 { // tag the recovered keys; earlier releases reject tagged objects
@@ -38,7 +38,7 @@ func Recover(
 		return err
 	}
 	if c.Wrapped(1) == nil {
-		return errors.New("the backup has no keys for the custodians: use another one")
+		return errors.New("the backup contains no keys wrapped for custodians; use another backup")
 	}
 	if err := cfg.Dir().Create(); err != nil {
 		return err
@@ -50,9 +50,11 @@ func Recover(
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	if _, err := cfg.Dir().ReadIdentity(); !errors.Is(err, datadir.ErrUnprovisioned) {
 		return errors.Join(err,
-			fmt.Errorf("%s holds a node, which must never see the recovery key: use another machine", cfg.DataDir))
+			fmt.Errorf("%s contains a node, and the recovery key must never be exposed on a node's host; use "+
+				"another host", cfg.DataDir))
 	}
-	_, err = fmt.Fprintf(out, "%s of %s\nceremony %s, master key %s\nrecovery key %s\ncompare all three with the shares before you type one\n",
+	_, err = fmt.Fprintf(out, "%s of %s\nceremony %s, master key %s\nrecovery key %s\nverify that the ceremony, "+
+		"master key and recovery key match the shares before you enter any share\n",
 		m.ID, m.Cluster, c.ID, ceremony.MasterCheckValue(c), ceremony.RecoveryFingerprint(c))
 	if err != nil {
 		return err
@@ -73,6 +75,6 @@ func Recover(
 		return err
 	}
 	_, err = fmt.Fprintf(out,
-		"the token has the keys of %s\nbring the site back: cryptoserved restore --config FILE %s\n", m.Cluster, from)
+		"recovered the keys of %s into the HSM\nnext, restore the site: cryptoserved restore --config FILE %s\n", m.Cluster, from)
 	return err
 }

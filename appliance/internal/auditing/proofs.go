@@ -55,7 +55,7 @@ func (s *Signer) fetch(
 	}
 	if err != nil {
 		s.fetchErrors.Do(func() {
-			s.log.Warn("the signed audit log of a node could not be read", "node", id, "error", err)
+			s.log.Warn("failed to read signed audit log of peer", "node", id, "error", err)
 		})
 		return nil, errLogUnavailable
 	}
@@ -107,9 +107,9 @@ func toRemoteError(response []byte, err error) ([]byte, error) {
 
 var (
 	errNotFound = fault.New(fault.NotFound, "audit.notary",
-		"no audit log of the cluster has this, or its node was removed")
+		"audit record or file not found, or its node has been removed")
 	errNotYet = fault.New(fault.Unavailable, "audit.notary",
-		"the node has not signed this yet: try again in some seconds")
+		"the node has not signed this record yet; retry in a few seconds")
 	errLogUnavailable = fault.New(fault.Unavailable, "audit.notary",
-		"the node of this audit log does not answer, or does not sign its log yet")
+		"the node that holds this audit log is unreachable or has not started signing it")
 )

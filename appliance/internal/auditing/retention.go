@@ -91,7 +91,7 @@ func (r *Retention) held(s *audit.Span) bool {
 		id = hold.ID
 	}
 	if before, _ := r.holdID.Swap(id).(string); hold != nil && before != id {
-		r.cfg.Log.Info("an audit hold keeps records past their time",
+		r.cfg.Log.Info("legal hold is preserving audit records beyond retention",
 			"hold", id, "name", hold.Name, "tenant", hold.Tenant, "from", s.From)
 	}
 	return hold != nil

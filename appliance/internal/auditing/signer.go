@@ -105,12 +105,13 @@ func (s *Signer) notaryKeys(ctx context.Context) (memory, cosigner ed25519.Priva
 	}
 	seeds, err := derive.Unseal(ctx, s.hsm, of, sealed)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s does not open; without it the node makes new keys, which witnesses elsewhere have to be told: %w", path, err)
+		return nil, nil, fmt.Errorf("cannot decrypt %s; if it is removed, the node generates new keys, which must "+
+			"be registered with external witnesses: %w", path, err)
 	}
 	defer seeds.Destroy()
 	b := seeds.Reveal()
 	if len(b) != 2*ed25519.SeedSize {
-		return nil, nil, fmt.Errorf("%s has no two keys", path)
+		return nil, nil, fmt.Errorf("%s does not contain two keys", path)
 	}
 	return ed25519.NewKeyFromSeed(b[:ed25519.SeedSize]), ed25519.NewKeyFromSeed(b[ed25519.SeedSize:]), nil
 }
@@ -125,7 +126,7 @@ func (s *Signer) Run(ctx context.Context) {
 		}
 		if err != nil && err.Error() != logged {
 			logged = err.Error()
-			s.log.Error("the audit log is not signed yet; it is tried again", "error", err)
+			s.log.Error("failed to start audit log signing; retrying", "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -168,14 +169,17 @@ func (s *Signer) TamperFinding() *fleet.Problem {
 		return nil
 	}
 	t := &fleet.Problem{
-		Code:     "audit-log-changed",
-		NextStep: "The node's log names it and the evidence. Follow 'When a log was changed' in the manual's page 'Audit log'.",
+		Code: "audit-log-changed",
+		NextStep: "The node's log identifies the audit log and the evidence. See CryptoServeAuditLogChanged in " +
+			"runbooks/alerts.md.",
 	}
 	switch {
 	case opened.Forked():
-		t.Detail = "The audit log of this node does not go on from what others know of it: it was put back to an older copy, cut, or written anew."
+		t.Detail = "This node's audit log is inconsistent with a checkpoint that others hold: it was rolled back, " +
+			"truncated or rewritten."
 	case len(opened.ForkedLogs()) > 0:
-		t.Detail = "The audit log of another node does not go on from what this node knew of it: it was put back to an older copy, or written anew."
+		t.Detail = "Another node's audit log is inconsistent with a checkpoint that this node holds: it was " +
+			"rolled back or rewritten."
 	default:
 		return nil
 	}
@@ -202,14 +206,14 @@ func (s *Signer) witnesses() (list []notary.Witness) {
 		post := func(ctx context.Context, body []byte) (int, []byte, error) {
 			current, ok := s.peers.Members().Find(m.ID) // its address may have changed
 			if !ok {
-				return 0, nil, errors.New("it is no member any more")
+				return 0, nil, errors.New("the node is no longer a member")
 			}
 			response, err := peers.MethodCosign.Call(ctx, s.peers, current, body)
 			if err != nil {
 				return 0, nil, err
 			}
 			if len(response) < 2 {
-				return 0, nil, errors.New("an answer without a status")
+				return 0, nil, errors.New("cosign response has no status code")
 			}
 			return int(binary.BigEndian.Uint16(response)), response[2:], nil
 		}
@@ -219,7 +223,7 @@ func (s *Signer) witnesses() (list []notary.Witness) {
 }
 
 var errNotSigned = fault.New(fault.Unavailable, "audit.notary",
-	"the node does not sign its audit log yet: try again in some seconds")
+	"the node has not started signing its audit log; retry in a few seconds")
 
 // handleCosign cosigns another node's checkpoint.
 func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byte, error) {
@@ -229,7 +233,7 @@ func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byt
 	}
 	status, response, err := opened.HandleAddCheckpoint(ctx, body)
 	if err != nil && ctx.Err() == nil {
-		s.log.Error("the checkpoint of another node's audit log could not be cosigned", "error", err)
+		s.log.Error("failed to cosign audit checkpoint of peer", "error", err)
 	}
 	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), response...), nil // #nosec G115 -- of HTTP
 }

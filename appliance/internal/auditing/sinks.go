@@ -21,7 +21,7 @@ func StartSinks(
 ) (sinks sink.Group, stop func(), err error) {
 	dir := cfg.Dir().Path("audit-sinks")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, nil, fmt.Errorf("the folder for what collectors have of the audit log: %w", err)
+		return nil, nil, fmt.Errorf("cannot create the directory for audit sink cursors: %w", err)
 	}
 	for i := range cfg.Audit.Sinks {
 		c := &cfg.Audit.Sinks[i]

@@ -101,17 +101,21 @@ func (s *Signer) UnsignedFinding() *fleet.Problem { return s.unsigned.Load() }
 
 func (s *Signer) describeUnsigned(nodes []string) *fleet.Problem {
 	t := &fleet.Problem{
-		Code:     "audit-log-unsigned",
-		NextStep: "Look at the log of that node for lines about its audit log. If there are none, somebody may have kept it from signing: see 'When a log is not signed' in the manual's page 'Audit log'.",
+		Code: "audit-log-unsigned",
+		NextStep: "Check that node's log for audit errors. If there are none, an attacker may have disabled " +
+			"signing. See CryptoServeAuditLogUnsigned in runbooks/alerts.md.",
 	}
 	opened := s.notary.Load()
 	switch {
 	case slices.Contains(nodes, s.nodeID):
-		t.Detail = "The audit log of this node has not been signed for some minutes: nobody would notice if it was changed."
+		t.Detail = "This node's audit log has not been signed for several minutes, so changes to recent records " +
+			"would go undetected."
 	case len(nodes) > 0:
-		t.Detail = "The audit log of another node has not been signed for some minutes, or is shorter than what was signed: " + strings.Join(nodes, ", ") + "."
+		t.Detail = "Another node's audit log has not been signed for several minutes, or is shorter than its " +
+			"signed checkpoint: " + strings.Join(nodes, ", ") + "."
 	case opened != nil && opened.Uncosigned() >= maxUnsigned:
-		t.Detail = "The audit log of this node has had too few cosignatures of other nodes for some minutes: its proofs do not hold for others."
+		t.Detail = "This node's audit log has had too few cosignatures for several minutes, so third parties " +
+			"cannot rely on its proofs."
 	default:
 		return nil
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 // errNoShare means that the input ended before a share was complete.
-var errNoShare = errors.New("no whole share was typed")
+var errNoShare = errors.New("the input ended before a complete share was entered")
 
 // shareReader reads custodian shares from a terminal or from redirected files. It never prints their digits.
 type shareReader struct {
@@ -134,7 +134,7 @@ func ReadShares(ctx context.Context, c *directory.Custodians, in io.Reader, out 
 	var shares []custodian.Share
 	err := withShareReader(in, out, func(r *shareReader) error {
 		for len(shares) < int(c.Needed) {
-			_, err := fmt.Fprintf(out, "share %d of the %d that are needed: type its lines\n", len(shares)+1, c.Needed)
+			_, err := fmt.Fprintf(out, "enter share %d of the %d required, line by line\n", len(shares)+1, c.Needed)
 			if err != nil {
 				return err
 			}
@@ -144,17 +144,17 @@ func ReadShares(ctx context.Context, c *directory.Custodians, in io.Reader, out 
 				return context.Cause(ctx)
 			case errors.Is(err, errNoShare):
 				return errors.Join(fmt.Errorf(
-					"%d different shares were given and ceremony %s needs %d, so nothing was opened",
+					"only %d distinct shares were entered, but ceremony %s requires %d; no keys were recovered",
 					len(shares), c.ID, c.Needed), errors.Join(r.problems...))
 			case err == nil:
 				err = custodian.Verify(c, s)
 			}
 			if err == nil && slices.ContainsFunc(shares, func(o custodian.Share) bool { return o.Number == s.Number }) {
-				err = fmt.Errorf("share %d was given already", s.Number)
+				err = fmt.Errorf("share %d was already entered", s.Number)
 			}
 			if err == nil {
 				shares = append(shares, *s)
-			} else if err := r.reject(err, "give another share"); err != nil {
+			} else if err := r.reject(err, "enter another share"); err != nil {
 				return err
 			}
 		}

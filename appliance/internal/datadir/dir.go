@@ -46,7 +46,7 @@ func (d Dir) RaftDir() string { return d.Path("raft") }
 // Create creates the directory if it does not exist.
 func (d Dir) Create() error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
-		return fmt.Errorf("the data directory cannot be made: %w", err)
+		return fmt.Errorf("cannot create the data directory: %w", err)
 	}
 	return nil
 }
@@ -55,10 +55,11 @@ func (d Dir) Create() error {
 func (d Dir) Lock() (io.Closer, error) {
 	lock, err := filelock.Try(d.Path("lock"))
 	if errors.Is(err, filelock.ErrLocked) {
-		return nil, fmt.Errorf("another cryptoserved works in %s: stop it first, or give this one a data directory of its own", d)
+		return nil, fmt.Errorf("another cryptoserved process is using %s; stop it, or choose a different data "+
+			"directory", d)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the data directory cannot be locked: %w", err)
+		return nil, fmt.Errorf("cannot lock the data directory: %w", err)
 	}
 	return lock, nil
 }

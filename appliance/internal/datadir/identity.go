@@ -71,7 +71,7 @@ func NewIdentity() *Identity {
 const IdentityFormat = 1
 
 // ErrUnprovisioned means that the directory has no identity.
-var ErrUnprovisioned = errors.New("this data directory holds no node yet")
+var ErrUnprovisioned = errors.New("this data directory does not contain a node")
 
 // ReadIdentity reads IdentityFile. It returns ErrUnprovisioned if there is none.
 func (d Dir) ReadIdentity() (*Identity, error) { return d.readIdentity(IdentityFile) }
@@ -95,10 +95,10 @@ func (d Dir) readIdentity(name string) (*Identity, error) {
 	}
 	var id Identity
 	if err := json.Unmarshal(raw, &id); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w; put it back from a backup of the data directory", d.Path(name), err)
+		return nil, fmt.Errorf("%s is corrupt: %w; restore it from a backup of the data directory", d.Path(name), err)
 	}
 	if id.Format != IdentityFormat || id.ClusterID == "" || id.NodeID == "" {
-		return nil, fmt.Errorf("%s has format %d: a newer program wrote it, or it is damaged", d.Path(name), id.Format)
+		return nil, fmt.Errorf("%s has format %d: it is corrupt or was written by a newer version", d.Path(name), id.Format)
 	}
 	return &id, nil
 }
@@ -106,7 +106,8 @@ func (d Dir) readIdentity(name string) (*Identity, error) {
 // CheckMasterKey verifies that kcv is the check value of the master key that this node was provisioned with.
 func (id *Identity) CheckMasterKey(kcv []byte) error {
 	if got := hex.EncodeToString(kcv); got != id.MasterKCV {
-		return fmt.Errorf("the token holds another master key (check value %s, this node was made with %s): connect the right token", got, id.MasterKCV)
+		return fmt.Errorf("the HSM holds a different master key (check value %s, expected %s); connect the "+
+			"correct HSM", got, id.MasterKCV)
 	}
 	return nil
 }
@@ -131,7 +132,7 @@ func (d Dir) InterruptedSetup() (*Identity, error) {
 		return nil, err
 	case id.MasterKCV != "":
 		return nil,
-			fmt.Errorf("%s belongs to a node that was finished: rename it to %s", d.Path(UnfinishedFile), IdentityFile)
+			fmt.Errorf("%s belongs to a fully provisioned node; rename it to %s", d.Path(UnfinishedFile), IdentityFile)
 	}
 	return id, nil
 }
@@ -148,6 +149,6 @@ func (d Dir) CheckNoRaftLog() error {
 
 // OrphanError returns the error for a directory that contains part of a node but no identity.
 func (d Dir) OrphanError(part string) error {
-	return fmt.Errorf("%s is there but %s is not: put %s back from a backup, or choose an empty data directory",
+	return fmt.Errorf("%s exists but %s does not; restore %s from a backup, or choose an empty data directory",
 		part, d.Path(IdentityFile), IdentityFile)
 }

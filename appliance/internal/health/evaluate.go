@@ -17,7 +17,7 @@ import (
 // Unprovisioned is the state of a node before initial setup. It reveals nothing about the host.
 var Unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.Reason{{
 	Code: wire.StateUnprovisioned, Detail: "This node has not been set up.",
-	NextStep: "Run 'cryptoserve init' on its machine, or let it join a cluster with 'cryptoserve join CODE'.",
+	NextStep: "Run 'cryptoserve init' on the node's host, or 'cryptoserve join CODE' to join an existing cluster.",
 }}}
 
 // minAuditFreeBytes exceeds the size of the audit record for a single operation. With less space and no spare segment
@@ -28,8 +28,8 @@ const minAuditFreeBytes = 8192
 const diskWarningDays = 21
 
 // NoQuorum describes a node that has lost contact with the quorum.
-const NoQuorum = "The node has no contact with a majority of the cluster, so it cannot know whether rights were taken away. " +
-	"It serves contexts with consistency strict only, and those only when the majority answers."
+const NoQuorum = "The node cannot reach a quorum, so it cannot know whether permissions have been revoked. It " +
+	"serves only contexts with strict consistency, and only if a quorum responds."
 
 // Report is a node's overall state and the reasons for it, in component order.
 type Report struct {
@@ -70,28 +70,30 @@ func Evaluate(
 	switch {
 	case !c.Current && c.RejectedBy > 0:
 		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum+" Other nodes do not accept it as a member.",
-			"Look at 'cryptoserve cluster members' on "+
-				"another node. If this one was removed, stop it; to use the machine again clear its data directory and token and join as a new node.")
+			"Run 'cryptoserve cluster members' on another node. If this node was removed, stop it. To reuse the "+
+				"host, clear its data directory and HSM and join it as a new node.")
 	case !c.Current && raft.Voteless != "":
-		r.add(wire.StateFailed, fault.StaleReplica, "The node does not serve yet: "+raft.Voteless+".",
+		r.add(wire.StateFailed, fault.StaleReplica, "The node is not serving yet: "+raft.Voteless+".",
 			nonVoterNextStep(raft, c.Socket))
 	case !c.Current:
 		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum,
-			"Look at the network between the nodes, at the other nodes and at the disk of this "+
-				"one; the node resumes automatically when it reaches a majority.")
+			"Check the network, the other nodes and this node's disk. The node resumes automatically when it "+
+				"reaches a quorum.")
 	case !raft.Healthy:
-		r.add(wire.StateDegraded, fault.LedgerUnavailable, "Changes cannot be recorded. Encrypt and decrypt go on.",
-			"Look at the disk of the data directory: space, health and speed. The node's log says why.")
+		r.add(wire.StateDegraded, fault.LedgerUnavailable, "Writes cannot be committed. Encryption and decryption "+
+			"are still available.",
+			"Check the free space, health and latency of the data disk. See the node's log for the cause.")
 	}
 	if raft.PutBack && raft.Voteless == "" {
-		outcome := "Other nodes gave it what was missing."
+		outcome := "It has recovered the missing writes from the other nodes."
 		if raft.Resumed {
 			outcome = "An operator resumed the cluster without all nodes, so writes may be lost."
 		}
 		r.Reasons = append(r.Reasons, wire.Reason{
-			Code:     "records-put-back",
-			Detail:   "When this node started, its records were those of an older copy. " + outcome,
-			NextStep: "Find out who put back its disk, folder or virtual machine: two nodes at a time lose changes. A restart ends this notice.",
+			Code:   "records-put-back",
+			Detail: "This node started from a rolled-back copy of its data. " + outcome,
+			NextStep: "Find out who rolled back its disk, data directory or virtual machine; rolling back two " +
+				"nodes at once can lose writes. Restart the node to clear this finding.",
 		})
 	}
 	r.addFinding(c.SplitBrain)
@@ -111,7 +113,7 @@ func Evaluate(
 	if c.PreviousCA != "" { // does not affect the node's state
 		r.Reasons = append(r.Reasons, wire.Reason{
 			Code: "certificate-ends", Detail: c.PreviousCA,
-			NextStep: "Give them the certificate that 'cryptoserve cluster ca' prints.",
+			NextStep: "Update clients with the certificate from 'cryptoserve cluster ca'.",
 		})
 	}
 	if u := c.Upgrade; u != nil { // does not affect the node's state
@@ -147,36 +149,38 @@ func (r *Report) addHSM(token hsm.Status, grace time.Duration, now time.Time) {
 	if !token.Down {
 		return
 	}
-	what, next := "The token does not answer",
-		"Reconnect the token, or look at its own log; the node reconnects automatically."
+	what, next := "The HSM is unavailable",
+		"Check the connection to the HSM and the HSM's own log. The node reconnects automatically."
 	if token.PINRefused {
-		what, next = "The token refused the PIN", "Correct the PIN file, or connect the right token, and restart the node: it does not try a refused PIN again."
+		what, next = "The HSM rejected the PIN", "Correct the PIN file or connect the correct HSM, then restart "+
+			"the node. A rejected PIN is not retried."
 	}
 	if left := grace - now.Sub(token.Since); left > 0 {
 		r.add(wire.StateDegraded, fault.HSMUnavailable,
-			what+"; cached keys serve for "+left.Round(time.Second).String()+" more.", next)
+			what+"; cached keys remain usable for another "+left.Round(time.Second).String()+".", next)
 	} else {
 		r.add(wire.StateFailed, fault.HSMUnavailable,
-			what+"; it has not served since "+token.Since.UTC().Format(time.RFC3339)+".", next)
+			what+"; the outage began at "+token.Since.UTC().Format(time.RFC3339)+".", next)
 	}
 }
 
 func (r *Report) addAudit(records audit.Status) {
 	switch {
 	case records.Latched:
-		r.add(wire.StateFailed, fault.AuditUnavailable, "Audit records cannot be written; the node's log says why.",
-			"Mend the disk of the audit folder, run 'cryptoserved audit verify DIR' on it, then restart the node.")
+		r.add(wire.StateFailed, fault.AuditUnavailable, "Audit records cannot be written. See the node's log for the cause.",
+			"Repair the audit disk, run 'cryptoserved audit verify DIR' on the audit directory, then restart the "+
+				"node.")
 	case auditFull(records):
-		r.add(wire.StateFailed, fault.AuditUnavailable, "There is no room for another audit record.",
-			"Free space on the disk of the audit folder; the node then resumes automatically.")
+		r.add(wire.StateFailed, fault.AuditUnavailable, "The audit disk has no space for another record.",
+			"Free up space on the audit disk. The node then resumes automatically.")
 	case records.SpareMissing:
-		r.add(wire.StateDegraded, fault.AuditUnavailable, "There is no room for the next audit segment.",
-			"Free space on the disk of the audit folder; when the current segment is full, operations are refused.")
+		r.add(wire.StateDegraded, fault.AuditUnavailable, "The audit disk has no space for the next segment.",
+			"Free up space on the audit disk. Operations are rejected once the current segment is full.")
 	case records.DaysLeft > 0 && records.DaysLeft <= diskWarningDays:
 		r.addCode(wire.StateDegraded, "audit-disk-filling",
-			fmt.Sprintf("The disk of the audit log is full in about %d days if the log goes on "+
-				"growing as it does. Then operations are refused.", records.DaysLeft),
-			"Give the disk of the audit folder more space, or set a shorter audit.keep in the node's configuration file.")
+			fmt.Sprintf("At the current growth rate, the audit disk will be full in about %d days. Operations are "+
+				"then rejected.", records.DaysLeft),
+			"Enlarge the audit disk, or set a shorter audit.keep in the node's configuration file.")
 	}
 }
 

@@ -25,32 +25,37 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 		silent := !s.Failing.IsZero() && now.Sub(s.Failing) > maxSinkOutage
 		if silent || !s.Oldest.IsZero() && now.Sub(s.Oldest) > maxSinkLag {
 			t := &fleet.Problem{
-				Code:     "audit-sink-behind",
-				Detail:   fmt.Sprintf("The audit sink %s is %d records behind", s.Name, s.Waiting),
-				NextStep: "Look at the collector and the way to it; the node's log says what went wrong. The records wait in the audit log.",
+				Code:   "audit-sink-behind",
+				Detail: fmt.Sprintf("The audit sink %s is %d records behind", s.Name, s.Waiting),
+				NextStep: "Check the collector and the network path to it. See the node's log for the cause. " +
+					"Undelivered records remain in the audit log.",
 			}
 			if !s.Oldest.IsZero() {
-				t.Detail += ", the oldest of " + formatMinute(s.Oldest)
+				t.Detail += ", the oldest from " + formatMinute(s.Oldest)
 			}
 			if silent {
-				t.Detail += "; its collector has taken nothing since " + formatMinute(s.Failing)
+				t.Detail += "; delivery has been failing since " + formatMinute(s.Failing)
 			}
 			t.Detail += "."
 			list = append(list, t)
 		}
 		if s.Lost.Records > 0 {
 			list = append(list, &fleet.Problem{
-				Code: "audit-sink-gap", Detail: fmt.Sprintf("%d audit records, from %d to %d, were removed before the sink %s had sent them.",
+				Code: "audit-sink-gap", Detail: fmt.Sprintf("%d audit records (%d to %d) were deleted before sink "+
+					"%s delivered them.",
 					s.Lost.Records, s.Lost.First, s.Lost.Last, s.Name),
-				NextStep: "If the collector must have them, send them from a copy of the audit log. A restart of the node ends this notice.",
+				NextStep: "If the collector needs them, send them from a copy of the audit log. Restart the node " +
+					"to clear this finding.",
 			})
 		}
 		if s.Rejected.Records > 0 {
 			list = append(list, &fleet.Problem{
-				Code: "audit-sink-gap", Detail: fmt.Sprintf("The collector of the sink %s refused %d audit records, from %d to %d, and has only their numbers and hashes.",
+				Code: "audit-sink-gap", Detail: fmt.Sprintf("The collector of sink %s rejected %d audit records "+
+					"(%d to %d) and received only their sequence numbers and hashes.",
 					s.Name, s.Rejected.Records, s.Rejected.First, s.Rejected.Last),
-				NextStep: "The node's log says what it answered: often it must take larger records, up to 300 KB. 'cryptoserved audit print' shows the records. " +
-					"A restart of the node ends this notice.",
+				NextStep: "See the node's log for the collector's response; often its size limit must be raised " +
+					"to 300 KB. 'cryptoserved audit print' shows the records. Restart the node to clear this " +
+					"finding.",
 			})
 		}
 	}
@@ -110,9 +115,9 @@ func lastBackups(runs []*directory.BackupRun) (made, rehearsed time.Time) {
 
 // Describe summarizes a healthy node. members is nil while the status of the cluster is unknown.
 func Describe(members *fleet.ClusterStatus, backups fleet.BackupStatus, runs []*directory.BackupRun) string {
-	text := "This node serves, and there is no other."
+	text := "Single node, no failure tolerance."
 	if members != nil && members.Quorum.Voters > 1 {
-		text = fmt.Sprintf("%d nodes serve, %d may fail.", members.Quorum.Healthy, max(members.Quorum.Spare(), 0))
+		text = fmt.Sprintf("%d nodes serving, failure tolerance %d.", members.Quorum.Healthy, max(members.Quorum.Spare(), 0))
 	}
 
 	if !backups.Checked {
@@ -120,13 +125,13 @@ func Describe(members *fleet.ClusterStatus, backups fleet.BackupStatus, runs []*
 	}
 	made, rehearsed := BackupTimes(backups, runs)
 	if made.IsZero() {
-		return text + " There is no backup."
+		return text + " No backup exists."
 	}
 	text += " Last backup " + formatMinute(made)
 	if rehearsed.IsZero() {
-		return text + ", none rehearsed."
+		return text + ", no restore rehearsal."
 	}
-	return text + ", rehearsed " + formatMinute(rehearsed) + "."
+	return text + ", last restore rehearsal " + formatMinute(rehearsed) + "."
 }
 
 func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
@@ -135,8 +140,9 @@ func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 
 func UntrustedClock(r clock.Reading) *fleet.Problem {
 	return &fleet.Problem{
 		Code: "clock-untrusted",
-		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node can only verify %s. Until this is "+
-			"resolved, keys, tenants and audit records are deleted by running time only, and no backups are pruned.",
+		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node can only verify %s. Until this "+
+			"is resolved, only uptime counts toward the deletion of keys, tenants and audit records, and no "+
+			"backups are pruned.",
 			formatMinute(r.Wall), formatMinute(r.Reference)),
 		NextStep: "Correct the host's clock. If it is already correct, for example after a long outage or a restore, " +
 			"run 'cryptoserve cluster confirm-clock'.",

@@ -15,10 +15,11 @@ var earliestDate = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 // expire as soon as the clock was corrected.
 func CheckClock(now time.Time) error {
 	if now.Before(earliestDate) {
-		return fmt.Errorf("the clock of this machine says %s, which is long over: set it, then run the same command again", now.UTC().Format(time.RFC3339))
+		return fmt.Errorf("this host's clock reads %s, which is far in the past; set the clock and rerun the command", now.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
 
 // TimeSyncAdvice is the next step for an unsynchronized clock.
-const TimeSyncAdvice = "Install and start chrony, and name your company's time servers in its configuration: certificates, tokens and audit times depend on the clock."
+const TimeSyncAdvice = "Install and start chrony with your organization's time servers. Certificates, access " +
+	"tokens and audit timestamps depend on the clock."

@@ -92,8 +92,8 @@ func unwritableError(dir, existing string, err error) error {
 		return atomicfile.Explain(&fs.PathError{Op: "mkdir", Path: dir, Err: err})
 	}
 	if existing == dir {
-		return fmt.Errorf("the node cannot write to %s: %w; use a directory that the service account owns, "+
-			"then run the same command again", dir, err)
+		return fmt.Errorf("the node cannot write to %s: %w; use a directory that the service account owns, then "+
+			"rerun the command", dir, err)
 	}
 	return fmt.Errorf("the node cannot write to %s: %w; create %s with the service account as its owner, or choose "+
 		"another location", existing, err, dir)
@@ -104,18 +104,18 @@ func WithAdvice(err error, dir string) error {
 	var next string
 	switch {
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-		next = "free space on the disk of " + dir
+		next = "free up space on the disk that holds " + dir
 	case errors.Is(err, unix.EROFS):
-		return fmt.Errorf("%w, then run the same command again", atomicfile.Explain(err))
+		return fmt.Errorf("%w, then rerun the command", atomicfile.Explain(err))
 	case errors.Is(err, fs.ErrPermission):
-		next = fmt.Sprintf("give %s, and all that is in it, to the user that runs the node: chown -R %d:%d %s", dir,
+		next = fmt.Sprintf("make the service account the owner of %s and its contents (chown -R %d:%d %s)", dir,
 			os.Geteuid(), os.Getegid(), dir)
 	case errors.Is(err, unix.EADDRINUSE):
-		next = "stop the program that uses the port, or choose another one"
+		next = "stop the process that is using the port or choose another port"
 	case errors.Is(err, unix.EADDRNOTAVAIL):
-		next = "choose an address that this machine has"
+		next = "choose an address that is assigned to this host"
 	default:
 		return err
 	}
-	return fmt.Errorf("%w; %s, then run the same command again", err, next)
+	return fmt.Errorf("%w; %s, then rerun the command", err, next)
 }

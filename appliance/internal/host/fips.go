@@ -15,10 +15,11 @@ func CheckFIPS(mode algs.Mode) error {
 	}
 	switch {
 	case !fips140.Enabled():
-		return errors.New("fips.mode is enabled, and the Go Cryptographic Module is not in its FIPS mode: remove fips140=off from GODEBUG")
+		return errors.New("fips.mode is enabled, but the Go Cryptographic Module is not in FIPS mode; remove " +
+			"fips140=off from GODEBUG")
 	case !algs.FrozenModule(fips140.Version()):
-		return errors.New("fips.mode is enabled, and this program was built without a frozen Go Cryptographic Module: " +
-			"install the release build, or build with `make build`, which sets GOFIPS140=v1.0.0")
+		return errors.New("fips.mode is enabled, but this binary was built without a frozen Go Cryptographic " +
+			"Module; install the release build, or build with `make build`, which sets GOFIPS140=v1.0.0")
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func listenAll(ctx context.Context, addresses []netip.Addr, port string) ([]net.
 		}
 	}
 	if len(listeners) == 0 {
-		return nil, fmt.Errorf("none of the name's addresses is of this machine: %w", missing)
+		return nil, fmt.Errorf("the hostname does not resolve to any address of this host: %w", missing)
 	}
 	return listeners, nil
 }

@@ -30,7 +30,7 @@ func TuneGC() {
 // ForbidCoreDumps keeps keys in process memory out of core files and away from other processes of the same user.
 func ForbidCoreDumps() error {
 	if err := unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}); err != nil {
-		return fmt.Errorf("core dumps cannot be switched off: %w", err)
+		return fmt.Errorf("cannot disable core dumps: %w", err)
 	}
 	return hideMemory()
 }

@@ -34,7 +34,7 @@ func (p *InstalledProgram) Version(ctx context.Context, running string) (string,
 	}
 	there, err := os.Stat(path)
 	if err != nil {
-		return "", fmt.Errorf("there is no program any more: %w", err)
+		return "", fmt.Errorf("the installed binary is missing: %w", err)
 	}
 	if own, err := os.Stat("/proc/self/exe"); err != nil || os.SameFile(own, there) {
 		return running, nil //nolint:nilerr // a system without /proc
@@ -46,7 +46,7 @@ func (p *InstalledProgram) Version(ctx context.Context, running string) (string,
 	}
 	out, err := RunProgram(ctx, path, "version")
 	if p.version = strings.TrimPrefix(out, "cryptoserved "); err == nil && p.version == out {
-		err = fmt.Errorf("%s is another program", path)
+		err = fmt.Errorf("%s is not a cryptoserved binary", path)
 	}
 	if p.err = err; ctx.Err() == nil {
 		p.checked = there

@@ -40,7 +40,7 @@ func ReadCertPool(path string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, errors.New(path + " holds no certificate in PEM")
+		return nil, errors.New(path + " contains no PEM certificate")
 	}
 	return pool, nil
 }
@@ -60,12 +60,13 @@ func ReadSecret(path, what string) (secret.Bytes, error) {
 		others = 0o007 // systemd grants access with an ACL, which shows in the group bits
 	}
 	if info.Mode().Perm()&others != 0 {
-		return secret.Bytes{}, fmt.Errorf("the %s file %s is open to others (mode %04o): run chmod 600 on it", what,
+		return secret.Bytes{}, fmt.Errorf("the %s file %s is accessible to other users (mode %04o); run chmod 600 "+
+			"on it", what,
 			path, info.Mode().Perm())
 	}
 	line, err := ReadText(path, userfile.PIN)
 	if err != nil {
-		return secret.Bytes{}, fmt.Errorf("the %s file %s was not used: %w", what, path, err)
+		return secret.Bytes{}, fmt.Errorf("cannot use the %s file %s: %w", what, path, err)
 	}
 	return secret.New(line), nil
 }

@@ -26,7 +26,7 @@ func (s Notifier) Ready(state string) { s.notify(daemon.SdNotifyReady + "\nSTATU
 func (s Notifier) Reloading() {
 	var at unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &at); err != nil {
-		s.log.Warn("the clock cannot be read", "error", err)
+		s.log.Warn("failed to read monotonic clock", "error", err)
 	}
 	s.notify(fmt.Sprintf("%s\nMONOTONIC_USEC=%d", daemon.SdNotifyReloading, at.Nano()/int64(time.Microsecond)))
 }
@@ -36,7 +36,7 @@ func (s Notifier) Stopping() { s.notify(daemon.SdNotifyStopping) }
 
 func (s Notifier) notify(message string) {
 	if _, err := daemon.SdNotify(false, message); err != nil {
-		s.log.Warn("systemd cannot be told how the node is", "error", err)
+		s.log.Warn("failed to notify systemd", "error", err)
 	}
 }
 
@@ -57,7 +57,7 @@ func (s Notifier) ExtendStartup() (started func()) {
 func (s Notifier) RunWatchdog(ctx context.Context, alive func()) {
 	most, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
-		s.log.Warn("the watchdog of systemd is not used", "error", err)
+		s.log.Warn("failed to enable systemd watchdog", "error", err)
 	}
 	if most == 0 {
 		return

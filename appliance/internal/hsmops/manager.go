@@ -73,7 +73,7 @@ func (m *Manager) Open(ctx context.Context, pin secret.Bytes) error {
 	c.Generation, c.CheckValue, c.Cluster = m.Generation, m.masterCheckValue, m.hsmCluster
 	c.NodeLabel, c.Log, c.AfterLogin = m.identity.NodeLabel, m.log.With("part", "hsm"), m.afterLogin(c.Module, store)
 	if m.token, err = hsm.Open(ctx, c); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	return nil
 }
@@ -98,12 +98,12 @@ func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 		return nil
 	}
 	for _, path := range store.Mended() {
-		m.log.Warn("a power cut had left a file of the token empty; its copy was put back", "file", path)
+		m.log.Warn("restored SoftHSM2 file that a power loss left empty", "file", path)
 	}
 	return func() error {
 		err := store.Sync()
 		if errors.Is(err, softhsm.ErrCopy) {
-			m.log.Error("no copy of the token's files could be kept", "error", err)
+			m.log.Error("failed to write redundant copy of SoftHSM2 files", "error", err)
 			return nil
 		}
 		return err

@@ -68,8 +68,8 @@ func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in
 	keys, err := k.m.token.PrepareGeneration(ctx)
 	if errors.Is(err, hsm.ErrNoTransfer) {
 		return in, fault.Wrap(fault.Unavailable, "appliance.master-key",
-			fmt.Sprintf("the token has no %s, and its module takes no keys from "+
-				"other tokens: copy the keys of generation %d from the token of a node that has them, with the vendor's tool",
+			fmt.Sprintf("the HSM has no %s, and its PKCS#11 module cannot import keys from other HSMs; use the "+
+				"vendor's tool to copy the keys of generation %d from a node that has them",
 				hsm.LabelOf(hsm.LabelMaster, generation), generation), err)
 	}
 	if err != nil {
@@ -158,14 +158,14 @@ func TrustKey(c config.HSMConfig, label string, fingerprint [sha256.Size]byte) e
 		token.Env, err = softhsm.Env(store)
 	}
 	if err != nil {
-		return fault.Wrap(fault.HSMUnavailable, op, "the token's configuration cannot be used", err)
+		return fault.Wrap(fault.HSMUnavailable, op, "invalid HSM configuration", err)
 	}
 	token.PIN = pin
 	err = hsm.Trust(token, label, fingerprint)
 	if errors.Is(err, hsm.ErrPIN) {
 		return fault.Wrap(fault.HSMUnavailable, op,
-			"the token refused the PIN of the security officer, or would not have it tried; it is "+
-				"not tried again before hsm.so_pin_file changes", err)
+			"the HSM rejected or blocked the security officer PIN; it will not be retried until hsm.so_pin_file "+
+				"changes", err)
 	}
 	return err
 }

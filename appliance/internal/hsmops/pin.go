@@ -33,7 +33,7 @@ type pinJournal struct {
 // ChangePIN changes the user PIN from before to after, and stores the new one in file. The HSM must not be open.
 func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
 	if err := writeNewPIN(file, after); err != nil {
-		return fmt.Errorf("nothing was changed, for the new PIN could not be stored: %w",
+		return fmt.Errorf("the PIN was not changed because the new PIN could not be saved: %w",
 			host.WithAdvice(err, filepath.Dir(file)))
 	}
 	c, store, err := m.cfg.ClientConfig()
@@ -47,7 +47,7 @@ func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
 		return errors.Join(err, m.commitPIN(change, file))
 	}
 	if err != nil {
-		return fmt.Errorf("it is not known whether the token has the new PIN: run the same command again: %w", err)
+		return fmt.Errorf("the HSM PIN may or may not have changed; rerun the command: %w", err)
 	}
 	_, err = m.FinishPINChange()
 	return err
@@ -74,7 +74,7 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 	case file == "":
 		return m.cfg.ReadPIN()
 	case err != nil: // file has the correct PIN but was not renamed
-		m.log.Error("a change of the PIN was cut off and is not finished", "error", err)
+		m.log.Error("failed to complete interrupted PIN change", "error", err)
 	}
 	return host.ReadPIN(file)
 }
@@ -92,7 +92,7 @@ func (m *Manager) FinishPINChange() (file string, err error) {
 	}
 	change := new(pinJournal)
 	if err := json.Unmarshal(raw, change); err != nil {
-		return "", fmt.Errorf("%s is damaged: %w", pinChangeFile, err)
+		return "", fmt.Errorf("%s is corrupt: %w", pinChangeFile, err)
 	}
 	next := change.File + newPINSuffix
 	if there, err := host.Exists(next); err != nil {
@@ -117,8 +117,9 @@ func (m *Manager) FinishPINChange() (file string, err error) {
 			return "", err
 		}
 	}
-	return "", fmt.Errorf("%w: a change of the PIN was cut off, and the token takes neither the PIN in %s nor the one in %s: find the right one with the vendor's tool, "+
-		"write it into the first, and remove the second and %s", hsm.ErrPIN, change.File, next,
+	return "", fmt.Errorf("%w: a PIN change was interrupted, and the HSM accepts neither the PIN in %s nor the "+
+		"one in %s; determine the correct PIN with the vendor's tool, write it to the first file, and delete "+
+		"the second file and %s", hsm.ErrPIN, change.File, next,
 		m.dir.Path(pinChangeFile))
 }
 
@@ -172,7 +173,7 @@ func (m *Manager) commitPIN(change *pinJournal, valid string) error {
 		err = atomicfile.SyncDir(filepath.Dir(change.File))
 	}
 	if err != nil {
-		return fmt.Errorf("the PIN of the token could not be stored: %w",
+		return fmt.Errorf("cannot save the HSM PIN: %w",
 			host.WithAdvice(err, filepath.Dir(change.File)))
 	}
 	if err := os.Remove(m.dir.Path(pinChangeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {

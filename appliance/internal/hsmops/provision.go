@@ -25,7 +25,7 @@ func (m *Manager) Provision(ctx context.Context) error {
 			return err
 		}
 		if err := m.token.Load(ctx); err != nil {
-			return fmt.Errorf("the token cannot be adopted as it is; nothing in it was changed: %w", err)
+			return fmt.Errorf("cannot adopt the PKCS#11 token, which was left unchanged: %w", err)
 		}
 		return nil
 	}
@@ -33,13 +33,13 @@ func (m *Manager) Provision(ctx context.Context) error {
 		return m.provisionExternal(ctx)
 	}
 	if err := m.createSoftHSM(); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	if err := m.Open(ctx, secret.Bytes{}); err != nil {
 		return err
 	}
 	if err := m.token.Provision(ctx); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	return m.syncSoftHSM()
 }
@@ -52,16 +52,16 @@ func (m *Manager) provisionExternal(ctx context.Context) error {
 	}
 	there, err := m.token.Provisioned(ctx)
 	if err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	serial, err := m.token.Serial(ctx)
 	if err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	if there && m.identity.TokenEmpty && (m.identity.EmptyToken == "" || m.identity.EmptyToken == serial) {
 		creator, err := m.token.Creator(ctx, 1)
 		if err != nil {
-			return fmt.Errorf("token: %w", err)
+			return fmt.Errorf("HSM: %w", err)
 		}
 		if creator != keys.OtherCluster { // otherwise Provision rejects the HSM
 			return m.token.Load(ctx)
@@ -70,7 +70,7 @@ func (m *Manager) provisionExternal(ctx context.Context) error {
 	if there && m.identity.KeysOf != "" {
 		own, err := m.token.ProvisionedBy(ctx, m.identity.KeysOf)
 		if err != nil {
-			return fmt.Errorf("token: %w", err)
+			return fmt.Errorf("HSM: %w", err)
 		}
 		if own {
 			return m.token.Load(ctx)
@@ -83,7 +83,7 @@ func (m *Manager) provisionExternal(ctx context.Context) error {
 		}
 	}
 	if err := m.token.Provision(ctx); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (m *Manager) OpenOrCreate(ctx context.Context, interrupted bool, setCreatin
 		return err
 	}
 	if err := m.createSoftHSM(); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	if err := m.Open(ctx, secret.Bytes{}); err != nil {
 		return err

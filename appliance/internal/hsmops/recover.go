@@ -60,7 +60,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 		}
 		keys, err := prepare(ctx)
 		if err != nil {
-			return t, fmt.Errorf("the token cannot take the keys: %w", err)
+			return t, fmt.Errorf("the HSM cannot import the keys: %w", err)
 		}
 		t = ToTransfer(wrapped)
 		return t.Rewrap(key, &keys)
@@ -70,7 +70,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 		there, err = true, m.token.AdoptKeys(ctx, hsm.KCVs(first.Check))
 	}
 	if err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	transfer := ToTransfer(first)
 	if !there {
@@ -79,7 +79,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 		}
 	}
 	if err := m.token.ReceiveKeys(ctx, transfer); err != nil { // verifies any existing keys
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	for i := range c.Keys {
 		k := &c.Keys[i]
@@ -89,11 +89,11 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 		proof, err := derive.CustodianProof(ctx, m.token, k.Generation, k.Transfer.Master, k.Transfer.WrapPrivate,
 			k.Transfer.WrapSecret)
 		if err != nil {
-			return fmt.Errorf("token: %w", err)
+			return fmt.Errorf("HSM: %w", err)
 		}
 		if !hmac.Equal(proof, k.Proof) {
-			return fmt.Errorf("the master key of generation %d in this backup was not put there by the cluster, so it was not taken: somebody changed the "+
-				"backup; use another copy", k.Generation)
+			return fmt.Errorf("master key generation %d in this backup failed authentication and was not "+
+				"imported; the backup has been modified, so use another copy", k.Generation)
 		}
 		if _, there := m.token.Generations()[k.Generation]; there {
 			continue
@@ -102,7 +102,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 			return err
 		}
 		if err := m.token.ReceiveGeneration(ctx, k.Generation, transfer); err != nil {
-			return fmt.Errorf("token: %w", err)
+			return fmt.Errorf("HSM: %w", err)
 		}
 	}
 	return m.Sync()

@@ -62,7 +62,7 @@ func Finish(dir datadir.Dir, id *datadir.Identity, code string, out io.Writer) e
 	raw, err := os.ReadFile(path)
 	var p journal
 	if err != nil || json.Unmarshal(raw, &p) != nil || p.Code != code || p.NodeID != id.NodeID {
-		return fmt.Errorf("%s holds a node already: choose an empty data directory", dir)
+		return fmt.Errorf("%s already contains a node; choose an empty data directory", dir)
 	}
 	if err := os.Remove(path); err != nil {
 		return err
@@ -100,7 +100,7 @@ type attempt struct {
 // Run joins the cluster of an invitation. It returns, with the HSM closed, when the node can be started.
 func Run(ctx context.Context, c Config) (err error) {
 	if c.Node.Cluster.Listen == "" {
-		return errors.New("cluster.listen is not set: the other nodes could not reach this one")
+		return errors.New("cluster.listen is not set; set it so that the other nodes can reach this node")
 	}
 	if err := host.CheckClock(host.Now()); err != nil {
 		return err
@@ -108,11 +108,11 @@ func Run(ctx context.Context, c Config) (err error) {
 	switch c.Method {
 	case directory.JoinWrap, directory.JoinShared, directory.JoinPreloaded:
 	default:
-		return fmt.Errorf("there is no method %q: choose wrap, shared or preloaded", c.Method)
+		return fmt.Errorf("unknown join method %q; use wrap, shared or preloaded", c.Method)
 	}
 	code, err := join.ParseCode(c.Code)
 	if err != nil {
-		return fmt.Errorf("the invitation code: %w", err)
+		return fmt.Errorf("invitation code: %w", err)
 	}
 	j := &attempt{Config: c, code: code}
 	if err := j.begin(); err != nil {
@@ -166,13 +166,13 @@ func (j *attempt) begin() error {
 		return err
 	default:
 		if err := json.Unmarshal(raw, &j.journal); err != nil {
-			return fmt.Errorf("%s is damaged: %w; remove it and begin again with a new code", path, err)
+			return fmt.Errorf("%s is corrupt: %w; delete it and start again with a new invitation code", path, err)
 		}
 		if j.journal.Code == j.Code {
-			_, _ = fmt.Fprintln(j.Out, "going on with the join that was cut off")
+			_, _ = fmt.Fprintln(j.Out, "resuming the interrupted join")
 			return nil
 		}
-		j.Log.Warn("another invitation code was given, so the join that was cut off is given up")
+		j.Log.Warn("abandoning interrupted join because invitation code changed")
 	}
 	var id [8]byte
 	rand.Read(id[:])
@@ -205,7 +205,7 @@ func (j *attempt) request(ctx context.Context) error {
 			j.journal.Asked = nil
 			err = errors.Join(err, j.save())
 		}
-		return fmt.Errorf("ask to join: %w", err)
+		return fmt.Errorf("join request: %w", err)
 	}
 	j.journal.Request = accepted.ID
 	if err := j.save(); err != nil {
@@ -230,7 +230,7 @@ func skewError(ahead time.Duration) error {
 	if ahead < 0 {
 		where = "behind"
 	}
-	return fmt.Errorf("the clock of this machine is %v %s that of the cluster: set it, then run the same command again. %s",
+	return fmt.Errorf("this host's clock is %v %s the cluster's; set the clock and rerun the command. %s",
 		ahead.Abs().Round(time.Second), where, host.TimeSyncAdvice)
 }
 
@@ -242,13 +242,13 @@ func (j *attempt) prepare(ctx context.Context) error {
 		CommandVersion: command.LatestVersion(), Program: j.Program,
 	}
 	if err := j.createKeys(ctx, &request); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	if err := j.device.Sync(); err != nil {
 		return err
 	}
 	if err := request.Sign(nodeSigner{ctx, j.device.Token()}); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	request.Secret = join.Secret{} // already journaled in the code
 	j.journal.Asked = &request
@@ -263,11 +263,11 @@ func (j *attempt) awaitApproval(ctx context.Context) (*join.Approved, error) {
 		status, err := j.client.Status(ctx, j.journal.Request, j.code.Secret)
 		switch {
 		case err != nil && ctx.Err() == nil && retryable(err):
-			j.Log.Warn("the cluster does not answer; it is asked again", "error", err)
+			j.Log.Warn("failed to poll join status; retrying", "error", err)
 		case err != nil:
-			return nil, fmt.Errorf("ask whether the join was approved: %w", err)
+			return nil, fmt.Errorf("poll join status: %w", err)
 		case status.State == directory.JoinDenied:
-			return nil, errors.New("an operator denied the join: ask for a new invitation")
+			return nil, errors.New("an operator denied the join; request a new invitation")
 		case status.Approved != nil:
 			return status.Approved, nil
 		}
@@ -310,7 +310,7 @@ func (j *attempt) finish(ctx context.Context, a *join.Approved) error {
 	check := hsmops.CheckValues(j.device.Token().KeyCheckValues())
 	if err := j.client.Complete(ctx, j.journal.Request, j.code.Secret, check,
 		nodeSigner{ctx, j.device.Token()}); err != nil {
-		return fmt.Errorf("tell the cluster that the keys are here: %w", err)
+		return fmt.Errorf("confirm key import to the cluster: %w", err)
 	}
 	path := dir.Path(datadir.ConfigFile)
 	if there, _ := host.Exists(path); !there { // an existing file may be the operator's
@@ -334,7 +334,7 @@ func RunOnce(ctx context.Context, c Config) error {
 		return err
 	}
 	if invitation, err := join.ParseCode(c.Code); err != nil || invitation.ClusterID != id.ClusterID {
-		return fmt.Errorf("this node has joined %s already: restart it, and it opens", id.ClusterID)
+		return fmt.Errorf("this node has already joined %s; restart it", id.ClusterID)
 	}
 	err = os.Remove(c.Node.Dir().Path(datadir.JoinFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -44,25 +44,26 @@ func (j *attempt) receive(ctx context.Context, a *join.Approved) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if got := sha256.Sum256(a.CACertificate); got != j.code.Fingerprint {
-		return errors.New("the cluster answered with another CA than the one that the invitation names, or the CA was renewed since: ask for a new invitation")
+		return errors.New("the cluster's CA certificate does not match the invitation, possibly because it was " +
+			"renewed; request a new invitation")
 	}
 	if j.Method == directory.JoinWrap && !j.journal.Complete {
 		if a.Transfer == nil {
-			return errors.New("the approval has no keys in it: ask for a new invitation")
+			return errors.New("the approval contains no wrapped keys; request a new invitation")
 		}
 		transfer := hsmops.ToTransfer(a.Transfer)
 		transfer.KeyCheckValues = hsm.KCVs(a.Check)
 		if err := j.device.Token().ReceiveKeys(ctx, transfer); err != nil {
-			return fmt.Errorf("token: %w", err)
+			return fmt.Errorf("HSM: %w", err)
 		}
 		if err := j.device.Sync(); err != nil {
 			return err
 		}
 	} else if err := j.device.Token().Load(ctx); err != nil {
-		return fmt.Errorf("token: %w", err)
+		return fmt.Errorf("HSM: %w", err)
 	}
 	if got := hsmops.CheckValues(j.device.Token().KeyCheckValues()); !got.Equal(&a.Check) {
-		return errors.New("the token holds other keys than the cluster: their check values differ")
+		return errors.New("the keys in the HSM are not the cluster's keys: their check values differ")
 	}
 	j.journal.Complete = true
 	return j.save()

@@ -136,8 +136,8 @@ func (a *AuditLogs) problem(id string, err error) string {
 		return auditquery.ProblemBusy
 	}
 	if err != nil {
-		a.peers.log.Warn("an audit log could not be searched", "node", id, "error", err)
-		return "it does not answer, or cannot read its audit log; its own log says why"
+		a.peers.log.Warn("failed to search audit log", "node", id, "error", err)
+		return "the node is unreachable or cannot read its audit log; see its log for the cause"
 	}
 	return ""
 }

@@ -45,7 +45,7 @@ func (s *Service) ServeBackups(targets []fleet.BackupTarget) {
 				return d.Part(p.Name, p.Offset, partBytes)
 			}
 		}
-		return nil, errors.New("there is no such directory")
+		return nil, errors.New("unknown backup directory target")
 	})
 }
 
@@ -75,7 +75,7 @@ func (s *Service) RemoteBackups(ctx context.Context) []fleet.BackupTarget {
 // remoteTargets converts the outcome of methodBackups.
 func (s *Service) remoteTargets(m Member, listings []backupListing, err error) (targets []fleet.BackupTarget) {
 	if err != nil {
-		return []fleet.BackupTarget{{Node: m.ID, Problem: "it does not answer"}}
+		return []fleet.BackupTarget{{Node: m.ID, Problem: "the node is unreachable"}}
 	}
 	for _, l := range listings {
 		place := &remoteDirectory{s, m, l}
@@ -92,10 +92,10 @@ type remoteDirectory struct {
 }
 
 var errRemoteDirectory = fault.New(fault.Conflict, "appliance.backups",
-	"the directory is another node's: only that node writes into it")
+	"the backup directory belongs to another node and is read-only from this one")
 
 // String describes the target in messages.
-func (d *remoteDirectory) String() string { return "a directory of " + d.member.ID }
+func (d *remoteDirectory) String() string { return "a directory on " + d.member.ID }
 
 // List returns the listing that RemoteBackups fetched.
 func (d *remoteDirectory) List(context.Context) ([]backup.Item, error) { return d.listing.Items, nil }
@@ -129,8 +129,8 @@ func (f *remoteFile) Read(p []byte) (int, error) {
 		cancel()
 		if err != nil {
 			return 0, fault.Wrap(fault.Unavailable, "appliance.backups",
-				fmt.Sprintf("the node %s, which has the backup, does not answer: start it, or "+
-					"copy the file into a target of this node", f.from.member.ID), err)
+				fmt.Sprintf("node %s holds the backup but is unreachable; start it, or copy the file to a target "+
+					"of this node", f.from.member.ID), err)
 		}
 		if len(f.part) == 0 {
 			return 0, io.EOF

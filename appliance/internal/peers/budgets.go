@@ -46,7 +46,7 @@ func (s *Service) reportSpent(ctx context.Context, to Member, batch []usecase.Sp
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if _, err := methodSpent.Call(ctx, s, to, batch); err != nil {
-		s.log.Debug("a node was not told what counts for budgets", "member", to.ID, "error", err)
+		s.log.Debug("failed to report decryption budget usage to peer", "member", to.ID, "error", err)
 	}
 }
 

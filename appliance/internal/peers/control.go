@@ -44,11 +44,12 @@ func (s *Service) stop(
 		others.Go(func() {
 			m, ok := s.members.Find(id)
 			if !ok || s.Standalone() {
-				errs[i] = errors.New("this node does not know where it is")
+				errs[i] = errors.New("the node's address is unknown")
 				return
 			}
 			if _, err := method.Call(ctx, s, m, request); err != nil {
-				errs[i] = fmt.Errorf("it does not answer, or has an older program: stop it on its machine: %w", err)
+				errs[i] = fmt.Errorf("the node is unreachable or runs an older version; stop the service on its "+
+					"host: %w", err)
 			}
 		})
 	}
@@ -84,7 +85,7 @@ func (s *Service) Upgrade(ctx context.Context, id string, request UpgradeRequest
 	const op = "appliance.upgrade"
 	m, ok := s.members.Find(id)
 	if !ok || s.Standalone() {
-		return "", "", fault.New(fault.Unavailable, op, "this node does not know where the other one is")
+		return "", "", fault.New(fault.Unavailable, op, "the node's address is unknown")
 	}
 	response, err := MethodUpgrade.Call(ctx, s, m, request)
 	switch malformed, ok := errors.AsType[decodeError](err); {
@@ -92,7 +93,7 @@ func (s *Service) Upgrade(ctx context.Context, id string, request UpgradeRequest
 		return "", "", malformed.error
 	case err != nil:
 		return "", "", fault.Wrap(fault.Unavailable, op,
-			"the node does not answer, or has an older program: run 'cryptoserve upgrade' on its machine", err)
+			"the node is unreachable or runs an older version; run 'cryptoserve upgrade' on its host", err)
 	case response.Later:
 		return "", "", fault.New(fault.Unavailable, op, response.Refused)
 	case response.Refused != "":

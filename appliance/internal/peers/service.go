@@ -81,7 +81,7 @@ func (s *Service) Listen(address, advertise string) (err error) {
 		Member: s.members.Key, Unknown: s.discover, Join: &s.joins, Log: log,
 	})
 	if err != nil {
-		return fmt.Errorf("the cluster port: %w", err)
+		return fmt.Errorf("cluster port: %w", err)
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func (s *Service) discover(ctx context.Context, unknown string) {
 		}
 		members, err := query(ctx, s, methodMembers, m)
 		if malformed, ok := errors.AsType[decodeError](err); ok {
-			s.log.Warn("a member answered with a list of members that cannot be read",
+			s.log.Warn("peer returned malformed member list",
 				"member", m.ID, "error", malformed.error)
 		}
 		if err != nil {
@@ -220,7 +220,7 @@ func (s *Service) SaveMembers() {
 		return
 	}
 	if err := s.members.Save(); err != nil {
-		s.log.Warn("the list of members could not be written; the next start uses the one before", "error", err)
+		s.log.Warn("failed to save member list", "error", err)
 	}
 }
 

@@ -58,7 +58,7 @@ func (s *Service) WatchPreviousCluster(ctx context.Context) {
 	for {
 		ids, err := s.dir.PreviousMembers()
 		if err != nil {
-			s.log.Error("split brain detection is off", "file", datadir.PreviousClusterFile, "error", err)
+			s.log.Error("failed to read previous cluster members; split brain detection is disabled", "file", datadir.PreviousClusterFile, "error", err)
 		}
 		if len(ids) == 0 {
 			return
@@ -98,7 +98,7 @@ func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertif
 	only := func(id string) ([32]byte, bool) { return m.Key, id == m.ID }
 	port, err := s.temporaryPort(certificate, only, slog.New(slog.DiscardHandler))
 	if err != nil {
-		s.log.Warn("the previous cluster cannot be probed for split brain", "error", err)
+		s.log.Warn("failed to probe previous cluster for split brain", "error", err)
 		return false
 	}
 	defer func() { _ = port.Close() }() // it holds no data

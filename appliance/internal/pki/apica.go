@@ -28,7 +28,7 @@ func (m *Manager) apiIssuer() *issuer {
 			return a
 		}
 	}
-	m.log.Error("the CA of the API cannot be used, so the cluster's goes on", "error", err)
+	m.log.Error("failed to load API CA; falling back to cluster CA", "error", err)
 	return m.clusterCA.Load()
 }
 

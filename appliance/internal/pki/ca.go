@@ -108,11 +108,11 @@ func (a *issuer) renew(now time.Time) (*x509.Certificate, error) {
 func (m *Manager) CreateCA(ctx context.Context) error {
 	signer, stored, err := m.newCAKey(ctx)
 	if err != nil {
-		return fmt.Errorf("key of the cluster CA: %w", err)
+		return fmt.Errorf("cluster CA key: %w", err)
 	}
 	certificate, err := newCACertificate(m.identity.ClusterID, signer, time.Now())
 	if err != nil {
-		return fmt.Errorf("certificate of the cluster CA: %w", err)
+		return fmt.Errorf("cluster CA certificate: %w", err)
 	}
 	return m.ImportCA(certificate, stored)
 }
@@ -143,7 +143,7 @@ func (m *Manager) LoadCA() error {
 	if len(m.identity.FormerCA) > 0 {
 		previous, err := x509.ParseCertificate(m.identity.FormerCA)
 		if err != nil {
-			return fmt.Errorf("former certificate of the cluster CA: %w", err)
+			return fmt.Errorf("previous cluster CA certificate: %w", err)
 		}
 		m.previous.Store(previous)
 	}
@@ -154,7 +154,7 @@ func (m *Manager) LoadCA() error {
 	}
 	next, err := a.renew(now)
 	if err != nil {
-		return errors.Join(errors.New("the certificate of the cluster CA ends and could not be renewed"), err)
+		return errors.Join(errors.New("the cluster CA certificate is due for renewal and could not be renewed"), err)
 	}
 	return m.replaceCA(next)
 }
@@ -162,7 +162,7 @@ func (m *Manager) LoadCA() error {
 func (m *Manager) useCA(certificate, wrapped []byte) error {
 	parsed, err := x509.ParseCertificate(certificate)
 	if err != nil {
-		return fmt.Errorf("certificate of the cluster CA: %w", err)
+		return fmt.Errorf("cluster CA certificate: %w", err)
 	}
 	signer, err := m.caSigner(parsed.PublicKey, wrapped)
 	if err != nil {
@@ -186,7 +186,7 @@ func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
 		(early || leader() || now.After(a.certificate.NotAfter.Add(caSettleTime-caOverlap))) {
 		var err error
 		if best, err = a.renew(now); err != nil {
-			return fmt.Errorf("renew the certificate of the cluster CA: %w", err)
+			return fmt.Errorf("renew cluster CA certificate: %w", err)
 		}
 	}
 	if best == a.certificate {
@@ -211,7 +211,7 @@ func (m *Manager) replaceCA(next *x509.Certificate) error {
 	if peer := m.peer.Load(); peer != nil {
 		peer.current.Store(nil) // reissue with the new CA in its chain
 	}
-	m.log.Warn("the certificate of the cluster CA was renewed; programs that trust the former one need the new one before that ends",
+	m.log.Warn("cluster CA certificate renewed; update clients before the previous one expires",
 
 		"until", next.NotAfter, "former_until", previous.NotAfter)
 	return nil

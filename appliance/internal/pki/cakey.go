@@ -49,7 +49,7 @@ func (m *Manager) newCAKey(ctx context.Context) (signer crypto.Signer, stored []
 func (m *Manager) caSigner(public any, stored []byte) (crypto.Signer, error) {
 	key, ok := public.(*ecdsa.PublicKey)
 	if !ok {
-		return nil, errors.New("the cluster CA has no ECDSA key")
+		return nil, errors.New("the cluster CA certificate does not have an ECDSA key")
 	}
 	if m.hsm.Profile().Wraps() {
 		return m.hsm.WrappedSigner(key, stored), nil
@@ -72,7 +72,8 @@ func (s *sealedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerO
 	err = s.withKey(context.Background(), generation, func(k *seal.Key, associated []byte) error {
 		plain, err := k.Open(nil, associated, sealed)
 		if err != nil {
-			return fmt.Errorf("the key of the cluster CA does not open with this token: it was damaged, or wrapped by a token with other keys: %w", err)
+			return fmt.Errorf("cannot decrypt the cluster CA key: it is corrupt or was encrypted by an HSM with "+
+				"different keys: %w", err)
 		}
 		defer clear(plain)
 		parsed, err := x509.ParsePKCS8PrivateKey(plain)
@@ -81,7 +82,7 @@ func (s *sealedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerO
 		}
 		key, ok := parsed.(*ecdsa.PrivateKey)
 		if !ok {
-			return errors.New("the key of the cluster CA is no ECDSA key")
+			return errors.New("the cluster CA key is not an ECDSA key")
 		}
 		signature, err = key.Sign(random, digest, opts)
 		return err

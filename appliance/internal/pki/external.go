@@ -95,12 +95,12 @@ func (c *externalCertificate) reload() (changed bool) {
 	c.rejected.Store(err != nil)
 	switch {
 	case err != nil && !known:
-		c.log.Error("the certificate of the API cannot be used; the one before goes on", "error", err)
+		c.log.Error("failed to load external API certificate; keeping previous certificate", "error", err)
 	case err != nil:
 	case next == nil:
-		c.log.Warn("the certificate of the API was removed; the cluster's CA issues it again")
+		c.log.Warn("external API certificate removed; using certificate from cluster CA")
 	default:
-		c.log.Info("there is a new certificate of the API",
+		c.log.Info("loaded external API certificate",
 			"issuer", next.Leaf.Issuer.String(), "until", next.Leaf.NotAfter)
 	}
 	if err == nil {
@@ -163,9 +163,10 @@ func (c *externalCertificate) forHandshake(hello *tls.ClientHelloInfo, hsmDown b
 func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
 	if c.rejected.Load() {
 		return &fleet.Problem{
-			Code:     "configuration-not-taken",
-			Detail:   "The certificate of the API that was put in place cannot be used; the one before goes on, or one of the cluster's CA.",
-			NextStep: "The node's log says why. Correct the file; the node reads it again by itself.",
+			Code: "configuration-not-taken",
+			Detail: "The installed API certificate cannot be used. The node is serving the previous certificate " +
+				"or one from the cluster CA.",
+			NextStep: "See the node's log for the cause. Correct the file; the node reloads it automatically.",
 		}
 	}
 	current := c.current.Load()
@@ -178,9 +179,10 @@ func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
 	}
 	return &fleet.Problem{
 		Code: "certificate-ends",
-		Detail: "The certificate of the API that your own CA has issued ends at " +
+		Detail: "The API certificate from the external CA expires at " +
 			leaf.NotAfter.UTC().Format(time.RFC3339) + ".",
-		NextStep: "Have that CA issue the next one for what 'cryptoserved certificate request' prints, and install it. No restart is needed.",
+		NextStep: "Submit the output of 'cryptoserved certificate request' to that CA and install the new " +
+			"certificate. No restart is needed.",
 	}
 }
 
@@ -193,7 +195,7 @@ func ReadKey(path string) (crypto.Signer, []byte, error) {
 	}
 	if info.Mode().Perm()&0o027 != 0 {
 		return nil, nil,
-			fmt.Errorf("the key file %s is open to others (mode %04o): run chmod 600 on it", path, info.Mode().Perm())
+			fmt.Errorf("the key file %s is accessible to other users (mode %04o); run chmod 600 on it", path, info.Mode().Perm())
 	}
 	text, err := host.ReadPEM(path)
 	if err != nil {
@@ -201,13 +203,14 @@ func ReadKey(path string) (crypto.Signer, []byte, error) {
 	}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "" {
-			return nil, nil, fmt.Errorf("the key file %s is encrypted: write the key without a password, in a file that only the node may read", path)
+			return nil, nil, fmt.Errorf("the key file %s is encrypted; store the key without a passphrase in a "+
+				"file that only the service account can read", path)
 		}
 		if key := parseKey(block.Bytes); key != nil {
 			return key, text, nil
 		}
 	}
-	return nil, nil, fmt.Errorf("the key file %s holds no RSA, ECDSA or Ed25519 private key in PEM", path)
+	return nil, nil, fmt.Errorf("the key file %s contains no RSA, ECDSA or Ed25519 private key in PEM format", path)
 }
 
 func parseKey(der []byte) crypto.Signer {
@@ -237,7 +240,7 @@ func parseChain(text []byte, key crypto.Signer, now time.Time) (*tls.Certificate
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("a certificate in it is damaged: %w", err)
+			return nil, fmt.Errorf("the file contains a malformed certificate: %w", err)
 		}
 		if chain.Leaf == nil && bytes.Equal(c.RawSubjectPublicKeyInfo, public) {
 			chain.Leaf, chain.Certificate = c, slices.Insert(chain.Certificate, 0, c.Raw)
@@ -247,9 +250,10 @@ func parseChain(text []byte, key crypto.Signer, now time.Time) (*tls.Certificate
 	}
 	switch {
 	case len(chain.Certificate) == 0:
-		return nil, errors.New("it holds no certificate in PEM")
+		return nil, errors.New("the file contains no PEM certificate")
 	case chain.Leaf == nil:
-		return nil, errors.New("its certificates are for other keys: have one issued for what 'cryptoserved certificate request' prints on this node, or name its key in tls.key_file")
+		return nil, errors.New("no certificate in the file matches the key; request one with the output of " +
+			"'cryptoserved certificate request' on this node, or set tls.key_file")
 	}
 	return chain, checkLeaf(chain.Leaf, now)
 }
@@ -259,20 +263,22 @@ func checkLeaf(c *x509.Certificate, now time.Time) error {
 	use := c.ExtKeyUsage
 	switch rsaKey, isRSA := c.PublicKey.(*rsa.PublicKey); {
 	case now.After(c.NotAfter):
-		return fmt.Errorf("the certificate ended on %s, and the clock of this machine says %s",
+		return fmt.Errorf("the certificate expired at %s; this host's clock reads %s",
 			c.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case now.Before(c.NotBefore):
-		return fmt.Errorf("the certificate begins on %s, and the clock of this machine says %s",
+		return fmt.Errorf("the certificate is not valid until %s; this host's clock reads %s",
 			c.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case c.IsCA:
-		return errors.New("the certificate is that of a CA, not of a server")
+		return errors.New("the certificate is a CA certificate, not a server certificate")
 	case len(use) > 0 && !slices.Contains(use, x509.ExtKeyUsageServerAuth) &&
 		!slices.Contains(use, x509.ExtKeyUsageAny):
-		return errors.New("the certificate is not for servers: have it issued with the extended key usage serverAuth")
+		return errors.New("the certificate is not valid for servers; reissue it with the extended key usage " +
+			"serverAuth")
 	case len(c.DNSNames)+len(c.IPAddresses) == 0:
-		return errors.New("the certificate has no subject alternative names, which clients need: have it issued with those of the request")
+		return errors.New("the certificate has no subject alternative names; reissue it with the names in the " +
+			"signing request")
 	case isRSA && rsaKey.N.BitLen() < 2048:
-		return fmt.Errorf("its RSA key has %d bits, and clients want 2048 or more", rsaKey.N.BitLen())
+		return fmt.Errorf("the certificate's RSA key has %d bits; clients require at least 2048", rsaKey.N.BitLen())
 	}
 	return nil
 }

@@ -58,8 +58,8 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 	if m.clusterCA.Load() == nil { // an older node has its CA only in the replicated state
 		record := m.record()
 		if record == nil {
-			return errors.New("the replicated state holds no cluster: its first run did not finish; " +
-				"put the data directory back from a backup")
+			return errors.New("the replicated state has no cluster record because initial setup did not finish; " +
+				"restore the data directory from a backup")
 		}
 		if err := m.ImportCA(record.CACertificate, record.CAKey); err != nil {
 			return err
@@ -142,26 +142,26 @@ func (m *Manager) Finding(now time.Time) *fleet.Problem {
 	if a := m.clusterCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
 		return &fleet.Problem{
 			Code: "certificate-ends",
-			Detail: "The certificate of the cluster CA could not be renewed and ends at " +
+			Detail: "The cluster CA certificate could not be renewed and expires at " +
 				a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
-			NextStep: "Look at the token and at the node's log, which says why.",
+			NextStep: "Check the HSM, and see the node's log for the cause.",
 		}
 	}
 	if a := m.apiCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(-caOverlap)) {
 		return &fleet.Problem{
 			Code: "certificate-ends",
-			Detail: "The certificate of the CA of the API ends at " +
+			Detail: "The API CA certificate expires at " +
 				a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
-			NextStep: "Run 'cryptoserve cluster rotate-ca', which says how to go on.",
+			NextStep: "Run 'cryptoserve cluster rotate-ca' and follow its instructions.",
 		}
 	}
 	if c := m.server.Load(); c != nil {
 		if end := c.standby.Load().Leaf.NotAfter; now.After(end.Add(-standbyLifetime / 4)) {
 			return &fleet.Problem{
 				Code: "certificate-ends",
-				Detail: "The certificates of the API could not be renewed and end from " +
-					end.UTC().Format(time.RFC3339) + " on.",
-				NextStep: "Look at the token and at the node's log, which says why.",
+				Detail: "The API certificates could not be renewed. The first expires at " +
+					end.UTC().Format(time.RFC3339) + ".",
+				NextStep: "Check the HSM, and see the node's log for the cause.",
 			}
 		}
 		return c.external.finding(now)
@@ -177,6 +177,6 @@ func (m *Manager) PreviousCANotice(now time.Time) string {
 		now.After(previous.NotAfter) {
 		return ""
 	}
-	return "Programs that have only the former certificate of the cluster CA refuse the nodes from " +
-		previous.NotAfter.UTC().Format(time.RFC3339) + " on."
+	return "Clients that trust only the previous cluster CA certificate will fail to connect after " +
+		previous.NotAfter.UTC().Format(time.RFC3339) + "."
 }

@@ -40,11 +40,11 @@ func (c *PeerCertificate) Get() (*tls.Certificate, error) {
 		return cert, nil
 	}
 	if before != nil && at.Before(before.Leaf.NotAfter) {
-		c.log.Warn("the node's certificate could not be renewed; it is tried again",
+		c.log.Warn("failed to renew peer certificate; retrying",
 			"error", err, "until", before.Leaf.NotAfter)
 		return before, nil
 	}
-	return nil, fmt.Errorf("certificate of the node: %w", err)
+	return nil, fmt.Errorf("peer certificate: %w", err)
 }
 
 func (m *Manager) issuePeer(now time.Time) (*tls.Certificate, error) {

@@ -23,7 +23,7 @@ import (
 // because the node works without the request.
 func (m *Manager) updateRequest(names []string) {
 	if err := m.writeRequest(names); err != nil {
-		m.log.Warn("the request for a certificate of another CA could not be written", "error", err)
+		m.log.Warn("failed to write certificate signing request", "error", err)
 	}
 }
 
@@ -56,7 +56,7 @@ func parseRequestFile(path string) (*x509.CertificateRequest, error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, errors.New("it holds no PEM")
+		return nil, errors.New("the file contains no PEM data")
 	}
 	return x509.ParseCertificateRequest(block.Bytes)
 }
@@ -85,7 +85,7 @@ type publicKeyOnly struct{ key crypto.PublicKey }
 func (p publicKeyOnly) Public() crypto.PublicKey { return p.key }
 
 func (publicKeyOnly) Sign(io.Reader, []byte, crypto.SignerOpts) ([]byte, error) {
-	return nil, errors.New("only the token signs")
+	return nil, errors.New("the private key is only available in the HSM")
 }
 
 // ReadRequest returns the signing request that the node has prepared.

@@ -72,7 +72,7 @@ func (c *ServerCertificates) issue(now time.Time) error {
 func (c *ServerCertificates) issueLocked(now time.Time) error {
 	node, err := c.issueLeaf(c.nodeKey, now, nodeLifetime)
 	if err != nil {
-		return fmt.Errorf("certificate of the node: %w", err)
+		return fmt.Errorf("node certificate: %w", err)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -153,10 +153,10 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 		err := c.issue(now)
 		switch {
 		case err != nil && !failed:
-			c.log.Error("certificates could not be renewed; it is tried again and again",
+			c.log.Error("failed to renew API certificates; retrying",
 				"error", err, "until", until, "interval", interval)
 		case err == nil && failed:
-			c.log.Info("certificates were renewed after all")
+			c.log.Info("renewed API certificates after earlier failure")
 		}
 		if failed = err != nil; !failed && c.onChange != nil {
 			c.onChange() // the issuer may be a new one

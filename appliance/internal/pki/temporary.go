@@ -28,7 +28,7 @@ func TemporaryCertificate(names []string) (*tls.Certificate, error) {
 	}
 	t := caTemplate(time.Time{})
 	t.SerialNumber = serial
-	t.Subject = pkix.Name{Organization: []string{"CryptoServe"}, CommonName: "a node before its first run"}
+	t.Subject = pkix.Name{Organization: []string{"CryptoServe"}, CommonName: "temporary node certificate"}
 	t.NotBefore, t.NotAfter = time.Unix(0, 0), noExpiry
 	t.KeyUsage |= x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}

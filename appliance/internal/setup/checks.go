@@ -52,7 +52,7 @@ func (k *checks) err() error {
 		return nil
 	}
 	return &fault.Error{
-		Kind: fault.Malformed, Op: "setup.answers", Detail: "some answers cannot be taken; nothing was made",
+		Kind: fault.Malformed, Op: "setup.answers", Detail: "the setup input is invalid; nothing was created",
 		Fields: k.problems,
 	}
 }
@@ -68,16 +68,18 @@ func checkFIPS(c *config.Config) error {
 func (k *checks) owners(names []string) {
 	switch len(names) {
 	case 0:
-		k.problem("owners", "name the first owner, and better a second one too")
+		k.problem("owners", "specify at least one owner, preferably two")
 	case 1:
-		k.note("owners", "With one owner nobody can approve what needs two people. Invite a second one soon: cryptoserve invitation create --role owner --role operator")
+		k.note("owners", "With one owner there is no second approver for dual control. Invite another soon: "+
+			"cryptoserve invitation create --role owner --role operator")
 	}
 	for i, name := range names {
 		if !iam.ValidUserName(name) {
-			k.problem("owners", fmt.Sprintf("%q is no name: 1 to 64 bytes of text, without control characters and blanks at its ends", name))
+			k.problem("owners", fmt.Sprintf("%q is not a valid user name; use 1 to 64 bytes without control "+
+				"characters or leading or trailing spaces", name))
 		}
 		if slices.Contains(names[:i], name) {
-			k.problem("owners", fmt.Sprintf("%q is there twice", name))
+			k.problem("owners", fmt.Sprintf("duplicate owner %q", name))
 		}
 	}
 }
@@ -90,7 +92,8 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 			k.problem("config.hsm.module", err.Error())
 			return
 		}
-		k.note("config.hsm", "A SoftHSM2 token is made in %s, with its PIN in a file beside it. It is software: whoever copies the disk has the keys.", c.HSM.SoftHSMDir)
+		k.note("config.hsm", "A SoftHSM2 token will be created in %s, with its PIN in a file on this host. It "+
+			"offers no hardware protection: a copy of the disk exposes the keys.", c.HSM.SoftHSMDir)
 		return
 	}
 	cfg, _, err := c.HSM.ClientConfig()
@@ -106,16 +109,16 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	switch {
 	case errors.Is(err, hsm.ErrPIN):
 		k.problem("config.hsm.pin_file",
-			"the token refused the PIN, which has used up one of its tries: correct the file before the next one")
+			"the HSM rejected the PIN, which used up one login attempt; correct the file before retrying")
 	case err != nil:
 		k.problem("config.hsm", err.Error())
 	case report.Verdict.Keys == "":
-		k.problem("config.hsm", "the token cannot be used: "+report.Verdict.Why+"; see 'cryptoserved hsm probe'")
+		k.problem("config.hsm", "the HSM cannot be used: "+report.Verdict.Why+"; see 'cryptoserved hsm probe'")
 	case custodians && (report.Verdict.Keys != hsm.KeysFull || c.HSM.SOPINPath() == ""):
-		k.problem("custodians", "the token cannot wrap its keys for them: it has to be full, and hsm.so_pin_file has to name the PIN of its security officer. "+
-			"Without that, take \""+wire.NoCustodians+"\" and back the token up with the tool of its vendor")
+		k.problem("custodians", "wrapping keys for custodians requires an HSM with a full profile and the "+
+			"security officer PIN in hsm.so_pin_file; otherwise choose \""+wire.NoCustodians+"\" and back up the HSM with the vendor's tool")
 	default:
-		k.note("config.hsm", "%s, token %s: %s.", report.Library, report.Label, report.Verdict.Keys)
+		k.note("config.hsm", "%s, PKCS#11 token %s: %s.", report.Library, report.Label, report.Verdict.Keys)
 	}
 }
 

@@ -44,18 +44,19 @@ const Version = 1
 func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Result, error) {
 	found := &checks{notes: []wire.AnswerNote{}}
 	if in.Version != Version {
-		found.problem("version", fmt.Sprintf("is %d, this program reads version %d", in.Version, Version))
+		found.problem("version", fmt.Sprintf("%d is not supported; use %d", in.Version, Version))
 	}
 	custodians, err := ceremony.ParsePlan(in)
 	if err != nil {
-		found.problem("custodians", fmt.Sprintf("must be '3 of 5' or other such numbers, the text of a ceremony.pem, which 'cryptoserved custodians new' "+
-			"makes, or %q: without custodians, whoever loses all tokens loses all data", wire.NoCustodians))
+		found.problem("custodians", fmt.Sprintf("must be a threshold such as '3 of 5', the content of a "+
+			"ceremony.pem from 'cryptoserved custodians new', or %q; without custodians, losing all HSMs loses "+
+			"all data", wire.NoCustodians))
 	}
 	found.owners(in.Owners)
 	if err := host.CheckClock(host.Now()); err != nil {
 		found.problem("clock", err.Error())
 	} else if synchronized, known := host.ClockSynchronized(); known && !synchronized {
-		found.note("clock", "Nothing synchronises the clock of this machine, which says %s. %s",
+		found.note("clock", "This host's clock is not synchronized; it reads %s. %s",
 			host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
 	}
 	c, settings, err := v.Base.MergeSettings(in.Config)
@@ -83,7 +84,7 @@ func (v *Validator) CheckJoin(ctx context.Context, in *wire.JoinCluster) (Result
 	}
 	v.checkSettings(ctx, found, &c, in.Config)
 	if c.Cluster.Listen == "" {
-		found.problem("config.cluster.listen", "is needed: the other nodes could not reach this one")
+		found.problem("config.cluster.listen", "is required so that the other nodes can reach this node")
 	}
 	return Result{Config: c, Settings: settings, Notes: found.notes}, found.err()
 }
@@ -136,8 +137,8 @@ func (v *Validator) checkAddresses(ctx context.Context, found *checks, c *config
 		try("config.metrics.listen", c.Metrics.Listen)
 	}
 	if c.Cluster.Listen == "" {
-		found.note("config.cluster", "There is no cluster port, so no other node can join. "+
-			"Add cluster.listen to the configuration file when you want one.")
+		found.note("config.cluster", "No cluster port is configured, so no other node can join. Set "+
+			"cluster.listen in the configuration file to add nodes later.")
 		return
 	}
 	name, _, err := net.SplitHostPort(c.Cluster.AdvertisedAddress(c.Cluster.Listen))
@@ -161,7 +162,7 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		var random [8]byte
 		rand.Read(random[:])
 		file := backup.FileName(backup.NewID(time.Unix(0, 0), random)) // never taken for the latest backup
-		err := target.Storage.Put(ctx, file, strings.NewReader("a trial of the first run\n"))
+		err := target.Storage.Put(ctx, file, strings.NewReader("write test from initial setup\n"))
 		if err == nil {
 			err = target.Storage.Delete(ctx, file)
 		}
@@ -170,7 +171,8 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		}
 		if below, err := filepath.Rel(c.DataDir, c.Backup.Targets[i].Directory); err == nil &&
 			filepath.IsLocal(below) && c.Backup.Targets[i].S3 == nil {
-			found.note(name, "Backups lie on the disk that they are to save. Name another place in backup.targets of the configuration file.")
+			found.note(name, "This target is inside the data directory, so its backups would be lost with that "+
+				"disk. Add an external target to backup.targets in the configuration file.")
 		}
 	}
 }

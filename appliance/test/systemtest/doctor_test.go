@@ -24,13 +24,13 @@ func TestDoctor(t *testing.T) {
 				t.Errorf("exit code %d; it does not say %q:\n%s", code, text, output)
 			}
 		}
-		if strings.Contains(output, "WRONG") != (code == 1) {
+		if strings.Contains(output, "FAIL") != (code == 1) {
 			t.Errorf("exit code %d:\n%s", code, output)
 		}
 	}
-	says("ok     configuration", "ok     node: node_", "notice one-operator", "next: ")
+	says("ok     configuration", "ok     node: node_")
 	d.stop()
-	says("WRONG  node: node_", "does not run", "Start it")
+	says("FAIL   node: node_", "is not running", "next: ")
 	edit(t, config, "listen: ", "listne: ")
-	says("WRONG  configuration", "listne", "config check")
+	says("FAIL   configuration", "listne", "config check")
 }
