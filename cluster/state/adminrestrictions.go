@@ -10,15 +10,15 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// What an administrator took from an application, its maker does not give back.
+// An application's creator cannot undo restrictions that an administrator imposed.
 
 var (
 	disabledByAdmin = rejection(fault.Forbidden, "an administrator disabled the application, or took a right of it away: ask an administrator")
 	revokedByAdmin  = rejection(fault.Forbidden, "an administrator took this use of a context away from the application: ask an administrator")
 )
 
-// checkAdminRestrictions refuses a command that would give an application back what an administrator took from it, unless the user is an
-// administrator.
+// checkAdminRestrictions rejects a command from a non-administrator that would undo an administrator's restriction on
+// an application.
 func checkAdminRestrictions(txn *memdb.Txn, u *directory.User, c command.Command) command.Outcome {
 	if u.Administers() {
 		return accepted
@@ -28,7 +28,7 @@ func checkAdminRestrictions(txn *memdb.Txn, u *directory.User, c command.Command
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && a.DisabledByAdmin && c.Status == directory.Enabled {
 			return disabledByAdmin
 		}
-	case command.DeleteApplication: // they could register it anew
+	case command.DeleteApplication: // deleting would let the creator register it again
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && (a.DisabledByAdmin || len(a.RevokedByAdmin) > 0) {
 			return disabledByAdmin
 		}
@@ -56,7 +56,7 @@ func grantIn(list []directory.Grant, context string) (directory.Grant, bool) {
 	return list[i], true
 }
 
-// recordAdminRestriction writes into an application what an administrator has just taken from it, or given back.
+// recordAdminRestriction records on the application the restrictions that an administrator's command imposed or lifted.
 func recordAdminRestriction(txn *memdb.Txn, u *directory.User, c command.Command) {
 	if !u.Administers() {
 		return
@@ -79,7 +79,7 @@ func recordAdminRestriction(txn *memdb.Txn, u *directory.User, c command.Command
 	}
 }
 
-// updatedAdminRevocations returns the uses of contexts that administrators took away, after one more change of the grants.
+// updatedAdminRevocations returns the grants revoked by administrators after the grants change from before to after.
 func updatedAdminRevocations(already, before, after []directory.Grant) []directory.Grant {
 	var list []directory.Grant
 	add := func(context string) {

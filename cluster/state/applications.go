@@ -51,7 +51,7 @@ func createApplication(txn *memdb.Txn, c command.CreateApplication) command.Outc
 	return accepted
 }
 
-// checkGrants refuses grants of contexts that do not exist, or that are granted twice.
+// checkGrants rejects grants with an unknown context, a duplicate context or an invalid budget.
 func checkGrants(txn *memdb.Txn, tenant string, grants []directory.Grant) command.Outcome {
 	for i, g := range grants {
 		if !validKey(g.Context) || first[directory.Context](txn, tableContexts, indexID, tenant, g.Context) == nil {
@@ -127,9 +127,9 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	return accepted
 }
 
-// certificateInUse reports whether an application cannot have a certificate's key because another one has it. One of another tenant that
-// never proved that it has the key gives way: a certificate is public, and whoever registers it first must not get what its
-// program encrypts.
+// certificateInUse reports whether another application's claim to a certificate's key prevents a from using it. A claim
+// from another tenant without proof of possession does not: certificates are public, so registering one first must not
+// give an attacker the data that its real owner encrypts.
 func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Application) bool {
 	if len(certificate) == 0 {
 		return false
@@ -138,8 +138,8 @@ func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Applicati
 	return other != nil && other.ID != a.ID && (other.Tenant == a.Tenant || other.Proved || !since3(txn))
 }
 
-// reclaimCertificate takes a certificate from the application that gives way. With several tenants the engine proposes no key without a
-// proof.
+// reclaimCertificate removes a's certificate from any other application. With more than one tenant the engine requires
+// proof of possession before it proposes a certificate, so a is then marked as Proved.
 func reclaimCertificate(txn *memdb.Txn, a *directory.Application) {
 	a.Proved = len(a.Certificate) > 0 && since3(txn) && len(all[directory.Tenant](txn, tableTenants, indexID)) > 1
 	if len(a.Certificate) == 0 {

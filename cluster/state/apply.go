@@ -11,12 +11,13 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Apply changes the state in txn as the command of the log entry at index says and returns the outcome. It is a pure function
-// of state, index and command: it reads no clock, no randomness, no configuration and no map in its own order, so every node
-// that applies the same entries has the same state. A refused command has changed nothing, except where the command says so:
-// every rule is checked before the first write.
+// Apply applies the command of the log entry at index to txn and returns the outcome. It is a pure function of state,
+// index and command. It uses no clock, randomness, configuration or map iteration order, so nodes that apply the same
+// entries have the same state. All checks precede the first write, so a rejected command changes nothing unless its
+// documentation says otherwise.
 //
-// Details of a refusal name no record: they go to the caller as they are.
+// Rejection texts are stored and hashed into the state digest, so they must never be reworded. Outcome.Err translates
+// them for callers.
 func Apply(txn *memdb.Txn, index uint64, c command.Command) command.Outcome {
 	if once, ok := c.(command.Once); ok {
 		return applyOnce(txn, index, once)
@@ -24,10 +25,10 @@ func Apply(txn *memdb.Txn, index uint64, c command.Command) command.Outcome {
 	return apply(txn, c)
 }
 
-// apply is Apply for a command that takes effect each time it comes.
+// apply is Apply without deduplication.
 func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 	if _, ok := c.(command.Tick); ok {
-		return accepted // also before there is a cluster
+		return accepted // allowed before the cluster is created
 	}
 	if _, ok := c.(command.CreateCluster); !ok && first[directory.Cluster](txn, tableCluster, indexID, "") == nil {
 		return rejection(fault.Conflict, "there is no cluster yet")
@@ -43,7 +44,7 @@ func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 	return execute(txn, c)
 }
 
-// execute applies a command that needs no approval, or has it.
+// execute applies a command that needs no approval or has been approved.
 func execute(txn *memdb.Txn, c command.Command) command.Outcome { return ruleOf(c).apply(txn, c) }
 
 func rejection(kind fault.Kind, detail string) command.Outcome {
@@ -52,7 +53,8 @@ func rejection(kind fault.Kind, detail string) command.Outcome {
 
 var accepted command.Outcome
 
-// validKey reports whether a string can be a key of the state: not empty, and free of the byte that ends a key part.
+// validKey reports whether s can be part of an index key: it must be non-empty and must not contain the zero byte that
+// separates key parts.
 func validKey(s string) bool { return s != "" && !strings.ContainsRune(s, 0) }
 
 func validStatus(s directory.Status) bool { return s == directory.Enabled || s == directory.Disabled }

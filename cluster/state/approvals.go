@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// How many requests a tenant can have, and how long one stays that was decided or has expired, in milliseconds.
+// The per-tenant limit on approval requests, and the retention of decided or expired requests in milliseconds.
 const (
 	maxApprovals      = 1000
 	approvalRetention = 90 * 24 * 60 * 60 * 1000
@@ -42,8 +42,7 @@ func ApprovalActionOf(c command.Command) (act directory.ApprovalAction, tenant s
 	return "", ""
 }
 
-// withStartTime returns the command of a request as it is carried out at a time: waiting periods begin when the last approval is
-// given.
+// withStartTime returns c with its start time set to at, so that waiting periods begin with the last approval.
 func withStartTime(c command.Command, at int64) command.Command {
 	switch c := c.(type) {
 	case command.ScheduleDestruction:
@@ -60,12 +59,12 @@ func withStartTime(c command.Command, at int64) command.Command {
 	}
 }
 
-// requestApproval adds a request. How many approvers it needs is what the settings say now: a request cannot ask for fewer.
+// requestApproval adds an approval request. Its number of approvers must equal the tenant's current setting.
 func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome {
 	a := c.Approval
 	inside, err := c.Inner()
 	if err != nil {
-		return rejection(fault.Malformed, "the request holds no command") // Decode has read it: this does not happen
+		return rejection(fault.Malformed, "the request holds no command") // unreachable: Decode validated it
 	}
 	act, owner := ApprovalActionOf(inside)
 	tenant := first[directory.Tenant](txn, tableTenants, indexID, a.Tenant)
@@ -88,7 +87,8 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 	if len(kept)-len(ended) >= maxApprovals {
 		return rejection(fault.Conflict, "the tenant has too many requests for approval")
 	}
-	// The oldest end first also when they are young, so that nobody fills the list with withdrawn requests.
+	// At the limit, evict the oldest finished requests before their retention ends, so that canceled requests cannot
+	// fill the table.
 	slices.SortStableFunc(ended, func(x, y *directory.Approval) int { return cmp.Compare(approvalEndTime(x), approvalEndTime(y)) })
 	for i, o := range ended {
 		if approvalEndTime(o) < a.CreatedAt-approvalRetention || len(kept)-i >= maxApprovals {
@@ -99,7 +99,7 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 	return accepted
 }
 
-// approvalEndTime is when a request was decided, or expires.
+// approvalEndTime returns the time at which a request was decided, or its expiry if it is undecided.
 func approvalEndTime(a *directory.Approval) int64 {
 	if a.DecidedAt != 0 {
 		return a.DecidedAt
@@ -107,14 +107,15 @@ func approvalEndTime(a *directory.Approval) int64 {
 	return a.ExpiresAt
 }
 
-// requesterUnchanged reports whether the requester's rights are unchanged since the request.
+// requesterUnchanged reports whether the requester's permissions are unchanged since the request.
 func requesterUnchanged(txn *memdb.Txn, a *directory.Approval) bool {
 	u := first[directory.User](txn, tableUsers, indexID, a.Requester)
 	return u != nil && maySignIn(txn, u) && u.Revision == a.Revision
 }
 
-// decideApproval adds a decision and does what the request is about when it was the last that was needed. Whoever is not the
-// requester and has not decided yet counts; who may decide at all is the engine's decision, which Guarded holds.
+// decideApproval records a decision and executes the request's command once it has enough approvals. Each user other
+// than the requester counts once. The engine authorizes the approver, and the enclosing Guarded command keeps that
+// authorization valid.
 func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 	a := first[directory.Approval](txn, tableApprovals, indexID, c.Tenant, c.ID)
 	d := c.Decision
@@ -157,7 +158,7 @@ func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 	return out
 }
 
-// isIndependentApprover reports whether an approver is another person than the requester and the approvers before.
+// isIndependentApprover reports whether voter is independent of the requester and of all earlier approvers.
 func isIndependentApprover(txn *memdb.Txn, a *directory.Approval, voter *directory.User) bool {
 	others := []string{a.Requester}
 	for _, d := range a.Decisions {
@@ -172,14 +173,15 @@ func isIndependentApprover(txn *memdb.Txn, a *directory.Approval, voter *directo
 	return true
 }
 
-// requiredApprovals is how many approvals a request needs: as many as when it was made, or as the settings say now when that is more.
+// requiredApprovals returns the number of approvals that a request needs: the number at its creation or the current
+// setting, whichever is greater.
 func requiredApprovals(txn *memdb.Txn, a *directory.Approval) int {
 	tenant := first[directory.Tenant](txn, tableTenants, indexID, a.Tenant)
 	return max(int(a.Required), tenant.EffectiveSettings().Approvers(a.Act))
 }
 
-// withdrawApprovals drops a user's approvals from the pending requests of their tenant. All their decisions are
-// approvals: a rejection ends a request.
+// withdrawApprovals removes a user's decisions from the tenant's pending requests. These are all approvals, because a
+// rejection closes a request.
 func withdrawApprovals(txn *memdb.Txn, u *directory.User) {
 	byUser := func(d directory.Decision) bool { return d.User == u.ID }
 	for _, a := range all[directory.Approval](txn, tableApprovals, indexID+"_prefix", u.Tenant) {
@@ -190,14 +192,14 @@ func withdrawApprovals(txn *memdb.Txn, u *directory.User) {
 	}
 }
 
-// executeApproved does what a request is about, for a requester whose rights are unchanged since the request.
+// executeApproved executes the command of an approved request, provided that the requester's permissions are unchanged.
 func executeApproved(txn *memdb.Txn, a *directory.Approval, at int64) command.Outcome {
 	if !requesterUnchanged(txn, a) {
 		return requesterPermissionsChanged
 	}
 	inside, err := command.Decode(a.Command)
 	if err != nil {
-		return rejection(fault.Malformed, "the request holds no command") // it was read when the request was made
+		return rejection(fault.Malformed, "the request holds no command") // unreachable: validated with the request
 	}
 	return execute(txn, withStartTime(inside, at))
 }

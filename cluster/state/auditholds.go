@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// AuditHolds returns the holds of all tenants, in order of id.
+// AuditHolds returns the legal holds of all tenants, sorted by ID.
 func (v *View) AuditHolds() []*directory.AuditHold {
 	return all[directory.AuditHold](v.txn, tableAuditHolds, indexID)
 }

@@ -11,20 +11,21 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxAuditLogs is how many logs a node can have had: another one begins when records are missing.
+// maxAuditLogs limits the audit logs of one node. A node starts a new log when records are missing from its current one.
 const maxAuditLogs = 16
 
-// AuditLogs returns what is known of the audit logs of all nodes, those that were removed too.
+// AuditLogs returns the audit log records of all nodes, including removed nodes.
 func (v *View) AuditLogs() []*directory.AuditLog {
 	return all[directory.AuditLog](v.txn, tableAuditLogs, indexID)
 }
 
-// AuditLog returns what is known of the audit log with an origin.
+// AuditLog returns the record of the audit log with the given origin, or nil.
 func (v *View) AuditLog(origin string) *directory.AuditLog {
 	return first[directory.AuditLog](v.txn, tableAuditLogs, indexID, origin)
 }
 
-// recordCheckpoint takes only what the token of the log's own node signed: a node cannot speak for the log of another one.
+// recordCheckpoint accepts only checkpoints signed by the HSM of the node that owns the log, so a node cannot forge
+// another node's checkpoint.
 func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcome {
 	next := c.Log
 	if !next.Valid() {
@@ -34,7 +35,7 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 	if err != nil {
 		return rejection(fault.Malformed, "the checkpoint is not one that the node signed")
 	}
-	if !validAuditLogKeys(&next) { // one that nobody can read would spoil the policy of the whole cluster
+	if !validAuditLogKeys(&next) { // an unparsable key would break the whole cluster's verification policy
 		return rejection(fault.Malformed, "a key of the audit log is none")
 	}
 	signed, err := checkpoint.Open(next.Checkpoint, token)
@@ -67,7 +68,7 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 	return accepted
 }
 
-// originBelongsToNode reports whether an origin is that of a node's first log, or of one that it began behind missing records.
+// originBelongsToNode reports whether origin names one of the node's audit logs in this cluster.
 func originBelongsToNode(txn *memdb.Txn, origin, node string) bool {
 	here := first[directory.Cluster](txn, tableCluster, indexID, "")
 	cluster, of, _, err := checkpoint.ParseOrigin(origin)

@@ -12,15 +12,15 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// The records of a backup, which package backup seals, are a sequence of
+// The plaintext of a backup, which package backup encrypts, is a sequence of
 //
 //	uint32 big-endian length || [table number, record]
 //
-// with table number 0 for what is no record of the state: first a backupHeader, last a backupTrailer. They are in the order
-// of a snapshot, so that the digest is that of the state. Unlike a snapshot they are not bound to a cluster.
+// Table number 0 marks metadata: a backupHeader first and a backupTrailer last. Records are in snapshot order, so their
+// digest equals the state digest. Unlike a snapshot, a backup is not bound to a cluster.
 const (
 	backupFormat = 1
-	// maxBackupRecord bounds what a reader takes into memory. No record comes near it.
+	// maxBackupRecord limits a reader's allocation for one record. Real records are far smaller.
 	maxBackupRecord = 1 << 20
 	tableNone       = 0
 )
@@ -33,26 +33,26 @@ type backupHeader struct {
 }
 
 type backupTrailer struct {
-	Count  uint64   `cbor:"1,keyasint"` // of records
-	Digest [32]byte `cbor:"2,keyasint"` // of the state
+	Count  uint64   `cbor:"1,keyasint"` // number of records
+	Digest [32]byte `cbor:"2,keyasint"` // state digest
 }
 
-// Backup is the state after one entry of the log, to be written or as it was read. It stays as it is while more entries are applied.
+// Backup is an immutable copy of the state at one log index, either ready to be written or read from a backup.
 type Backup struct {
-	Cluster string // where it was made
-	Index   uint64 // of the newest entry in the state
-	Term    uint64 // of that entry
+	Cluster string // ID of the source cluster
+	Index   uint64 // last applied log index
+	Term    uint64 // term of the entry at Index
 	Digest  [32]byte
 	Records uint64
 
 	view *View
 }
 
-// View returns the state. That of a backup that was read belongs to no node.
+// View returns the state in the backup.
 func (b *Backup) View() *View { return b.view }
 
-// NewBackup returns the state of a view, to be written. The term is that of the newest entry in it. It walks the state once for the
-// digest; Write walks it again.
+// NewBackup prepares a backup of v. term is the term of the last applied entry. It scans the state once to compute the
+// digest; Write scans it again.
 func NewBackup(v *View, cluster string, term uint64) (*Backup, error) {
 	b := &Backup{Cluster: cluster, Index: v.applied, Term: term, view: v}
 	digest := sha256.New()
@@ -68,7 +68,7 @@ func NewBackup(v *View, cluster string, term uint64) (*Backup, error) {
 	return b, nil
 }
 
-// Write writes the records. It keeps one of them in memory.
+// Write streams the backup to w, holding one encoded record in memory at a time.
 func (b *Backup) Write(w io.Writer) error {
 	if err := b.write(w); err != nil {
 		return fmt.Errorf("cluster: write backup: %w", err)
@@ -115,10 +115,10 @@ func writeLengthPrefixed(w io.Writer, encoded []byte) error {
 	return err
 }
 
-// ReadBackup reads what Backup.Write wrote into a state of its own. It returns nothing of a backup that is not whole: the
-// records must be as many as were written and have the digest that they had.
+// ReadBackup reads the output of Backup.Write into a new state. It returns an error unless the record count and digest
+// match the trailer.
 //
-// Keys of imported deployments go into a Scratch when they are many; with nil all of them stay in memory.
+// Large sets of imported keys are spilled to a Scratch. If newScratch is nil, they stay in memory.
 func ReadBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error) {
 	s, err := readBackup(r, newScratch)
 	if err != nil {
@@ -176,7 +176,7 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	}
 	txn.Commit()
 	s.view = NewView(db, header.Index)
-	// The digest over what was read proves the bytes; this one, that the tables hold it.
+	// The trailer's digest verified the bytes; this check verifies the loaded tables.
 	now := s.view.Digest()
 	if err := s.view.DiskKeyError(); err != nil {
 		return nil, err
@@ -187,7 +187,6 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	return s, nil
 }
 
-// backupReader reads records.
 type backupReader struct {
 	r      *bufio.Reader
 	number uint64
@@ -241,7 +240,7 @@ func (b *backupReader) truncated(err error) error {
 	return err
 }
 
-// expectEOF reads to the end of the reader below, which may prove there that the backup is whole.
+// expectEOF reads to the end of the underlying reader, which may verify the backup's integrity only at that point.
 func (b *backupReader) expectEOF() error {
 	switch _, err := b.r.ReadByte(); {
 	case err == nil:

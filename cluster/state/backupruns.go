@@ -60,7 +60,7 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 	return accepted
 }
 
-// newestScheduled returns the id of the last scheduled run of a kind, empty when there is none. Ids sort by time.
+// newestScheduled returns the ID of the latest scheduled backup or rehearsal, or "". IDs sort by time.
 func newestScheduled(runs []*directory.BackupRun, rehearse bool) (id string) {
 	for _, r := range runs {
 		if r.Scheduled && r.Rehearse == rehearse {

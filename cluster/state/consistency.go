@@ -7,23 +7,23 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// maxProblems bounds what a report lists. It counts all.
+// maxProblems limits the problems listed in a Report. Report.Found still counts all of them.
 const maxProblems = 100
 
-// Report is what a rehearsal found.
+// Report is the result of a restore rehearsal.
 type Report struct {
 	Cluster string
 	Index   uint64
 	Term    uint64
-	Digest  [32]byte // computed from the records that were read; to be compared with the manifest
+	Digest  [32]byte // computed from the records; compare with the manifest
 	Records uint64
 	Tables  []TableCount
-	// Problems tells, by ids, what does not fit together: a restore would bring it along. Found is how many there are.
+	// Problems lists inconsistencies, by record ID, that a restore would carry over. Found is their total number.
 	Problems []string
 	Found    int
 }
 
-// TableCount is how many records a table has.
+// TableCount is the number of records in a table.
 type TableCount struct {
 	Name    string
 	Records uint64
@@ -53,7 +53,7 @@ func (b *Backup) Report() Report {
 	return r
 }
 
-// consistencyChecker looks at records, whose ids are no secrets.
+// consistencyChecker validates records and their references. It reports only IDs and names, which are not secret.
 type consistencyChecker struct {
 	view   *View
 	report *Report
@@ -65,7 +65,7 @@ func (c *consistencyChecker) problem(format string, args ...any) {
 	}
 }
 
-// requireTenant returns the view of a tenant that must exist.
+// requireTenant returns the view of a tenant and reports a problem if the tenant does not exist.
 func (c *consistencyChecker) requireTenant(id, what string) *TenantView {
 	t := c.view.Tenant(id)
 	if t.Record() == nil {
@@ -74,7 +74,7 @@ func (c *consistencyChecker) requireTenant(id, what string) *TenantView {
 	return t
 }
 
-// checkRecord looks at one record: what it refers to must be there.
+// checkRecord verifies that everything a record refers to exists.
 func (c *consistencyChecker) checkRecord(record any) {
 	switch r := record.(type) {
 	case *directory.Context:
@@ -106,7 +106,7 @@ func (c *consistencyChecker) checkRecord(record any) {
 		c.checkValid(r.Validate())
 		c.requireTenant(r.Tenant, "import "+r.ID)
 	case *keys.LegacyMaster:
-		if r.Tenant != "" { // of a tenant that was deleted, the number stays
+		if r.Tenant != "" { // a deleted tenant's number stays reserved
 			c.requireTenant(r.Tenant, fmt.Sprintf("imported master key %d", r.Number))
 		}
 	case *keys.LegacyKey:
@@ -150,8 +150,8 @@ func (c *consistencyChecker) checkNamedKey(r *keys.Object) {
 	c.checkVersions("key "+r.Name, r.ActiveKey, r.Versions, t.ObjectVersions(r.Name))
 }
 
-// checkVersions looks at the versions of a context or key: the one that protects is there, and so is each number from 1 to count. After a restore
-// two versions can have one number: merger.mergeNewer.
+// checkVersions verifies that the active version of a context or key exists, and so does every number from 1 to count.
+// After a restore, two versions can share a number; see merger.mergeNewer.
 func (c *consistencyChecker) checkVersions(of, active string, count uint32, versions []*keys.Version) {
 	seen := map[uint32]bool{}
 	named := false

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// maxPolicies is how many policies a tenant can have.
+// maxPolicies is the per-tenant policy limit.
 const maxPolicies = 1000
 
 var contextNotFound = rejection(fault.NotFound, "the context does not exist")
@@ -62,7 +62,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	if next.Revision != before.Revision+1 {
 		return rejection(fault.Conflict, "the context was changed in between: read it again")
 	}
-	// What this command does not change.
+	// The command cannot change these fields.
 	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
 	if next.Validate() != nil || tooLongBeforeVersion3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
@@ -163,7 +163,7 @@ func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	return accepted
 }
 
-// checkNewVersion holds what is true of a version that becomes the active one of a context.
+// checkNewVersion validates a version that is about to become a context's active version.
 func checkNewVersion(txn *memdb.Txn, ctx *directory.Context, v *keys.Version, number uint32) command.Outcome {
 	if out := checkNewActiveVersion(txn, v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number); out.Refused != 0 {
 		return out
@@ -177,8 +177,7 @@ func checkNewVersion(txn *memdb.Txn, ctx *directory.Context, v *keys.Version, nu
 	return accepted
 }
 
-// checkNewActiveVersion holds what is true of every version that becomes the active one: of a key object, or with no object's name of a
-// context's own key.
+// checkNewActiveVersion validates a new active version of a named key or, if object is empty, of a context's own key.
 func checkNewActiveVersion(
 	txn *memdb.Txn, v *keys.Version, tenant, context, object string, algorithm algs.Name, number uint32,
 ) command.Outcome {
@@ -221,8 +220,8 @@ func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 	return accepted
 }
 
-// deactivate ends the protection by a version that another one replaces. One in any other state keeps it: it protects nothing,
-// the rotation that replaces it must not be refused, and one that is suspended must not process again by being replaced.
+// deactivate deactivates a version that a rotation replaces. A version that is not active keeps its state: the rotation
+// must still succeed, and a suspended version must not become usable for decryption again.
 func deactivate(txn *memdb.Txn, keyID string, at int64) {
 	before := first[keys.Version](txn, tableVersions, indexID, keyID)
 	if before == nil || before.State != keys.Active {

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Custodians returns the recovery key for which the keys of the cluster are wrapped; nil is none.
+// Custodians returns the record of the current key ceremony, or nil.
 func (v *View) Custodians() *directory.Custodians { return custodiansOf(v.txn) }
 
 func custodiansOf(txn *memdb.Txn) *directory.Custodians {
@@ -37,8 +37,8 @@ func setCustodians(txn *memdb.Txn, c command.SetCustodians) command.Outcome {
 	return accepted
 }
 
-// restoreCustodians gives the custodians of a backup to a cluster that has none, as one that was made in the place of a lost one: it has the same
-// keys.
+// restoreCustodians copies the backup's custodians to a cluster that has none, such as one rebuilt with the same keys
+// after a site loss.
 func (b *Backup) restoreCustodians(txn *memdb.Txn) {
 	if c := b.view.Custodians(); c != nil && custodiansOf(txn) == nil {
 		put(txn, tableCustodians, c)

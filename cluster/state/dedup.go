@@ -13,16 +13,16 @@ import (
 // StoredOutcome is the outcome of a command.Once, stored in case the command is repeated.
 type StoredOutcome struct {
 	ID    [16]byte `cbor:"1,keyasint"`
-	Index uint64   `cbor:"2,keyasint"` // of the entry that brought it first
+	Index uint64   `cbor:"2,keyasint"` // log index of the first occurrence
 	command.Outcome
 }
 
-// logIndexKey is an index of the log as a part of a key: twenty digits, so that the order of keys is that of numbers.
+// logIndexKey formats a log index as 20 digits, so that keys sort numerically.
 func logIndexKey(index uint64) string { return fmt.Sprintf("%020d", index) }
 
-// applyOnce applies the command in the entry at index, unless an entry brought it before. The proposer had applied After when it
-// made the command, so the first entry that brings it is behind After; while After is not more than DedupWindow behind index, neither
-// is that one, and its outcome is still there.
+// applyOnce applies the command at index unless an earlier entry carried it. The proposer had applied After when it
+// created the command, so the first occurrence follows After. As long as After is within DedupWindow of index, the
+// outcome of that occurrence is still stored.
 func applyOnce(txn *memdb.Txn, index uint64, c command.Once) command.Outcome {
 	if before := first[StoredOutcome](txn, tableOutcomes, indexID, string(c.ID[:])); before != nil {
 		return before.Outcome
@@ -32,18 +32,18 @@ func applyOnce(txn *memdb.Txn, index uint64, c command.Once) command.Outcome {
 	}
 	inside, err := c.Inner()
 	if err != nil {
-		return rejection(fault.Malformed, "there is no command in it") // Decode has read it: this does not happen
+		return rejection(fault.Malformed, "there is no command in it") // unreachable: Decode validated it
 	}
 	out := apply(txn, inside)
 	if first[directory.Cluster](txn, tableCluster, indexID, "") == nil {
-		return out // it was refused for that
+		return out // rejected because no cluster exists
 	}
 	expireOutcomes(txn, index)
 	put(txn, tableOutcomes, &StoredOutcome{c.ID, index, out})
 	return out
 }
 
-// expireOutcomes drops the outcomes that are DedupWindow entries old.
+// expireOutcomes drops outcomes that are at least DedupWindow entries old.
 func expireOutcomes(txn *memdb.Txn, index uint64) {
 	for index >= command.DedupWindow {
 		oldest := first[StoredOutcome](txn, tableOutcomes, indexLogIndex+"_prefix")

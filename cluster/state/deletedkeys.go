@@ -129,8 +129,8 @@ func dropGrants(txn *memdb.Txn, c *directory.Context) {
 	}
 }
 
-// cloneState returns a write transaction on a new state with the records of from. The records, and the imported keys
-// that are kept on disk, are shared.
+// cloneState returns a write transaction on a new state with the records of from. Both states share the records and the
+// imported keys on disk.
 func cloneState(from *memdb.Txn) *memdb.Txn {
 	db := New()
 	txn := db.Txn(true)

@@ -37,7 +37,8 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 	return accepted
 }
 
-// pendingDevices are the sign-ins that nobody has decided on at a time, each of the network that asked for it.
+// pendingDevices returns the device logins that are undecided and unexpired at the given time, attributed to their
+// source networks.
 func pendingDevices(list []*directory.Device, at int64) []pendingRecord[directory.Device] {
 	var pending []pendingRecord[directory.Device]
 	for _, d := range list {
@@ -48,7 +49,8 @@ func pendingDevices(list []*directory.Device, at int64) []pendingRecord[director
 	return pending
 }
 
-// networkOf returns what of an address counts as one caller: of IPv6 the first 64 bits, for a host has all the others.
+// networkOf returns the part of an address that identifies one caller. For IPv6 that is the /64 prefix, because a
+// single host can use all addresses in it.
 func networkOf(address string) string {
 	ip, err := netip.ParseAddr(address)
 	if err != nil || ip.Unmap().Is4() {
@@ -84,7 +86,8 @@ func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 	return accepted
 }
 
-// redeemDevice ends a sign-in in a session. Who approved it must still be there and enabled, and so must their tenant.
+// redeemDevice exchanges an approved device login for a session. The approving user and their tenant must still exist
+// and be enabled.
 func redeemDevice(txn *memdb.Txn, c command.RedeemDevice) command.Outcome {
 	d := first[directory.Device](txn, tableDevices, indexID, string(c.Hash[:]))
 	if d == nil || d.State != directory.DeviceApproved || d.ExpiresAt <= c.Session.CreatedAt {

@@ -13,23 +13,23 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Frames are parts of a file that can be read at any time, counted from 0. Each holds encoded records, one behind the other.
+// Frames provides random access to the frames of a file, numbered from 0. Each frame holds consecutive encoded records.
 type Frames interface {
 	Frame(i int) ([]byte, error)
 }
 
-// diskKeys looks up imported keys in the frames of a snapshot file. What it finds never changes, so goroutines may
-// share it.
+// diskKeys looks up imported keys in the frames of a snapshot file. The frames are immutable, so it is safe for
+// concurrent use.
 type diskKeys struct {
 	*diskKeyIndex
 	frames Frames
 	cache  [frameCacheSize]atomic.Pointer[cachedFrame]
 
-	onReadError func(error) // that a frame cannot be read
+	onReadError func(error) // called when a frame is unreadable
 	readErr     atomic.Pointer[error]
 }
 
-// newDiskKeys returns nil when no frame stayed in its file.
+// newDiskKeys returns nil if the index has no frames.
 func newDiskKeys(index *diskKeyIndex, frames Frames, onReadError func(error)) *diskKeys {
 	if len(index.first) == 0 {
 		return nil
@@ -37,7 +37,8 @@ func newDiskKeys(index *diskKeyIndex, frames Frames, onReadError func(error)) *d
 	return &diskKeys{diskKeyIndex: index, frames: frames, onReadError: onReadError}
 }
 
-// frameCacheSize is how many frames that were read last stay in memory, each in the place of its number: callers come back to the same keys.
+// frameCacheSize is the number of slots in the frame cache, which is direct-mapped by frame number. Callers tend to
+// reuse the same keys.
 const frameCacheSize = 16
 
 type cachedFrame struct {
@@ -45,16 +46,16 @@ type cachedFrame struct {
 	encoded []byte
 }
 
-// legacyRecord is a key of an imported deployment with its place in the table.
+// legacyRecord is an imported key with its primary key.
 type legacyRecord struct {
-	key     string // its primary key
+	key     string // primary key
 	record  *keys.LegacyKey
-	encoded []byte // the item of the snapshot; nil for one in memory
+	encoded []byte // snapshot item; nil for a key in memory
 }
 
 func diskKeysOf(txn *memdb.Txn) *diskKeys { return first[diskKeys](txn, tableDiskKeys, indexID, "") }
 
-// frameOf returns the number of the frame that has a primary key if there is such a record, -1 for none.
+// frameOf returns the number of the frame that would contain a primary key, or -1 if the key is out of range.
 func (s *diskKeys) frameOf(key string) int {
 	if key > s.last {
 		return -1
@@ -62,7 +63,7 @@ func (s *diskKeys) frameOf(key string) int {
 	return sort.Search(len(s.first), func(i int) bool { return s.first[i] > key }) - 1
 }
 
-// find returns a key, nil for none. What surely is not there costs no read.
+// find returns an imported key, or nil. It skips the disk read if the index rules the key out.
 func (s *diskKeys) find(key string) *keys.LegacyKey {
 	i := s.frameOf(key)
 	if i < 0 || !s.mayContain(i, key) {
@@ -71,12 +72,12 @@ func (s *diskKeys) find(key string) *keys.LegacyKey {
 	return s.findInFrame(i, key)
 }
 
-// findUniformTime is find, but reads a frame for every key.
+// findUniformTime is like find but always reads a frame.
 func (s *diskKeys) findUniformTime(key string) *keys.LegacyKey {
 	return s.findInFrame(max(s.frameOf(key), 0), key)
 }
 
-// mayContain reports whether a key with the same fingerprint is in a frame.
+// mayContain reports whether frame i has a key with the same fingerprint.
 func (s *diskKeys) mayContain(i int, key string) bool {
 	of := fingerprint(key)
 	for all := s.fingerprints[i]; len(all) > 0; all = all[2:] {
@@ -87,14 +88,14 @@ func (s *diskKeys) mayContain(i int, key string) bool {
 	return false
 }
 
-// fingerprint also stands in files: see summaryHeader.
+// fingerprint returns a 16-bit hash of a primary key. It is persisted; see summaryHeader.
 func fingerprint(key string) uint16 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(key)) // never returns an error
 	return uint16(h.Sum32())    //nolint:gosec // half of it
 }
 
-// findInFrame looks through a frame. It decodes only records with the fingerprint of the key.
+// findInFrame searches frame i, decoding only the records whose fingerprint matches.
 func (s *diskKeys) findInFrame(i int, key string) (found *keys.LegacyKey) {
 	place := &s.cache[i%frameCacheSize]
 	frame := place.Load()
@@ -131,7 +132,7 @@ func (s *diskKeys) findInFrame(i int, key string) (found *keys.LegacyKey) {
 	return found
 }
 
-// from iterates over the keys from one on. Nobody's shelf has none.
+// from iterates over the records whose primary key is at least key. A nil receiver yields nothing.
 func (s *diskKeys) from(key string) iter.Seq[legacyRecord] {
 	return func(yield func(legacyRecord) bool) {
 		if s == nil {
@@ -147,7 +148,7 @@ func (s *diskKeys) from(key string) iter.Seq[legacyRecord] {
 	}
 }
 
-// read returns the keys in a frame. When it cannot be read the state has lost them, and whoever owns it is told.
+// read returns the keys in frame i. If the frame is unreadable, it reports the error to onReadError and returns nil.
 func (s *diskKeys) read(i int) []legacyRecord {
 	encoded, err := s.frames.Frame(i)
 	var list []legacyRecord
@@ -166,10 +167,11 @@ func (s *diskKeys) fail(why error) {
 	s.onReadError(why)
 }
 
-// HasDiskKeys reports whether some keys of imported deployments lie on the disk.
+// HasDiskKeys reports whether any imported keys are stored on disk instead of in memory.
 func (v *View) HasDiskKeys() bool { return diskKeysOf(v.txn) != nil }
 
-// DiskKeyError returns why some of them could not be read, nil when all could. What was made out of the state does not count then.
+// DiskKeyError returns the error from a failed read of imported keys, or nil. After such an error, results computed
+// from the state are invalid.
 func (v *View) DiskKeyError() error {
 	if s := diskKeysOf(v.txn); s != nil {
 		if why := s.readErr.Load(); why != nil {
@@ -179,7 +181,8 @@ func (v *View) DiskKeyError() error {
 	return nil
 }
 
-// VerifyDiskKeys reads every key that is stored on disk, to detect damage. It asks between two frames whether to go on.
+// VerifyDiskKeys reads every key on disk to detect corruption. It calls next after each frame and stops if next returns
+// false.
 func (v *View) VerifyDiskKeys(next func() bool) {
 	s := diskKeysOf(v.txn)
 	if s == nil {

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// operators returns the operators who may sign in, of all tenants.
+// operators returns the enabled operators of all enabled tenants.
 func operators(txn *memdb.Txn) []*directory.User {
 	return slices.DeleteFunc(all[directory.User](txn, tableUsers, indexID), func(u *directory.User) bool {
 		return !u.Has(directory.Operator) || !maySignIn(txn, u)
@@ -23,13 +23,13 @@ func dualControl(txn *memdb.Txn, at int64) directory.DualControl {
 		At:      at,
 	}
 	if p.Cluster == nil || !p.Cluster.TwoPeople {
-		return p // it asks for nothing
+		return p // dual control is off
 	}
 	p.Operators = operators(txn)
 	return p
 }
 
-// countOtherApprovers returns how many operators could say no to what a user does to the appliance.
+// countOtherApprovers returns the number of operators who qualify as second approvers for a user.
 func countOtherApprovers(txn *memdb.Txn, user string, at int64) int {
 	p, u := dualControl(txn, at), first[directory.User](txn, tableUsers, indexID, user)
 	if u == nil || len(p.Operators) == 0 {
@@ -38,7 +38,8 @@ func countOtherApprovers(txn *memdb.Txn, user string, at int64) int {
 	return len(p.SecondApprovers(u))
 }
 
-// recordOperatorRemoval records when a user has left fewer operators who could say no to what they do next.
+// recordOperatorRemoval records the time if a user's command has reduced the number of that user's second approvers
+// below before.
 func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	if before <= countOtherApprovers(txn, by, at) {
 		return
@@ -48,7 +49,8 @@ func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	put(txn, tableCluster, &next)
 }
 
-// recentlyRecovered reports whether a user came in by a recovery of access that people are still told of.
+// recentlyRecovered reports whether a user gained access through an access recovery whose notice period is still
+// running.
 func recentlyRecovered(txn *memdb.Txn, user string, at int64) bool {
 	u := first[directory.User](txn, tableUsers, indexID, user)
 	return u != nil && u.Recovered(at) != 0

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// applyGuarded applies a command of a user whose record and session are as they were when the act was authorized.
+// applyGuarded applies a user's command if the user and session are unchanged since the command was authorized.
 func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	tenant := first[directory.Tenant](txn, tableTenants, indexID, g.Tenant)
 	user := first[directory.User](txn, tableUsers, indexID, g.User)
@@ -23,14 +23,14 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	}
 	inside, err := g.Inner()
 	if err != nil {
-		return rejection(fault.Malformed, "the guarded command is not valid") // Decode has read it: this does not happen
+		return rejection(fault.Malformed, "the guarded command is not valid") // unreachable: Decode validated it
 	}
 	if name := actingUser(inside); name != "" && name != g.User {
 		return rejection(fault.Forbidden, "nobody decides in the name of another")
 	}
 	if !since3(txn) {
 		out := apply(txn, inside)
-		if since3(txn) { // which begins with this command
+		if since3(txn) { // this command finalized version 3
 			cluster := *first[directory.Cluster](txn, tableCluster, indexID, "")
 			cluster.LegacyUsesSince = g.At
 			put(txn, tableCluster, &cluster)

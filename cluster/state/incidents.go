@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxRevoked is how many access tokens of one application can be ended one by one before they end by themselves.
+// maxRevoked limits the individually revoked, unexpired access tokens of one application.
 const maxRevoked = 1000
 
 func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
@@ -65,7 +65,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 		if u.Recovered(c.RecoveredAt) == 0 {
 			return rejection(fault.Conflict, "the user did not come in by a recovery of access in the last week")
 		}
-	} else if out := checkLastRoleHolder(txn, u); out.Refused != 0 { // without a password they could not come back either
+	} else if out := checkLastRoleHolder(txn, u); out.Refused != 0 { // the user is left without a credential
 		return out
 	}
 	owned := applicationsOf(txn, u)
@@ -81,7 +81,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 			revokeFamiliesAt(txn, a.ID, c.NotBefore)
 		}
 		if heir != nil {
-			drop(txn, tableApplications, a) // it counts among those of its new maker
+			drop(txn, tableApplications, a) // recount it under its new creator
 			next.CreatedBy = heir.ID
 		}
 		put(txn, tableApplications, &next)
@@ -96,7 +96,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	return accepted
 }
 
-// applicationsOf returns the applications that a user made.
+// applicationsOf returns the applications that a user created.
 func applicationsOf(txn *memdb.Txn, u *directory.User) []*directory.Application {
 	return all[directory.Application](txn, tableApplications, indexOwner+"_prefix", u.ID, u.Tenant)
 }
@@ -106,7 +106,7 @@ func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 	if m == nil {
 		return memberNotFound
 	}
-	if m.Status == directory.MemberActive { // else it was removed first, and the rest is still to be done
+	if m.Status == directory.MemberActive { // an already removed node still needs the cleanup below
 		if out := removeMember(txn, command.RemoveMember{ID: c.Member, At: c.At}); out.Refused != 0 {
 			return out
 		}
@@ -123,7 +123,7 @@ func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 	return accepted
 }
 
-// denyJoin ends a request to join that was approved, or waits.
+// denyJoin denies a pending or approved join request.
 func denyJoin(txn *memdb.Txn, j *directory.Join) {
 	replace(txn, tableJoins, j, func(n *directory.Join) { n.State, n.Transfer = directory.JoinDenied, nil })
 }

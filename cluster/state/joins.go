@@ -11,17 +11,17 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// How many invitations to join, and how many requests that are not decided or not completed, there may be at once.
+// Limits on open join invitations and on join requests that are pending or not yet completed.
 const (
 	maxJoinInvitations = 100
 	maxJoins           = 100
 )
 
-// The most bytes of what a joining node says of itself. A P-256 key has 91 bytes as SubjectPublicKeyInfo, an RSA-4096 key 550.
+// Size limits, in bytes, for the keys in a join. A P-256 SubjectPublicKeyInfo has 91 bytes, and an RSA-4096 one 550.
 const (
 	maxNodeKey = 256
 	maxJoinKey = 2048
-	maxWrapped = 2048 // each key of a transfer
+	maxWrapped = 2048 // per key in a transfer
 )
 
 // kcvBytes is the length of a key check value.
@@ -69,8 +69,8 @@ func dropJoinInvitation(txn *memdb.Txn, c command.DropJoinInvitation) command.Ou
 	return accepted
 }
 
-// requestJoin uses up the invitation. That the keys are keys, and that the node has them, was checked by who proposed it: what a
-// parser takes changes with the program, and nodes of two versions must agree.
+// requestJoin consumes a join invitation and records the request. The proposer has already parsed the keys and checked
+// proof of possession. Doing so here could make nodes diverge, because parsers change between versions.
 func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 	j := c.Join
 	i := first[directory.JoinInvitation](txn, tableJoinCodes, indexCode, string(j.Hash[:]))
@@ -112,12 +112,12 @@ func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 	return accepted
 }
 
-// isJoinOpen reports whether something can still become of a request.
+// isJoinOpen reports whether a join request can still complete.
 func isJoinOpen(j *directory.Join) bool {
 	return j.State == directory.JoinWaiting || j.State == directory.JoinApproved
 }
 
-// checkJoin holds what is true of every new request.
+// checkJoin validates the fields of a new join request.
 func checkJoin(j *directory.Join) command.Outcome {
 	wrap := j.Method == directory.JoinWrap
 	checked := validCheckValues(&j.Check)
@@ -142,13 +142,13 @@ func checkJoin(j *directory.Join) command.Outcome {
 	return accepted
 }
 
-// validCheckValues reports whether all key check values are there.
+// validCheckValues reports whether all key check values are present.
 func validCheckValues(k *directory.KeyCheckValues) bool {
 	return len(k.Master) == kcvBytes && len(k.WrapPrivate) == kcvBytes && len(k.WrapSecret) == kcvBytes
 }
 
-// checkJoinEligibility holds what must be true when a node asks, and still when it becomes a member: it is not, and was not, one already, and
-// knows the commands that the cluster writes.
+// checkJoinEligibility verifies that the node is not a current or former member and supports the cluster protocol
+// version. It runs when the join is requested and again when it completes.
 func checkJoinEligibility(txn *memdb.Txn, j *directory.Join) command.Outcome {
 	key := sha256.Sum256(j.NodeKey)
 	for _, m := range all[directory.Member](txn, tableMembers, indexID) {
@@ -171,7 +171,7 @@ func checkJoinEligibility(txn *memdb.Txn, j *directory.Join) command.Outcome {
 	return accepted
 }
 
-// openJoin returns a request that is not over, and nil when there is none.
+// openJoin returns an unexpired join request, or nil.
 func openJoin(txn *memdb.Txn, id string, at int64) *directory.Join {
 	j := first[directory.Join](txn, tableJoins, indexID, id)
 	if j == nil || j.ExpiresAt <= at {
@@ -209,13 +209,14 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 	return accepted
 }
 
-// joinHasSecondApprover reports whether whoever approves a node is another person than who invited it, where that is needed. The appliance is nobody.
+// joinHasSecondApprover reports whether the approver and the inviter satisfy dual control. An approval by the appliance
+// itself always does.
 func joinHasSecondApprover(txn *memdb.Txn, j *directory.Join, c command.DecideJoin) bool {
 	approver := first[directory.User](txn, tableUsers, indexID, c.By)
 	return approver == nil || dualControl(txn, c.At).Satisfied(first[directory.User](txn, tableUsers, indexID, j.InvitedBy), approver)
 }
 
-// validTransfer reports whether every key is there.
+// validTransfer reports whether a key transfer contains every key.
 func validTransfer(t *directory.KeyTransfer) bool {
 	for _, wrapped := range [][]byte{t.Master, t.WrapPrivate, t.WrapSecret} {
 		if len(wrapped) == 0 || len(wrapped) > maxWrapped {

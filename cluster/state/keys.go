@@ -38,7 +38,7 @@ func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 	return accepted
 }
 
-// checkNewObjectVersion holds what is true of a version that becomes the active one of a key object.
+// checkNewObjectVersion validates a version that is about to become a named key's active version.
 func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, number uint32) command.Outcome {
 	if out := checkNewActiveVersion(txn, v, o.Tenant, o.Context, o.Name, o.Algorithm, number); out.Refused != 0 {
 		return out
@@ -49,7 +49,8 @@ func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, numb
 	return accepted
 }
 
-// consumeImport ends the pair that a version was imported with. It writes only when it does not refuse, and is the last check.
+// consumeImport deletes the import key pair that a version was imported with. It writes on success, so it must be the
+// last check.
 func consumeImport(txn *memdb.Txn, id string, v *keys.Version, protection keys.Protection) command.Outcome {
 	if id == "" {
 		if v.Imported {
@@ -67,7 +68,7 @@ func consumeImport(txn *memdb.Txn, id string, v *keys.Version, protection keys.P
 	return out
 }
 
-// pendingImport returns a pair that still serves at a time, for a key of this protection.
+// pendingImport returns an import key pair that is valid at the given time for the given protection.
 func pendingImport(txn *memdb.Txn, tenant, id string, protection keys.Protection, at int64) (*keys.Import, command.Outcome) {
 	pair := first[keys.Import](txn, tableImports, indexID, tenant, id)
 	switch {
@@ -107,8 +108,8 @@ func setKeyDisabled(txn *memdb.Txn, c command.SetKeyDisabled) command.Outcome {
 	return replace(txn, tableObjects, o, func(n *keys.Object) { n.Disabled = c.Disabled })
 }
 
-// How many pairs of a tenant may wait for a wrapped key at once, and how many of one user. One more takes the place of an old one.
-// Before version 3 there are maxImportsPerUser in a tenant, and one more is refused.
+// Limits on pending imports per tenant and per user. At the limit, a new import evicts an old one. Before protocol
+// version 3, a tenant is limited to maxImportsPerUser and further imports are rejected.
 const (
 	maxImports        = 256
 	maxImportsPerUser = 16
@@ -227,8 +228,9 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 	return accepted
 }
 
-// legacyKeyVerified reports whether an imported key version is known to be the right one: the private half of a pair opened when it was
-// imported, and a derived key opened a ciphertext of its context. Any other may have come with a wrong master string or salt.
+// legacyKeyVerified reports whether an imported key version is known to be correct. A key pair was verified when its
+// private key was decrypted during the import, and a derived key is verified once it has decrypted a ciphertext in its
+// context. Other keys may come from a wrong master secret or salt.
 func legacyKeyVerified(txn *memdb.Txn, k *keys.LegacyKey) bool {
 	u := first[keys.Usage](txn, tableUsage, indexID, keys.LegacyUse(k.Master, k.Context))
 	return k.Algorithm != "" || u != nil && u.Processed > 0
@@ -271,8 +273,8 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	return accepted
 }
 
-// eraseLegacyMaster leaves of a master key its number, which is never used again, what tells its object in a token, and the tenant while
-// that exists: a backup does not bring it back.
+// eraseLegacyMaster erases an imported master key. The record keeps its number, which is never reused, the key check
+// value that identifies its HSM object, and its tenant while that exists, so that a restore does not bring the key back.
 func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directory.Context, tenant string) {
 	for _, one := range contexts {
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))
@@ -280,8 +282,8 @@ func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directo
 	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.Tenant, n.Wrapped, n.DestroyAt = tenant, nil, 0 })
 }
 
-// sameLegacyKey reports whether two records mean the same key: what a repeated import differs in is its time, and the bytes
-// of a key pair that was sealed again.
+// sameLegacyKey reports whether two records describe the same key. It ignores the creation time and the sealed bytes,
+// which differ when an import is repeated.
 func sameLegacyKey(a, b *keys.LegacyKey) bool {
 	x, y := *a, *b
 	x.CreatedAt, y.CreatedAt = 0, 0

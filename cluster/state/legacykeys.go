@@ -11,21 +11,23 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// The original had a key pair for each message of some contexts, so an imported deployment can have millions of keys. Only those stand in
-// tableLegacy that came or changed since the newest snapshot. The others lie on a shelf, which is a part of that snapshot's file. The
-// functions here make one table of both. Besides them only offload.go touches either.
+// Upstream CryptoServe generated a key pair per message in some contexts, so an imported deployment can have millions
+// of keys. tableLegacy holds only the keys added or changed since the latest snapshot; the rest are read from the
+// snapshot file. The functions in this file present both as one table. Elsewhere, only offload.go accesses them
+// directly.
 //
-// None of the tables of this file is in snapshots or digests: like tallies they follow from the records.
+// Like the record counts, the tables below are derived data and are excluded from snapshots and digests.
 const (
-	tableDiskKeys   = "shelf"      // one *shelf, or none
-	tableTombstones = "tombstones" // what lies on the shelf and is gone
+	tableDiskKeys   = "shelf"      // at most one *diskKeys
+	tableTombstones = "tombstones" // deletions of keys on disk
 	tableCounts     = "legacycounts"
 )
 
-// legacyTableNumber is that of tableLegacy in snapshots.
+// legacyTableNumber identifies tableLegacy in snapshots.
 const legacyTableNumber = 12
 
-// tombstone says that keys on the shelf are gone: one that another replaced, all of a master key, or with neither all of a tenant.
+// tombstone marks keys on disk as deleted: one replaced key (id), all keys of a master key (master), or, with neither
+// set, all keys of a tenant.
 type tombstone struct {
 	tenant string
 	master uint32
@@ -40,7 +42,7 @@ var legacyTables = map[string]memdb.Indexer{
 	}},
 }
 
-// legacyKey returns a key of an imported deployment, nil when there is none.
+// legacyKey returns an imported key, or nil.
 func legacyKey(txn *memdb.Txn, tenant, id string) *keys.LegacyKey {
 	if k := first[keys.LegacyKey](txn, tableLegacy, indexID, tenant, id); k != nil {
 		return k
@@ -51,7 +53,7 @@ func legacyKey(txn *memdb.Txn, tenant, id string) *keys.LegacyKey {
 	return nil
 }
 
-// legacyKeyUniformTime is legacyKey, but its time does not tell whether there is such a key, nor where it lies.
+// legacyKeyUniformTime is like legacyKey, but its timing does not reveal whether the key exists or where it is stored.
 func legacyKeyUniformTime(txn *memdb.Txn, tenant, id string) *keys.LegacyKey {
 	var found *keys.LegacyKey
 	if s := diskKeysOf(txn); s != nil {
@@ -60,7 +62,7 @@ func legacyKeyUniformTime(txn *memdb.Txn, tenant, id string) *keys.LegacyKey {
 	return cmp.Or(first[keys.LegacyKey](txn, tableLegacy, indexID, tenant, id), found)
 }
 
-// unlessDeleted returns a key that lies on the shelf unless it is gone.
+// unlessDeleted returns k, or nil if a tombstone covers it.
 func unlessDeleted(txn *memdb.Txn, k *keys.LegacyKey) *keys.LegacyKey {
 	if k == nil || isDeleted(txn, k) {
 		return nil
@@ -68,7 +70,7 @@ func unlessDeleted(txn *memdb.Txn, k *keys.LegacyKey) *keys.LegacyKey {
 	return k
 }
 
-// isDeleted reports whether a key that lies on the shelf is gone.
+// isDeleted reports whether a tombstone covers a key on disk.
 func isDeleted(txn *memdb.Txn, k *keys.LegacyKey) bool {
 	return tombstoneOf(txn, tombstone{k.Tenant, 0, k.KeyID}) != nil ||
 		tombstoneOf(txn, tombstone{k.Tenant, k.Master, ""}) != nil || tombstoneOf(txn, tombstone{k.Tenant, 0, ""}) != nil
@@ -78,7 +80,7 @@ func tombstoneOf(txn *memdb.Txn, t tombstone) *tombstone {
 	return first[tombstone](txn, tableTombstones, indexID, t.tenant, numberKey(t.master), t.id)
 }
 
-// legacyKeys iterates over the keys of a tenant's imported deployments in order of id; without a tenant over those of all.
+// legacyKeys iterates over a tenant's imported keys, sorted by ID. An empty tenant selects all tenants.
 func legacyKeys(txn *memdb.Txn, tenant string) iter.Seq[*keys.LegacyKey] {
 	return func(yield func(*keys.LegacyKey) bool) {
 		for r := range legacyRecordsFrom(txn, tenant) {
@@ -89,7 +91,7 @@ func legacyKeys(txn *memdb.Txn, tenant string) iter.Seq[*keys.LegacyKey] {
 	}
 }
 
-// legacyRecordsFrom iterates over the keys from those of a tenant on, in order of tenant and id.
+// legacyRecordsFrom iterates over the imported keys, sorted by tenant and ID, starting at the given tenant.
 func legacyRecordsFrom(txn *memdb.Txn, tenant string) iter.Seq[legacyRecord] {
 	return func(yield func(legacyRecord) bool) {
 		found, err := txn.LowerBound(tableLegacy, indexID, tenant)
@@ -125,18 +127,18 @@ func legacyRecordsFrom(txn *memdb.Txn, tenant string) iter.Seq[legacyRecord] {
 	}
 }
 
-// legacyID is the primary key of a record, as indexer makes it.
+// legacyID returns the primary key of an imported key in the format of indexer.
 func legacyID(tenant, id string) string { return tenant + "\x00" + id + "\x00" }
 
 func putLegacy(txn *memdb.Txn, k *keys.LegacyKey) {
 	replaceLegacy(txn, legacyKey(txn, k.Tenant, k.KeyID), k)
 }
 
-// replaceLegacy puts a key in place of the one with its id; nil is none.
+// replaceLegacy stores k in place of before, which has the same ID or is nil.
 func replaceLegacy(txn *memdb.Txn, before, k *keys.LegacyKey) {
 	if before != nil {
 		countLegacy(txn, before, -1)
-		if before.Master != k.Master { // else the old key would come back from the shelf when the master key of the new one is destroyed
+		if before.Master != k.Master { // otherwise destroying the new master key would expose the old key on disk
 			insert(txn, tableTombstones, &tombstone{tenant: k.Tenant, id: k.KeyID})
 		}
 	}
@@ -144,7 +146,7 @@ func replaceLegacy(txn *memdb.Txn, before, k *keys.LegacyKey) {
 	insert(txn, tableLegacy, k)
 }
 
-// dropLegacy drops the keys of a master key, or with 0 all of a tenant.
+// dropLegacy deletes the keys of an imported master key, or all of the tenant's imported keys if master is 0.
 func dropLegacy(txn *memdb.Txn, tenant string, master uint32) {
 	for _, k := range all[keys.LegacyKey](txn, tableLegacy, indexID+"_prefix", tenant) {
 		if master == 0 || k.Master == master {
@@ -156,10 +158,11 @@ func dropLegacy(txn *memdb.Txn, tenant string, master uint32) {
 			remove(txn, tableCounts, c)
 		}
 	}
-	insert(txn, tableTombstones, &tombstone{tenant: tenant, master: master}) // also without a shelf: a snapshot may be under way
+	insert(txn, tableTombstones, &tombstone{tenant: tenant, master: master}) // needed even without disk keys: a snapshot may be in progress
 }
 
-// legacyCounts returns how many keys a tenant has, in order of master key and context; without a tenant those of all.
+// legacyCounts returns a tenant's imported key counts, sorted by master key and context. An empty tenant selects all
+// tenants.
 func legacyCounts(txn *memdb.Txn, tenant string) []*keys.LegacyCount {
 	if tenant == "" {
 		return all[keys.LegacyCount](txn, tableCounts, indexID)
@@ -181,7 +184,7 @@ func addCount(txn *memdb.Txn, kind keys.LegacyCount, by int) {
 	insert(txn, tableCounts, &kind)
 }
 
-// encodeLegacy is EncodeItems for these keys. Those on the shelf need not be encoded again.
+// encodeLegacy implements EncodeItems for imported keys. Keys on disk are already encoded.
 func (v *View) encodeLegacy(yield func(encoded []byte) error) error {
 	for r := range legacyRecordsFrom(v.txn, "") {
 		encoded := r.encoded
@@ -198,7 +201,7 @@ func (v *View) encodeLegacy(yield func(encoded []byte) error) error {
 	return v.DiskKeyError()
 }
 
-// CountLegacyKeys returns how many keys of imported deployments there are.
+// CountLegacyKeys returns the total number of imported keys.
 func (v *View) CountLegacyKeys() int {
 	n := 0
 	for _, kind := range legacyCounts(v.txn, "") {
@@ -207,7 +210,7 @@ func (v *View) CountLegacyKeys() int {
 	return n
 }
 
-// splitLegacyID returns tenant and id of a primary key.
+// splitLegacyID is the inverse of legacyID.
 func splitLegacyID(key string) (tenant, id string) {
 	tenant, id, _ = strings.Cut(key, "\x00")
 	return tenant, strings.TrimSuffix(id, "\x00")

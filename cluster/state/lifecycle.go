@@ -21,7 +21,7 @@ func versionOf(txn *memdb.Txn, tenant, id string) *keys.Version {
 	return v
 }
 
-// activeKey is the version that a version's context, or key object, protects with.
+// activeKey returns the ID of the active version of the context or named key that v belongs to.
 func activeKey(txn *memdb.Txn, v *keys.Version) string {
 	if v.Object != "" {
 		if o := first[keys.Object](txn, tableObjects, indexID, v.Tenant, v.Object); o != nil {
@@ -56,7 +56,7 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 	return accepted
 }
 
-// validWait reports whether what begins at a time and takes so long has an end: a sum that is too large would be due at once.
+// validWait reports whether at+wait is a valid deadline. A sum that overflowed would be due immediately.
 func validWait(at, wait int64) bool { return at > 0 && wait >= 0 && wait <= math.MaxInt64-at }
 
 func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.Outcome {
@@ -126,7 +126,7 @@ func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {
 	return accepted
 }
 
-// isLegacyUsage reports whether a usage is that of an imported deployment.
+// isLegacyUsage reports whether u counts the use of an imported master key that still exists.
 func isLegacyUsage(txn *memdb.Txn, u *keys.Usage) bool {
 	number, ok := keys.ParseLegacyUse(u.Key)
 	if !ok || !since3(txn) {

@@ -10,30 +10,32 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Loader reads a snapshot into a state. Frames that hold nothing but keys of imported deployments stay in their file: it only notes where
-// which keys are. It is a storage.RecordLoader.
+// Loader reads a snapshot into a state. Frames that contain only imported keys are indexed and left in the file. It
+// implements storage.RecordLoader.
 type Loader struct {
-	txn            *memdb.Txn // nil leaves out whatever does not stay in the file
+	txn            *memdb.Txn // nil to build only the index
 	index          diskKeyIndex
-	pastDiskFrames bool // frames do not follow those that stay any more
-	// mixedFrameKeys are the keys in frames with other records, by their primary keys. Only a Loader without a transaction notes them.
+	pastDiskFrames bool // the run of frames left on disk has ended
+	// mixedFrameKeys lists the primary keys of imported keys that share a frame with other records. It is filled only
+	// if txn is nil.
 	mixedFrameKeys []string
 }
 
-// diskKeyIndex is what a state knows about the frames that stay in their file.
+// diskKeyIndex is the in-memory index of the frames left on disk.
 type diskKeyIndex struct {
-	first        []string // the primary key of the first record in each frame, in order
-	fingerprints []string // of the keys in each frame, two bytes each: see diskKeys.mayContain
-	last         string   // the primary key of the last record of all
+	first        []string // first primary key of each frame, sorted
+	fingerprints []string // two bytes per key in each frame; see diskKeys.mayContain
+	last         string   // last primary key of the last frame
 	counts       map[keys.LegacyCount]int
 }
 
-// NewLoader returns one that puts records into a transaction.
+// NewLoader returns a Loader that inserts records into txn.
 func NewLoader(txn *memdb.Txn) *Loader {
 	return &Loader{txn: txn, index: diskKeyIndex{counts: map[keys.LegacyCount]int{}}}
 }
 
-// LoadFrame takes the records of one frame and returns how many they are. With leave they must stay where they are.
+// LoadFrame loads one frame and returns its record count. If leave is true, the records were only indexed and the frame
+// must remain readable.
 func (l *Loader) LoadFrame(encoded []byte) (n uint64, leave bool, err error) {
 	if !l.pastDiskFrames {
 		if list, err := decodeLegacy(encoded); err == nil && len(list) > 0 {
@@ -75,7 +77,7 @@ func (x *diskKeyIndex) add(frame []legacyRecord) error {
 	return nil
 }
 
-// decodeLegacy reads a frame that holds nothing but keys of imported deployments. Any other gives errMixedFrame.
+// decodeLegacy decodes a frame of imported keys. It returns errMixedFrame if the frame contains other records.
 func decodeLegacy(encoded []byte) ([]legacyRecord, error) {
 	var list []legacyRecord
 	for rest := encoded; len(rest) > 0; {
@@ -102,14 +104,14 @@ var (
 	errMixedFrame = errors.New("the frame has records of other tables")
 )
 
-// A summary is a summaryHeader, and then the first key and the fingerprints of each frame, one behind the other. It stands in files: whoever
-// changes it, fingerprint or LegacyKey.Kind also changes the number in storage.indexPurpose.
+// A summary is a summaryHeader followed by the first key and the fingerprints of each frame. It is persisted, so a
+// change to this format, to fingerprint or to LegacyKey.Kind requires a new version number in storage.indexPurpose.
 type summaryHeader struct {
 	Last   string             `cbor:"1,keyasint"`
 	Counts []keys.LegacyCount `cbor:"2,keyasint"`
 }
 
-// Summary returns what LoadSummary needs at the next start.
+// Summary returns the encoded index, for LoadSummary at the next start.
 func (l *Loader) Summary() ([]byte, error) {
 	head := summaryHeader{Last: l.index.last}
 	for kind, n := range l.index.counts {
@@ -126,7 +128,7 @@ func (l *Loader) Summary() ([]byte, error) {
 	return all, err
 }
 
-// LoadSummary takes a summary in place of the frames that it is about. When it cannot be read nothing has changed.
+// LoadSummary loads the index from a summary instead of from the frames. On error the Loader is unchanged.
 func (l *Loader) LoadSummary(summary []byte) error {
 	var head summaryHeader
 	rest, err := command.UnmarshalFirstTrusted(summary, &head)
@@ -152,7 +154,8 @@ func (l *Loader) LoadSummary(summary []byte) error {
 	return nil
 }
 
-// AttachFrames completes the state that was read: the frames that stay are read from there. onReadError is called when one cannot be.
+// AttachFrames completes the loaded state by connecting it to the frames left on disk. onReadError is called when a
+// frame is unreadable.
 func (l *Loader) AttachFrames(frames Frames, onReadError func(error)) {
 	s := newDiskKeys(&l.index, frames, onReadError)
 	if s == nil {

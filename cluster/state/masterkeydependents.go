@@ -9,7 +9,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// MasterNeeds counts what needs each generation of the master key at a time, in Unix milliseconds. It reads every key.
+// MasterNeeds counts the records that depend on each master key generation at the given time, in Unix milliseconds. It
+// reads every key.
 func (v *View) MasterNeeds(at int64) map[uint32]map[keys.Need]int { return masterNeeds(v.txn, at) }
 
 func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
@@ -54,7 +55,7 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 	for r := range allRecords(txn, tableImports) {
 		i := r.(*keys.Import)
 		if i.ExpiresAt < at {
-			continue // it stays until the next one begins
+			continue // expired imports remain until the next one is created
 		}
 		stored(i.Sealed, nil, keys.NeedImport, keys.StateUnknown)
 		if len(i.Wrapped) > 0 {
@@ -70,7 +71,8 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 	later := all[directory.MasterKey](txn, tableMasterKeys, indexID)
 	for _, member := range activeMembers(txn) {
 		add(1, keys.NeedStorage, keys.StateUnknown)
-		// A disk goes from one generation of the cluster to the next active one, and may need all between.
+		// A disk is re-encrypted from one cluster generation to the next, so it may need every generation since the
+		// last one it completed.
 		for _, m := range slices.Backward(later) {
 			if m.Tenant != "" {
 				continue

@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// retireMasterKey has the nodes delete a generation that nothing needs. The custodians' copy goes with it: the backups that were made under it
-// have one of their own.
+// retireMasterKey marks an unused generation for deletion from the HSMs. It also deletes the custodians' copy; backups
+// created under that generation contain their own.
 func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome {
 	m, by := masterKeyOf(txn, c.Generation), first[directory.User](txn, tableUsers, indexID, c.By)
 	switch {
@@ -67,7 +67,8 @@ func dropCustodianCopy(txn *memdb.Txn, generation uint32) {
 	}
 }
 
-// masterKeyDrainMillis is how long after its replacement, in milliseconds, a master key may still come with new records: longer than any request runs.
+// masterKeyDrainMillis is how long after its replacement a master key may still appear in new records. It exceeds the
+// duration of any request.
 const masterKeyDrainMillis = 10 * 60 * 1000
 
 // recentlyReplaced reports whether a running request may still create a record under a generation. A replacement that
@@ -77,7 +78,8 @@ func recentlyReplaced(txn *memdb.Txn, m *directory.MasterKey, now int64) bool {
 	return at != 0 && now < at+masterKeyDrainMillis && (at <= now+masterKeyDrainMillis || !since4(txn))
 }
 
-// replacedAt returns when the next generation, of the cluster or of the same tenant, became active; 0 is never, since the tenant was deleted.
+// replacedAt returns the activation time of the next generation with the same owner (cluster or tenant). It returns 0
+// if there is none, as after the tenant's deletion.
 func replacedAt(txn *memdb.Txn, before *directory.MasterKey) int64 {
 	for _, m := range all[directory.MasterKey](txn, tableMasterKeys, indexID) {
 		if m.Tenant == before.Tenant && m.Generation > before.Generation && m.ActiveAt != 0 {
@@ -99,7 +101,7 @@ func dropMasterKey(txn *memdb.Txn, c command.DropMasterKey) command.Outcome {
 	return accepted
 }
 
-// recordDiskGeneration notes under which generation a member's disk is sealed.
+// recordDiskGeneration records the generation under which a member's disk is encrypted.
 func recordDiskGeneration(txn *memdb.Txn, c command.CoverDisk) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
@@ -114,7 +116,7 @@ func recordDiskGeneration(txn *memdb.Txn, c command.CoverDisk) command.Outcome {
 	return accepted
 }
 
-// isRetired reports whether a key version needs a master key that was retired: nothing opens it any more.
+// isRetired reports whether a key version depends on a retired master key and is therefore unusable.
 func isRetired(txn *memdb.Txn, v *keys.Version) bool {
 	m := masterKeyOf(txn, v.MasterKey())
 	return m != nil && m.RetiredAt != 0 && !m.Abandon // an abandoned key may be found again

@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	// maxMasterKeys is how many generations there can be at once, the cluster's and those of tenants: every token keeps them.
+	// maxMasterKeys limits the live generations of the cluster and all tenants together. Every HSM stores all of them.
 	maxMasterKeys = 100
-	// maxFirstMasterKeys is from how many on no tenant gets its first own one: each that is in use can be replaced then.
+	// maxFirstMasterKeys is the count at which tenants can no longer get their first master key. It leaves room to
+	// rotate every key in use.
 	maxFirstMasterKeys = maxMasterKeys / 2
-	// maxGenerations is how many there can ever be. Of a retired one its record stays.
+	// maxGenerations limits the generations ever created, because the records of retired ones are kept.
 	maxGenerations = 10_000
 )
 
@@ -27,13 +28,13 @@ func masterKeyOf(txn *memdb.Txn, generation uint32) *directory.MasterKey {
 	return first[directory.MasterKey](txn, tableMasterKeys, indexID, numberKey(generation))
 }
 
-// MasterKeys returns the generations of the master key from the second on, in order.
+// MasterKeys returns the master key generations in order. Generation 1 has no record.
 func (v *View) MasterKeys() []*directory.MasterKey {
 	return all[directory.MasterKey](v.txn, tableMasterKeys, indexID)
 }
 
-// Generation returns the generation of the master key under which new keys of a tenant are made: its newest own one, else the cluster's. An
-// empty tenant is the cluster.
+// Generation returns the master key generation for a tenant's new keys: the tenant's newest generation if it has one,
+// otherwise the cluster's. An empty tenant selects the cluster.
 func (v *View) Generation(tenant string) uint32 { return activeGeneration(v.txn, tenant) }
 
 func activeGeneration(txn *memdb.Txn, tenant string) uint32 {
@@ -50,7 +51,7 @@ func activeGeneration(txn *memdb.Txn, tenant string) uint32 {
 	return cluster
 }
 
-// Protects reports whether new keys are made under a generation, of the cluster or of a tenant that is still there.
+// Protects reports whether m is the generation used for new keys of the cluster or of an existing tenant.
 func (v *View) Protects(m *directory.MasterKey) bool { return protects(v.txn, m) }
 
 func protects(txn *memdb.Txn, m *directory.MasterKey) bool {
@@ -61,7 +62,8 @@ func tenantExists(txn *memdb.Txn, id string) bool {
 	return first[directory.Tenant](txn, tableTenants, indexID, id) != nil
 }
 
-// mayProtect reports whether the keys of a tenant may come from a generation: one of the cluster or of its own that every node has.
+// mayProtect reports whether a tenant's keys may use a generation: it must be live and belong to the cluster or to that
+// tenant.
 func mayProtect(txn *memdb.Txn, tenant string, generation uint32) bool {
 	if generation <= 1 {
 		return true
@@ -127,7 +129,7 @@ func askMasterKey(txn *memdb.Txn, c command.AskMasterKey) command.Outcome {
 		r.OAEP == "" || len(r.OAEP) > directory.NodeNameMax || len(r.Signature) == 0 || len(r.Signature) > maxNodeKey:
 		return rejection(fault.Malformed, "the request for the master key is not whole")
 	}
-	// A node that had the keys may have got an older copy of its token back.
+	// A node that held the keys may ask again after its HSM was rolled back.
 	put(txn, tableMasterKeys, m.With(directory.MasterHolder{Node: c.Node, Request: &r}))
 	return accepted
 }
@@ -226,8 +228,8 @@ func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
 	})
 }
 
-// restoreMasterKeys puts the generations that only a backup has into the state that it is restored into: its keys come from them. Who held them
-// is another matter in another cluster.
+// restoreMasterKeys adds the generations that only the backup has, because restored keys depend on them. Their holders
+// are cleared, since the target may be a different cluster.
 func (b *Backup) restoreMasterKeys(txn *memdb.Txn) {
 	for _, m := range b.view.MasterKeys() {
 		if m.ActiveAt != 0 && masterKeyOf(txn, m.Generation) == nil {
@@ -238,7 +240,7 @@ func (b *Backup) restoreMasterKeys(txn *memdb.Txn) {
 	}
 }
 
-// maxAuthority bounds the certificate and the key of a CA, each.
+// maxAuthority is the size limit, in bytes, for a CA's certificate and for its key.
 const maxAuthority = 4096
 
 func prepareAuthority(txn *memdb.Txn, c command.PrepareAuthority) command.Outcome {

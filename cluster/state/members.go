@@ -17,23 +17,24 @@ var (
 	nodeVersionTooOld = rejection(fault.Conflict, "the node's program is older than the version that the cluster was finalised at")
 )
 
-// tooLongBeforeVersion3 reports whether one of some texts is longer than programs take that know commands up to version 2, while the cluster
-// may have such.
+// tooLongBeforeVersion3 reports whether protocol version 3 is not yet finalized and any of the texts exceeds the byte
+// limit of earlier versions.
 func tooLongBeforeVersion3(txn *memdb.Txn, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(s string) bool { return len(s) > directory.TextBytesBefore3 }) && !since3(txn)
 }
 
-// validReason reports whether a reason is short enough. Programs that know commands up to version 2 count its bytes.
+// validReason reports whether a reason is within the length limit, which counts bytes before protocol version 3 and
+// characters since.
 func validReason(txn *memdb.Txn, reason string) bool {
 	return len(reason) <= directory.ReasonMax || utf8.RuneCountInString(reason) <= directory.ReasonMax && since3(txn)
 }
 
-// finalizedVersion returns the newest version of commands that may be written.
+// finalizedVersion returns the finalized cluster protocol version.
 func finalizedVersion(txn *memdb.Txn) uint32 {
 	return first[directory.Cluster](txn, tableCluster, indexID, "").ProtocolVersion()
 }
 
-// since3 reports whether rules hold that came with version 3 of the commands.
+// since3 reports whether the rules and fields of cluster protocol version 3 apply.
 func since3(txn *memdb.Txn) bool {
 	return first[directory.Cluster](txn, tableCluster, indexID, "").Since3()
 }
@@ -43,7 +44,7 @@ func since4(txn *memdb.Txn) bool {
 	return first[directory.Cluster](txn, tableCluster, indexID, "").Since4()
 }
 
-// checkMemberInfo holds what is true of what a member says of itself.
+// checkMemberInfo validates the addresses and versions that a member reports.
 func checkMemberInfo(txn *memdb.Txn, address, api, program string, version uint32) command.Outcome {
 	switch {
 	case !directory.ValidNodeAddress(address) || api != "" && !directory.ValidNodeAddress(api) || len(program) > directory.NodeNameMax:
@@ -108,7 +109,7 @@ func removeMember(txn *memdb.Txn, c command.RemoveMember) command.Outcome {
 	return accepted
 }
 
-// markMemberRemoved makes a member a removed one. Its record stays: it says whose certificate is refused.
+// markMemberRemoved marks a member as removed. The record is kept so that the node's certificate stays rejected.
 func markMemberRemoved(txn *memdb.Txn, m *directory.Member, at int64) {
 	replace(txn, tableMembers, m, func(n *directory.Member) { n.Status, n.RemovedAt = directory.MemberRemoved, at })
 }
@@ -142,13 +143,13 @@ func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome 
 	began := !since3(txn) && c.Version >= 3
 	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) {
 		n.CommandVersion = c.Version
-		if began { // by the appliance, which does so when it has recovered access; for a user guarded knows the time
+		if began { // for finalization during access recovery; applyGuarded sets the time for users
 			n.LegacyUsesSince = lastRecovery(txn)
 		}
 	})
 }
 
-// lastRecovery returns when the newest invitation was made that is from the appliance itself, or 0.
+// lastRecovery returns the creation time of the newest invitation issued by the appliance itself, or 0.
 func lastRecovery(txn *memdb.Txn) (at int64) {
 	for _, i := range all[directory.Invitation](txn, tableInvitations, indexID) {
 		if i.CreatedBy == "" {

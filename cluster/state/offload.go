@@ -7,20 +7,20 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Keys of imported deployments leave the memory of a running state in two steps: SwitchFrames, and then Unload for some at a time.
+// Imported keys are evicted from a running state in two steps: SwitchFrames, then Unload in batches.
 
-// SwitchFrames has a state find its keys in the snapshot that this Loader has read, which was written when it was as before. What changed since
-// still counts.
+// SwitchFrames points txn at the frames of the snapshot that l has read. before is the state from which that snapshot
+// was written; later changes are preserved.
 func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, onReadError func(error)) {
 	next := newDiskKeys(&l.index, frames, onReadError)
-	for _, key := range l.mixedFrameKeys { // which the new shelf does not have
+	for _, key := range l.mixedFrameKeys { // the new frames do not include these
 		tenant, id := splitLegacyID(key)
 		if k := legacyKey(txn, tenant, id); k != nil {
 			insert(txn, tableLegacy, k)
 		}
 	}
 	for _, t := range all[tombstone](before.txn, tableTombstones, indexID) {
-		if tombstoneOf(txn, *t) == t { // it was taken into account, and nothing came after it
+		if tombstoneOf(txn, *t) == t { // reflected in the snapshot and not replaced since
 			remove(txn, tableTombstones, t)
 		}
 	}
@@ -32,12 +32,12 @@ func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, onRea
 	}
 }
 
-// LegacyKeysInMemory returns the keys of imported deployments that are in memory.
+// LegacyKeysInMemory returns the imported keys that are held in memory.
 func (v *View) LegacyKeysInMemory() []*keys.LegacyKey {
 	return all[keys.LegacyKey](v.txn, tableLegacy, indexID)
 }
 
-// Unload drops keys from memory that were there before SwitchFrames, unless they have changed since or do not lie on the shelf.
+// Unload evicts keys that were in memory before SwitchFrames, unless they have changed since or are not on disk.
 func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	s := diskKeysOf(txn)
 	for _, k := range list {
@@ -47,7 +47,7 @@ func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	}
 }
 
-// LegacyKeysAdded returns how many keys of imported deployments a command may bring into memory.
+// LegacyKeysAdded returns the maximum number of imported keys that a command adds to memory.
 func LegacyKeysAdded(c command.Command) (n int) {
 	switch c := c.(type) {
 	case command.ImportLegacy:

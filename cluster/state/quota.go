@@ -12,18 +12,18 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// maxVersions is how many versions a key can have in its life.
+// maxVersions limits the versions of a key over its lifetime.
 const maxVersions = 100_000
 
-// quota is how many records of one kind there may be. What there is above it stays, and can be used and deleted.
+// quota limits the records of one table. Existing records above the limit can still be used and deleted.
 type quota struct {
 	table, noun           string
 	perCluster, perTenant int
-	// perCreator is for each user who is neither an administrator nor an owner; 0 is no limit.
+	// perCreator applies to each user who is not an administrator or owner; 0 means unlimited.
 	perCreator int
 }
 
-// quotas has a row for each kind of record that people make and that stays until somebody deletes it.
+// quotas covers each kind of record that users create and that persists until it is deleted.
 var quotas = []quota{
 	{table: tableTenants, noun: "tenants", perCluster: 100_000},
 	{table: tableContexts, noun: "contexts", perCluster: 1_000_000, perTenant: 100_000},
@@ -32,8 +32,8 @@ var quotas = []quota{
 	{table: tableUsers, noun: "users", perCluster: 1_000_000, perTenant: 100_000},
 }
 
-// recordCount is the number of records in a table: in total, of a tenant, or of one creator. Tallies follow from the
-// records, so they are in no snapshot and in no digest.
+// recordCount is the number of records in a table: in total, per tenant or per creator. Counts are derived data and are
+// excluded from snapshots and digests.
 type recordCount struct {
 	table, tenant, creator string
 	n                      int
@@ -47,7 +47,7 @@ var recordCountIndexes = map[string]*memdb.IndexSchema{
 	}}},
 }
 
-// ownerOf tells whose a counted record is.
+// ownerOf returns the tenant and creator that a record counts against. counted is false for records without a quota.
 func ownerOf(record any) (tenant, creator string, counted bool) {
 	switch r := record.(type) {
 	case *directory.Tenant:
@@ -65,7 +65,8 @@ func ownerOf(record any) (tenant, creator string, counted bool) {
 	}
 }
 
-// recordExists reports whether a counted record replaces one that is there.
+// recordExists reports whether storing record leaves the counts unchanged, because it replaces an existing record or is
+// not counted.
 func recordExists(txn *memdb.Txn, name string, record any) bool {
 	if _, _, counted := ownerOf(record); !counted {
 		return true
@@ -77,7 +78,7 @@ func recordExists(txn *memdb.Txn, name string, record any) bool {
 	return found != nil
 }
 
-// adjustRecordCounts adds by to the tallies that a record belongs to.
+// adjustRecordCounts adds by to every count that includes record.
 func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
 	tenant, creator, counted := ownerOf(record)
 	if !counted {
@@ -90,7 +91,7 @@ func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
 	if creator != "" {
 		counts = append(counts, &recordCount{table: table, tenant: tenant, creator: creator})
 	}
-	for _, t := range counts { // all are read first: memdb copies what it has written as soon as that is read
+	for _, t := range counts { // read all first: memdb copies written nodes after each read
 		t.n = countRecords(txn, t.table, t.tenant, t.creator) + by
 	}
 	for _, t := range counts {
@@ -107,7 +108,8 @@ func countRecords(txn *memdb.Txn, table, tenant, creator string) int {
 	return 0
 }
 
-// checkQuota refuses a new record for which there is no place. The released program took any number, so it does nothing before version 3.
+// checkQuota rejects a new record that would exceed a quota. Protocol version 2 had no quotas, so it accepts everything
+// until version 3 is finalized.
 func checkQuota(txn *memdb.Txn, table, tenant, creator string) command.Outcome {
 	if !since3(txn) {
 		return accepted
@@ -143,8 +145,9 @@ type pendingRecord[R any] struct {
 	since   int64
 }
 
-// pickEviction returns which of the records that wait must go for one more of a maker, nil when none must: their oldest when they have
-// as many as one can have, and the oldest of whoever has most when all places are taken. So nobody keeps others out.
+// pickEviction returns the pending record to evict to make room for a new one from creator, or nil if there is room. A
+// creator at the limit each loses their own oldest record. At the overall limit all, the creator with the most records
+// loses their oldest, so no creator can lock others out.
 func pickEviction[R any](waiting []pendingRecord[R], creator string, each, all int) *R {
 	has := map[string]int{}
 	for _, w := range waiting {
@@ -155,7 +158,7 @@ func pickEviction[R any](waiting []pendingRecord[R], creator string, each, all i
 		if len(waiting) < all {
 			return nil
 		}
-		for _, w := range waiting { // in their order: the choice is the same on all nodes
+		for _, w := range waiting { // slice order keeps the choice deterministic
 			if has[w.creator] > has[from] {
 				from = w.creator
 			}

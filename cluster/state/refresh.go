@@ -51,7 +51,7 @@ func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
 		if since3(txn) {
 			next.Previous = bytes.Clone(c.Presented[:])
 		}
-	case bytes.Equal(before.Previous, c.Presented[:]): // the newest token was never used: its answer was lost, or left aside
+	case bytes.Equal(before.Previous, c.Presented[:]): // the newest token was never used; its response may have been lost
 	default:
 		next.Revoked = true
 		put(txn, tableRefresh, &next)
@@ -66,7 +66,7 @@ func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
 	return accepted
 }
 
-// CauseReuse says that a refresh token was used twice, which ended its family.
+// CauseReuse is the cause of a rejection for refresh token reuse, which revokes the token family.
 const CauseReuse fault.Cause = "refresh-reuse"
 
 func revokeFamilies(txn *memdb.Txn, application string) {

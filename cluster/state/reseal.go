@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// resealKeys leaves a key alone that is not what was sealed anew any more.
+// resealKeys replaces sealed keys with their resealed form. It skips keys that have changed since they were resealed.
 func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	if c.At <= 0 {
 		return rejection(fault.Malformed, "the keys were sealed anew at no time")
@@ -41,7 +41,8 @@ func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	return accepted
 }
 
-// sealedKeyField returns the sealed key of a record, and what replaces it; nil when there is no such record.
+// sealedKeyField returns a record's current sealed key and a function that replaces it. Both are nil if the record does
+// not exist.
 func sealedKeyField(txn *memdb.Txn, k *command.ResealedKey) (now []byte, set func()) {
 	switch k.Of {
 	case command.InVersion:

@@ -10,34 +10,35 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// restoreMode is what a restore does with a table.
+// restoreMode selects how a restore treats a table.
 type restoreMode uint8
 
 const (
-	// restoreFromBackup: the records of the backup replace those that are there.
+	// restoreFromBackup replaces the current records with those of the backup.
 	restoreFromBackup restoreMode = iota + 1
-	// restoreKeepCurrent: the records that are there stay. They are who the cluster and its nodes are, and what was answered or ended for good.
+	// restoreKeepCurrent keeps the current records. It applies to the identity of the cluster and its nodes, stored
+	// outcomes and permanent revocations.
 	restoreKeepCurrent
-	// restoreClear: nothing is left. The records let somebody in who may have been shut out since the backup was made.
+	// restoreClear empties the table. Its records are credentials that may have been revoked since the backup.
 	restoreClear
 )
 
-// MergeInto returns the state that a cluster has whose state was current and that restores this backup at a time, in Unix
-// milliseconds. It changes neither. It is a pure function of its arguments.
+// MergeInto returns the state that results from restoring the backup over current at the given time, in Unix
+// milliseconds. It is a pure function and modifies neither state.
 //
-// What is not taken over as it stands:
+// The result differs from the backup as follows:
 //
-//   - of each safeguard, such as a status, a right, a limit, a rule for approvals or a policy, the stricter of both states counts:
-//     merger has them
-//   - no key is lost that the backup does not know: merger.mergeNewer. Whatever else it does not know is gone
-//   - a key version that is destroyed in the current state stays so, and the backup's salt or key of it is left out
-//   - so does one whose context or tenant was deleted since: merger.replayDeletions
-//   - access tokens that were issued before the restore are refused: some may have been revoked since the backup
-//   - requests for approval that wait are left out: they may have been decided since
-//   - the message budgets of keys that count (format 3) are used up but for budgetAfterRestore, because nobody knows what was drawn
-//     from them since: the contexts rotate with the first message
+//   - For each safeguard, such as a status, permission, limit, approval rule or policy, the stricter of the two
+//     states applies; see merger.
+//   - Keys created since the backup are kept; see merger.mergeNewer. Other newer records are dropped.
+//   - A key version destroyed in the current state stays destroyed, and the backup's salt or key for it is discarded.
+//   - So does a version whose context or tenant has been deleted; see merger.replayDeletions.
+//   - Access tokens issued before the restore are rejected, because some may have been revoked since the backup.
+//   - Pending approval requests are dropped, because they may have been decided since.
+//   - The message budgets of format 3 keys are reduced to budgetAfterRestore, because their use since the backup is
+//     unknown. Their contexts rotate on the first message.
 //
-// Keys of imported deployments go into a Scratch when they are many; with nil all of them stay in memory.
+// Large sets of imported keys are spilled to a Scratch. If newScratch is nil, they stay in memory.
 func (b *Backup) MergeInto(current *View, at int64, newScratch func() (Scratch, error)) (*View, error) {
 	db := New()
 	txn := db.Txn(true)
@@ -67,7 +68,7 @@ func (b *Backup) MergeInto(current *View, at int64, newScratch func() (Scratch, 
 	}
 	for _, u := range m.essentialUsers() {
 		if other := first[directory.User](txn, tableUsers, indexName, u.Tenant, u.Name); other != nil && other.ID != u.ID {
-			drop(txn, tableUsers, other) // deleted since, and the name was given away
+			drop(txn, tableUsers, other) // deleted since the backup, and its name was reused
 		}
 		put(txn, tableUsers, u)
 	}
@@ -75,7 +76,7 @@ func (b *Backup) MergeInto(current *View, at int64, newScratch func() (Scratch, 
 	return NewView(db, current.applied), cmp.Or(b.view.DiskKeyError(), current.DiskKeyError())
 }
 
-// records yields the records of the tables that a restore takes from the backup, as they are after it.
+// records yields the merged records of the restoreFromBackup tables.
 func (m *merger) records(yield func(table string, record any)) {
 	for _, t := range tables {
 		if t.restoreMode != restoreFromBackup {
@@ -104,7 +105,8 @@ func (m *merger) records(yield func(table string, record any)) {
 	}
 }
 
-// legacyRecords yields the keys of imported deployments as records does, but in order of both states together: there can be too many to sort.
+// legacyRecords is like records for imported keys. It merges both states in key order, because there can be too many
+// keys to sort.
 func (m *merger) legacyRecords(yield func(record any)) {
 	nextBackup, stopBackup := iter.Pull(legacyRecordsFrom(m.backup.txn, ""))
 	defer stopBackup()
@@ -134,14 +136,14 @@ func (m *merger) legacyRecords(yield func(record any)) {
 	}
 }
 
-// isPendingApproval reports whether a record is a request for approval that nobody has decided.
+// isPendingApproval reports whether record is an undecided approval request.
 func isPendingApproval(record any) bool {
 	a, ok := record.(*directory.Approval)
 	return ok && a.State == directory.ApprovalPending
 }
 
-// PreservedSafeguards says which safeguards and keys of the present state a restore of this backup would keep where the backup is laxer or lacks them:
-// the first hundred, and how many there are.
+// PreservedSafeguards describes the current safeguards and keys that a restore would keep because the backup lacks them
+// or is less strict. It returns the first 100 and the total count.
 func (b *Backup) PreservedSafeguards(current *View) (kept []string, count int) {
 	m := newMerger(b, current, 0)
 	m.records(func(string, any) {})
@@ -151,8 +153,8 @@ func (b *Backup) PreservedSafeguards(current *View) (kept []string, count int) {
 	return m.preserved, m.preservedCount
 }
 
-// Losses names the records of a state that a restore of this backup would change or drop, but for counts of use: the first hundred, and how
-// many there are.
+// Losses describes the current records, other than usage counters, that a restore would change or drop. It returns the
+// first 100 and the total count.
 func (b *Backup) Losses(current *View) (names []string, count int) {
 	m := newMerger(b, current, 0)
 	for _, t := range tables {
@@ -201,9 +203,9 @@ func encodedRecord(record any) []byte {
 }
 
 const (
-	// countedFormat is the ciphertext format whose keys have a budget of messages.
+	// countedFormat is the ciphertext format whose keys have a message budget.
 	countedFormat = 3
-	// budgetAfterRestore lets a node draw what it needs to go on while the context rotates. Should the whole budget have been drawn
-	// since the backup, a key encrypts 2^32 + 2^20 messages: 0.02 % above the limit of SP 800-38D section 8.3.
+	// budgetAfterRestore lets nodes keep encrypting while the context rotates. If the whole budget was used since the
+	// backup, a key encrypts 2^32 + 2^20 messages, 0.02% above the limit of SP 800-38D section 8.3.
 	budgetAfterRestore uint64 = 1 << 20
 )

@@ -9,26 +9,27 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// merger merges the records of a backup with the safeguards of the present state. Of two rules the stricter counts, and a right
-// that was taken away stays away: an operator must not undo by a restore what a tenant's administrators have forbidden.
+// merger merges the records of a backup with the safeguards of the current state. The stricter rule wins and revoked
+// permissions stay revoked, so that an operator cannot use a restore to undo a tenant administrator's restrictions.
 //
-// A planned destruction is no safeguard. There the present state decides, and a period that ended meanwhile begins anew.
+// A scheduled destruction is not a safeguard: the current schedule applies, and a waiting period that has elapsed since
+// the backup restarts.
 type merger struct {
 	backup, current *View
-	// sameLineage reports that the present state belongs to the backup's cluster or was restored from this backup, so that
-	// what it lacks was deleted since.
+	// sameLineage is set if the current state belongs to the backup's cluster or was restored from this backup. Records
+	// missing from it have then been deleted.
 	sameLineage bool
 	at          int64
-	// tenantDeleted reports that a tenant of the backup was deleted since.
+	// tenantDeleted is set if a tenant in the backup has since been deleted.
 	tenantDeleted bool
-	// preserved describes the first maxPreservedListed safeguards that were kept; count is how many there were.
+	// preserved describes the first maxPreservedListed preserved safeguards; preservedCount is their total.
 	preserved      []string
 	preservedCount int
-	// newMasterNumbers has the new numbers of imported master keys whose old ones are taken.
+	// newMasterNumbers maps imported master keys whose numbers collide with the backup to new numbers.
 	newMasterNumbers map[uint32]uint32
 }
 
-// maxPreservedListed is how many kept safeguards a report lists.
+// maxPreservedListed limits the entries in a restore report.
 const maxPreservedListed = 100
 
 func newMerger(s *Backup, current *View, at int64) *merger {
@@ -48,8 +49,8 @@ func (m *merger) notePreserved(format string, args ...any) {
 	}
 }
 
-// deletedSinceBackup reports whether somebody has deleted a record of a tenant that is there, which the backup has. What an earlier restore dropped,
-// because it came after the backup that was restored then, nobody has deleted.
+// deletedSinceBackup reports whether a backed-up record that is missing from an existing tenant was deleted
+// deliberately. A record that an earlier restore dropped does not count as deleted.
 func (m *merger) deletedSinceBackup(tenant string, created int64) bool {
 	return m.sameLineage && m.current.Tenant(tenant).Record() != nil && !m.droppedByRestore(created)
 }
@@ -70,7 +71,8 @@ func (m *merger) droppedByRestore(created int64) bool {
 	return false
 }
 
-// destroyedMaster returns the record of an imported master key that was destroyed since, nil for any other.
+// destroyedMaster returns the current record of an imported master key if it was destroyed since the backup, and nil
+// otherwise.
 func (m *merger) destroyedMaster(tenant string, number uint32) *keys.LegacyMaster {
 	now := first[keys.LegacyMaster](m.current.txn, tableMasters, indexID, numberKey(number))
 	if now == nil || now.Tenant != tenant || !now.Destroyed() {
@@ -84,7 +86,7 @@ func (m *merger) destroyedMaster(tenant string, number uint32) *keys.LegacyMaste
 	return nil
 }
 
-// merge returns the record that is restored for one of the backup; nil for none.
+// merge returns the restored form of a backed-up record, or nil to drop it.
 func (m *merger) merge(record any) any {
 	switch r := record.(type) {
 	case *directory.Tenant:
@@ -117,7 +119,7 @@ func (m *merger) merge(record any) any {
 		now := legacyKey(m.current.txn, r.Tenant, r.KeyID)
 		if now != nil && len(now.Sealed) > 0 && sameLegacyKey(now, r) {
 			next := *r
-			next.Sealed = now.Sealed // as for versions
+			next.Sealed = now.Sealed // may have been resealed; see mergeVersion
 			return &next
 		}
 	case *keys.Usage:
@@ -128,7 +130,7 @@ func (m *merger) merge(record any) any {
 	return record
 }
 
-// stricterStatus returns the status that is left of two.
+// stricterStatus returns Enabled only if both statuses are Enabled.
 func stricterStatus(a, b directory.Status) directory.Status {
 	if a == directory.Enabled {
 		return b
@@ -154,12 +156,13 @@ func (m *merger) mergeTenant(r *directory.Tenant) *directory.Tenant {
 	if settings.Revision = r.EffectiveSettings().Revision; !settings.Equal(r.EffectiveSettings()) {
 		m.notePreserved("tenant %s: limits, waiting periods and the acts that need approval, where they are stricter now", r.Name)
 	}
-	settings.Revision = max(r.EffectiveSettings().Revision, now.EffectiveSettings().Revision) + 1 // readers of either revision read again
+	settings.Revision = max(r.EffectiveSettings().Revision, now.EffectiveSettings().Revision) + 1 // invalidates updates based on either revision
 	next.Settings = settings
 	return &next
 }
 
-// mergeLegacyMaster keeps the present schedule of an imported master key's destruction, as version does.
+// mergeLegacyMaster keeps the current destruction schedule of an imported master key, as mergeVersion does for key
+// versions.
 func (m *merger) mergeLegacyMaster(r *keys.LegacyMaster) *keys.LegacyMaster {
 	next := *r
 	next.DestroyAt = m.postponedDeadline(r.DestroyAt)
@@ -171,7 +174,8 @@ func (m *merger) mergeLegacyMaster(r *keys.LegacyMaster) *keys.LegacyMaster {
 	return &next
 }
 
-// postponedDeadline returns when something is deleted whose time may have passed since the backup: not before people can have seen it.
+// postponedDeadline moves a deletion deadline to at least one default waiting period after the restore, so that users
+// have time to cancel it.
 func (m *merger) postponedDeadline(at int64) int64 {
 	if at == 0 {
 		return 0
@@ -179,7 +183,8 @@ func (m *merger) postponedDeadline(at int64) int64 {
 	return max(at, m.at+directory.DefaultDestroyWait)
 }
 
-// mergeUser keeps the present password and passkeys too: those of the backup may have been replaced because somebody had them.
+// mergeUser merges a user. It keeps the current password and passkeys, because those in the backup may have been
+// replaced after a compromise.
 func (m *merger) mergeUser(r *directory.User) *directory.User {
 	next := *r
 	now := m.current.Tenant(r.Tenant).User(r.ID)
@@ -205,7 +210,8 @@ func (m *merger) mergeUser(r *directory.User) *directory.User {
 	return &next
 }
 
-// essentialUsers returns the users of the present state without whom nobody could manage a tenant, or the appliance, after the restore.
+// essentialUsers returns the current users who must be kept so that every tenant has an owner, and the appliance an
+// operator, after the restore.
 func (m *merger) essentialUsers() []*directory.User {
 	left := map[string]bool{}
 	silent := *m
@@ -227,7 +233,8 @@ func (m *merger) essentialUsers() []*directory.User {
 	return list
 }
 
-// mergeApplication keeps the present key and certificate: those of the backup may have been replaced because somebody had them.
+// mergeApplication merges an application. It keeps the current key and certificate, because those in the backup may
+// have been replaced after a compromise.
 func (m *merger) mergeApplication(r *directory.Application) *directory.Application {
 	next := *r
 	next.NotBefore = max(r.NotBefore, m.at)
@@ -238,7 +245,7 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 			m.notePreserved("application %s, which was deleted since, comes back disabled", r.ID)
 		}
 		if len(r.Certificate) == 32 && m.current.ApplicationByCertificate([32]byte(r.Certificate)) != nil {
-			next.Certificate = nil // another one has it by now
+			next.Certificate = nil // now registered to another application
 		}
 		return &next
 	}
@@ -264,7 +271,7 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 		}
 	}
 	for _, g := range now.Grants {
-		if m.backup.Tenant(r.Tenant).Context(g.Context) == nil { // the context is newer, and stays
+		if m.backup.Tenant(r.Tenant).Context(g.Context) == nil { // the context is newer than the backup and is kept
 			next.Grants = append(next.Grants, g)
 		}
 	}
@@ -283,7 +290,7 @@ func (m *merger) mergeContext(r *directory.Context) *directory.Context {
 		m.notePreserved("context %s of tenant %s: status, algorithm policy and minimum version, where they are stricter now", r.Name, r.Tenant)
 		next.Revision = max(r.Revision, now.Revision) + 1
 	}
-	next.Versions = max(r.Versions, now.Versions) // newer versions stay, and their numbers with them
+	next.Versions = max(r.Versions, now.Versions) // newer versions keep their numbers
 	return next
 }
 
@@ -303,8 +310,8 @@ func (m *merger) mergeNamedKey(r *keys.Object) *keys.Object {
 	return &next
 }
 
-// mergeVersion keeps what is destroyed, suspended and compromised. A version that only another one has replaced protects again if it is the
-// newest that the backup knows.
+// mergeVersion merges a key version. Destroyed, suspended and compromised versions keep that state. A version that was
+// merely rotated out becomes active again if it is active in the backup.
 func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 	next := *r
 	now := first[keys.Version](m.current.txn, tableVersions, indexID, r.ID)
@@ -332,7 +339,7 @@ func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 			m.notePreserved("key version %s is %s", r.ID, now.State)
 		}
 		next.Leased = max(r.Leased, now.Leased)
-		next.Sealed, next.Origin = now.Sealed, now.Origin // the same key, which may have been sealed anew since
+		next.Sealed, next.Origin = now.Sealed, now.Origin // the same key, possibly resealed since
 	}
 	c := m.backup.Tenant(r.Tenant).Context(r.Context)
 	if r.Object == "" && (r.Leased > 0 || c != nil && c.Format == countedFormat) {

@@ -11,15 +11,16 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// mergeNewer returns what a restore makes of a record of the present state that the backup lacks; nil drops it.
+// mergeNewer returns the restored form of a current record that the backup lacks, or nil to drop it.
 //
-// Keys stay, since something may be encrypted with them: invariant 6. In a tenant that the backup has, that is every key version, with
-// its context or key object where the backup lacks that too. A version whose context or key object the backup has is deactivated: the
-// one of the backup protects. A tenant that the backup lacks stays as it is when it has keys. Policies in force stay too.
+// Keys are kept because data may be encrypted with them. For a tenant in the backup, that means every key version,
+// along with its context or named key if the backup lacks that too. If the backup has the context or named key, the
+// newer version is deactivated and the backup's version is active. A tenant that the backup lacks is kept if it has
+// keys. Enabled policies are also kept.
 func (m *merger) mergeNewer(record any) any {
 	tenant := tenantOf(record)
 	if master, ok := record.(*keys.LegacyMaster); ok && tenant == "" {
-		return master // its tenant was deleted: what is left says that the number was used
+		return master // its tenant was deleted; the record reserves the number
 	}
 	if m.backup.Tenant(tenant).Record() == nil {
 		return m.mergeNewerTenant(tenant, record)
@@ -31,7 +32,7 @@ func (m *merger) mergeNewer(record any) any {
 		m.notePreserved("context %s of tenant %s, which is newer, with its keys", r.Name, r.Tenant)
 		return r
 	case *keys.Object:
-		if m.backup.Tenant(tenant).Context(r.Context) != nil { // else the context was told
+		if m.backup.Tenant(tenant).Context(r.Context) != nil { // otherwise the context was already reported
 			m.notePreserved("key %s of tenant %s, which is newer", r.Name, r.Tenant)
 		}
 		return r
@@ -72,7 +73,7 @@ func (m *merger) mergeNewerTenant(tenant string, record any) any {
 			return r
 		}
 		next := *r
-		next.NotBefore = m.at // the refresh families, which say what access was revoked, are emptied
+		next.NotBefore = m.at // a restore clears the refresh families that record revocations
 		return &next
 	}
 	return m.renumbered(record)
@@ -103,7 +104,8 @@ func (m *merger) mergeNewerVersion(v *keys.Version) *keys.Version {
 	return &next
 }
 
-// renumberLegacyMasters finds new numbers for the imported master keys of the present state whose numbers the backup has given to others.
+// renumberLegacyMasters assigns new numbers to current imported master keys whose numbers the backup uses for different
+// keys.
 func (m *merger) renumberLegacyMasters() {
 	last := uint32(max(m.backup.LegacyMasters(), m.current.LegacyMasters())) //nolint:gosec // a few
 	for record := range allRecords(m.current.txn, tableMasters) {
@@ -116,7 +118,8 @@ func (m *merger) renumberLegacyMasters() {
 	}
 }
 
-// renumbered returns a record that names an imported master key by its number after the restore, and any other as it is.
+// renumbered returns record with its imported master key number updated for the restore. Other records are returned
+// unchanged.
 func (m *merger) renumbered(record any) any {
 	switch r := record.(type) {
 	case *keys.LegacyMaster:
@@ -142,7 +145,7 @@ func (m *merger) renumbered(record any) any {
 	return record
 }
 
-// backupLacks reports whether the backup lacks a record of the present state.
+// backupLacks reports whether a current record is missing from the backup.
 func (m *merger) backupLacks(t table, record any) bool {
 	if _, imported := record.(*keys.LegacyKey); !imported && m.renumbered(record) != record {
 		return true
@@ -150,7 +153,7 @@ func (m *merger) backupLacks(t table, record any) bool {
 	return findByPrimaryKey(m.backup.txn, t, record) == nil
 }
 
-// findByPrimaryKey returns the record of a state with the primary key of another one; nil is none.
+// findByPrimaryKey returns the record in txn that has the same primary key as record, or nil.
 func findByPrimaryKey(txn *memdb.Txn, t table, record any) any {
 	if k, ok := record.(*keys.LegacyKey); ok {
 		if found := legacyKey(txn, k.Tenant, k.KeyID); found != nil {
@@ -165,13 +168,13 @@ func findByPrimaryKey(txn *memdb.Txn, t table, record any) any {
 	return found
 }
 
-// tenantOf returns the tenant that a record of a table belongs to which a restore takes from the backup.
+// tenantOf returns the tenant of a record from a restoreFromBackup table.
 func tenantOf(record any) string {
 	tenant, _ := describeRecord(record)
 	return tenant
 }
 
-// describeRecord returns the tenant and the display name of such a record.
+// describeRecord returns the tenant and display name of a record from a restoreFromBackup table.
 func describeRecord(record any) (tenant, name string) {
 	switch r := record.(type) {
 	case *directory.Tenant:
@@ -197,6 +200,6 @@ func describeRecord(record any) (tenant, name string) {
 	case *directory.Approval:
 		return r.Tenant, "request for approval " + r.ID
 	default:
-		panic(fmt.Sprintf("cluster: a restore takes no %T", record)) // a test walks all tables
+		panic(fmt.Sprintf("cluster: a restore takes no %T", record)) // a test covers all tables
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// revokePending revokes what a user has left open since a time, in Unix milliseconds, because whoever had the user's credentials could
-// have made it: invitations, codes for nodes, approvals and requests for approval. They give no right yet and would give one
-// later. What serves others already (applications, users, keys) stays: a person decides about it.
+// revokePending revokes the invitations, join invitations, approvals and approval requests that a user created at or
+// after since, in Unix milliseconds. An attacker with the user's credentials could have created them to gain access
+// later. Applications, users and keys that are already in service are left for an administrator to review.
 func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 	dropWhere(txn, tableInvitations, func(i *directory.Invitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
 	dropWhere(txn, tableJoinCodes, func(i *directory.JoinInvitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
@@ -27,7 +27,7 @@ func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 		case a.State != directory.ApprovalPending:
 			continue
 		case a.Requester == u.ID && a.CreatedAt >= since:
-			next.State = directory.ApprovalCanceled // without a time: the entry that ends it may have none
+			next.State = directory.ApprovalCanceled // DecidedAt stays 0: the command may have no timestamp
 		case slices.ContainsFunc(a.Decisions, byUser):
 			next.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), byUser)
 		default:
@@ -37,15 +37,15 @@ func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 	}
 }
 
-// revokeAllPending takes back all that a user has left open, where the cluster is finalised for it.
+// revokeAllPending calls revokePending without a time limit, once protocol version 3 is finalized.
 func revokeAllPending(txn *memdb.Txn, u *directory.User) {
 	if since3(txn) {
 		revokePending(txn, u, 0)
 	}
 }
 
-// revokePendingOfSession takes back what was left open through a session that its user ends from another one: they do not trust it. Who
-// signs out keeps what they wrote.
+// revokePendingOfSession revokes what a user left pending since the start of a session that they end from another
+// session, which suggests a compromise. An ordinary sign-out revokes nothing.
 func revokePendingOfSession(txn *memdb.Txn, g command.Guarded, c command.EndSession) {
 	s := first[directory.Session](txn, tableSessions, indexID, string(c.Hash[:]))
 	u := userOf(txn, g.Tenant, g.User)
@@ -55,8 +55,8 @@ func revokePendingOfSession(txn *memdb.Txn, g command.Guarded, c command.EndSess
 	revokePending(txn, u, s.CreatedAt)
 }
 
-// isEnabledOperator reports whether the operator who wrote an invitation for a node, or let one in, may still sign in as one. Nobody is
-// the appliance.
+// isEnabledOperator reports whether the user who invited or approved a node is still an enabled operator. An empty user
+// stands for the appliance.
 func isEnabledOperator(txn *memdb.Txn, user string) bool {
 	if !since3(txn) || user == "" || user == applianceActor {
 		return true
@@ -65,5 +65,5 @@ func isEnabledOperator(txn *memdb.Txn, user string) bool {
 	return u != nil && u.Has(directory.Operator) && maySignIn(txn, u)
 }
 
-// applianceActor is the actor of decisions that no person made.
+// applianceActor is the actor recorded for automatic decisions.
 const applianceActor = "appliance"

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// rule is how a type of command is applied, and what that may do besides changing records.
+// rule holds the apply function and the side effects of one command type.
 type rule struct {
 	commandType reflect.Type
 	apply       func(*memdb.Txn, command.Command) command.Outcome
@@ -22,27 +22,28 @@ type effect uint8
 
 const (
 	noEffects effect = 0
-	// changesPermissions: a right, a context or a key version's state may be another, so that what was decided before must be decided again. New
-	// credentials, counters and requests take nothing away from anyone.
+	// changesPermissions means that a permission, context or key version state may change, which invalidates cached
+	// decisions. New credentials, counters and requests do not have this effect.
 	changesPermissions effect = 1 << iota
-	// revokesPermissions: a right may be taken away, so that the proposer answers only when no node honours it any more. What is only
-	// ever used by a command needs no wait, since commands stand in one order: one-time codes, refresh tokens in exchange, budgets,
-	// requests. A rotation takes nothing away: what is encrypted under the version before stays as good as it was.
+	// revokesPermissions means that a permission may be revoked, so the proposer responds only once no node honors it.
+	// Things that only commands consume (one-time codes, refresh token exchanges, budgets and requests) need no wait,
+	// because commands are totally ordered. Rotation revokes nothing: data encrypted under the previous version stays
+	// valid.
 	revokesPermissions
-	// removesKeys: key material leaves the state, which older entries of the log and older snapshots still hold.
+	// removesKeys means that key material is deleted from the state but remains in older log entries and snapshots.
 	removesKeys
-	// changesCluster: the record of the cluster, or one of a member, is another.
+	// changesCluster means that the cluster record or a member record changes.
 	changesCluster
-	// removesOperator: an operator may be gone, or what they approved.
+	// removesOperator means that an operator, or an operator's approvals, may be removed.
 	removesOperator
 
 	changesAndRevokes = changesPermissions | revokesPermissions
 )
 
-// rules has each type of command but those that hold another one.
+// rules has an entry for every command type except Once and Guarded.
 var rules = map[reflect.Type]rule{}
 
-func init() { // the rule of approvals applies commands itself
+func init() { // avoids an initialization cycle through decideApproval
 	for _, r := range []rule{
 		ruleFor(createCluster, changesPermissions|changesCluster),
 		ruleFor(createTenant, changesPermissions),
@@ -96,7 +97,7 @@ func init() { // the rule of approvals applies commands itself
 		ruleFor(requestApproval, noEffects),
 		ruleFor(decideApproval, changesAndRevokes),
 		ruleFor(cancelApproval, noEffects),
-		ruleFor(func(*memdb.Txn, command.Tick) command.Outcome { return accepted }, noEffects), // it is about leases and places in the log
+		ruleFor(func(*memdb.Txn, command.Tick) command.Outcome { return accepted }, noEffects), // affects only leases and barriers
 		ruleFor(addMember, changesCluster),
 		ruleFor(createJoinInvitation, noEffects),
 		ruleFor(dropJoinInvitation, noEffects),
@@ -120,7 +121,7 @@ func init() { // the rule of approvals applies commands itself
 		ruleFor(containNode, changesAndRevokes|changesCluster),
 		ruleFor(setCustodians, noEffects),
 		ruleFor(recordCheckpoint, noEffects),
-		ruleFor(setAuditHold, changesAndRevokes), // the right of every node to remove its records
+		ruleFor(setAuditHold, changesAndRevokes), // revokes each node's permission to delete audit records
 		ruleFor(releaseAuditHold, noEffects),
 		ruleFor(beginMasterKey, noEffects),
 		ruleFor(askMasterKey, noEffects),
@@ -137,7 +138,7 @@ func init() { // the rule of approvals applies commands itself
 		ruleFor(addPasskey, changesPermissions),
 		ruleFor(usePasskey, noEffects),
 		ruleFor(removePasskey, changesAndRevokes),
-		ruleFor(resealKeys, changesPermissions|removesKeys), // what was decided before has the key as it was sealed
+		ruleFor(resealKeys, changesPermissions|removesKeys), // cached decisions hold the old sealed key
 	} {
 		rules[r.commandType] = r
 	}
@@ -147,7 +148,7 @@ func ruleFor[C command.Command](apply func(*memdb.Txn, C) command.Outcome, effec
 	return rule{reflect.TypeFor[C](), func(txn *memdb.Txn, c command.Command) command.Outcome { return apply(txn, c.(C)) }, effects}
 }
 
-// ruleOf returns the rule of a command that Decode has made: a test looks for one of each type.
+// ruleOf returns the rule for a decoded command. A test checks that every type has one.
 func ruleOf(c command.Command) rule {
 	r, ok := rules[reflect.TypeOf(c)]
 	if !ok {
@@ -156,7 +157,7 @@ func ruleOf(c command.Command) rule {
 	return r
 }
 
-// hasEffect reports whether a command, or the one that it holds, may have an effect. It is true when in doubt.
+// hasEffect reports whether a command, or the command it wraps, may have effect e. It returns true when in doubt.
 func hasEffect(c command.Command, e effect) bool {
 	c, ok := Innermost(c)
 	if !ok {
@@ -166,7 +167,7 @@ func hasEffect(c command.Command, e effect) bool {
 	return !ok || r.effects&e != 0
 }
 
-// Innermost returns the command that a guard, or what makes it take effect once, holds. ok is false when it cannot be read.
+// Innermost unwraps Once and Guarded commands. ok is false if an inner command cannot be decoded.
 func Innermost(c command.Command) (inside command.Command, ok bool) {
 	for {
 		var err error
@@ -184,7 +185,7 @@ func Innermost(c command.Command) (inside command.Command, ok bool) {
 	}
 }
 
-// ChangesPermissions reports whether what was decided before a command must be decided again.
+// ChangesPermissions reports whether a command invalidates cached authorization decisions.
 func ChangesPermissions(c command.Command) bool { return hasEffect(c, changesPermissions) }
 
 // RevokesPermissions reports whether a command's proposer must wait until no node honors the previous permissions.
@@ -204,26 +205,26 @@ func RevokesPermissions(c command.Command) bool {
 	case command.SetVersionState:
 		return c.State != keys.Active
 	case command.CreateApplication:
-		return len(c.Application.Certificate) > 0 // which it may take from another application
+		return len(c.Application.Certificate) > 0 // may take the certificate from another application
 	case command.ScheduleTenantDeletion:
 		return !c.Cancel
 	case command.ScheduleDestruction:
 		return !c.Cancel
 	case command.DecideApproval:
-		return c.Decision.Approve // it may carry out the act
+		return c.Decision.Approve // may execute the approved command
 	default:
 		return hasEffect(c, revokesPermissions)
 	}
 }
 
-// ChangesCluster reports whether a command changes the record of the cluster or one of a member.
+// ChangesCluster reports whether a command changes the cluster record or a member record.
 func ChangesCluster(c command.Command) bool { return hasEffect(c, changesCluster) }
 
 // RemovesKeys reports whether a command removes key material from the state.
 func RemovesKeys(c command.Command) bool {
 	inside, _ := Innermost(c)
 	if d, ok := inside.(command.DecideApproval); ok {
-		return d.Decision.Approve // it may carry out an act that does
+		return d.Decision.Approve // the approved command may remove keys
 	}
 	return hasEffect(c, removesKeys)
 }

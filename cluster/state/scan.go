@@ -10,20 +10,20 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// scan iterates over the records whose keys in an index begin with the parts within, as far as the part that follows lies in the
-// span, in order of that part. It seeks the first of them, so what it costs does not depend on what comes before.
+// scan iterates, in index order, over the records whose key starts with the parts in within and whose next key part is
+// in span. It seeks to the first match, so its cost does not depend on the preceding records.
 func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, within ...any) iter.Seq[*R] {
 	if span == (directory.Span{}) && len(within) == 1 {
 		return scanTenant[R](txn, table, index, within[0])
 	}
 	return func(yield func(*R) bool) {
 		keys := indexerOf[R](table, index)
-		bound, _ := keys.FromArgs(within...) // strings, all of them
+		bound, _ := keys.FromArgs(within...) // cannot fail: all parts are strings
 		bound = append(bound, span.Prefix...)
 		from := within
 		switch {
 		case span.After != "" && span.After >= span.Prefix:
-			from = append(from[:len(from):len(from)], span.After, "") // the least key behind that of After
+			from = append(from[:len(from):len(from)], span.After, "") // the smallest key after span.After
 		case span.Prefix != "":
 			from = append(from[:len(from):len(from)], span.Prefix)
 		}
@@ -40,7 +40,8 @@ func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, withi
 	}
 }
 
-// scanTenant is scan of everything of one tenant. It makes no key to see where that ends, which takes most of the time of a long list.
+// scanTenant is like scan for all records of one tenant. It avoids building a key per record, which dominates the cost
+// of a long list.
 func scanTenant[R any](txn *memdb.Txn, table, index string, tenant any) iter.Seq[*R] {
 	return func(yield func(*R) bool) {
 		found, err := txn.Get(table, index+"_prefix", tenant)
@@ -55,7 +56,7 @@ func scanTenant[R any](txn *memdb.Txn, table, index string, tenant any) iter.Seq
 	}
 }
 
-// indexerOf returns what makes the keys of an index.
+// indexerOf returns the indexer of a table's index.
 func indexerOf[R any](name, index string) indexer[R] {
 	return tableNamed(name).indexes[index].Indexer.(indexer[R])
 }

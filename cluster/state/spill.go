@@ -2,20 +2,21 @@ package state
 
 import "cmp"
 
-// Scratch is a place for frames outside of memory. They can be read once it is complete.
+// Scratch is temporary storage for frames outside memory. Frames can be read after Complete.
 type Scratch interface {
 	Frames
 	Add(frame []byte) error
 	Complete() error
 }
 
-// spillBytes is how long the frames are that a spill makes, and how much it keeps in memory.
+// spillBytes is the size of a spilled frame, and so the most that a spillWriter buffers.
 const spillBytes = 64 << 10
 
-// spillWriter takes keys of imported deployments, in order, for a state that has no memory for all. If they fill a frame they go to a Scratch.
+// spillWriter loads imported keys, in order, into a state. If they exceed one frame, they are written to a Scratch
+// instead of memory.
 type spillWriter struct {
 	newScratch func() (Scratch, error)
-	scratch    Scratch // nil until there is a frame
+	scratch    Scratch // nil until the first flush
 	loader     *Loader
 	frame      []byte
 }
@@ -44,12 +45,12 @@ func (s *spillWriter) flush() (err error) {
 	return err
 }
 
-// finish completes what add was given since the last time, if anything.
+// finish loads or flushes any buffered keys and attaches the Scratch to the state.
 func (s *spillWriter) finish() error {
 	if len(s.frame) == 0 {
 		return nil
 	}
-	if s.scratch == nil { // they are few
+	if s.scratch == nil { // few enough to keep in memory
 		_, err := DecodeItems(s.loader.txn, s.frame)
 		s.frame = nil
 		return err
@@ -60,6 +61,6 @@ func (s *spillWriter) finish() error {
 	if err := s.scratch.Complete(); err != nil {
 		return err
 	}
-	s.loader.AttachFrames(s.scratch, func(error) {}) // who uses the state asks Unreadable
+	s.loader.AttachFrames(s.scratch, func(error) {}) // callers check View.DiskKeyError
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// The tables of the state.
+// Table names.
 const (
 	tableCluster      = "cluster"
 	tableTenants      = "tenants"
@@ -45,33 +45,33 @@ const (
 	tableDeleted      = "deleted"
 )
 
-// The indexes. Each table has indexID; memdb demands that name for the primary one.
+// Index names. memdb requires every table's primary index to be named "id".
 const (
 	indexID      = "id"
 	indexName    = "name"
 	indexTenant  = "tenant"
 	indexContext = "context"
-	// indexOwner finds a session by its user, tokens by their application, and an application by its maker.
+	// indexOwner finds sessions by user, tokens by application and applications by creator.
 	indexOwner = "owner"
-	// indexCertificate finds an application by its client certificate, indexIdentity a user by their name at an identity
-	// provider, indexCode what a code is for.
+	// indexCertificate finds an application by client certificate, indexIdentity a user by identity provider subject,
+	// and indexCode an invitation or device login by its code.
 	indexCertificate = "certificate"
 	indexIdentity    = "identity"
 	indexCode        = "code"
-	indexLogIndex    = "place" // of an entry in the log
+	indexLogIndex    = "place" // by log index
 )
 
-// table describes one kind of record: where it is kept, how it is found and how it travels in a snapshot.
+// table describes the indexes, snapshot encoding and restore behavior of one record type.
 type table struct {
 	name        string
-	number      uint8       // names the table in snapshots: never change or reuse one
-	restoreMode restoreMode // what a restore does with it
+	number      uint8 // identifies the table in snapshots; never change or reuse
+	restoreMode restoreMode
 	indexes     map[string]*memdb.IndexSchema
-	decode      func(data []byte) (any, error) // the record, as a pointer
-	id          func(record any) []string      // the parts of its primary key
+	decode      func(data []byte) (any, error) // returns a pointer to the record
+	id          func(record any) []string      // returns the primary key parts
 }
 
-// tables is every table, in the order in which snapshots and digests walk them.
+// tables lists all tables in snapshot and digest order.
 var tables = []table{
 	newTable(1, tableCluster, restoreKeepCurrent, func(*directory.Cluster) []string { return []string{""} }, nil),
 	newTable(2, tableTenants, restoreFromBackup, func(r *directory.Tenant) []string { return []string{r.ID} }, secondaryIndexes[directory.Tenant]{
@@ -147,18 +147,17 @@ var tables = []table{
 	newTable(31, tableDeleted, restoreKeepCurrent, func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} }, nil),
 }
 
-// tableNamed returns what describes a table.
 func tableNamed(name string) table {
 	return tables[slices.IndexFunc(tables, func(t table) bool { return t.name == name })]
 }
 
-// numberKey writes a number as a part of a key: ten digits, so that the order of keys is that of numbers.
+// numberKey formats a number as 10 digits, so that keys sort numerically.
 func numberKey(number uint32) string { return fmt.Sprintf("%010d", number) }
 
-// secondaryIndexes names the further indexes of a table and the parts of their keys.
+// secondaryIndexes maps the names of a table's secondary indexes to their definitions.
 type secondaryIndexes[R any] map[string]struct {
 	unique bool
-	// optional leaves records out whose first part is empty.
+	// optional excludes records whose first key part is empty.
 	optional bool
 	of       func(*R) []string
 }
@@ -181,9 +180,9 @@ func newTable[R any](number uint8, name string, restored restoreMode, id func(*R
 	}}
 }
 
-// indexer makes the key of a record for one index from its parts, each followed by a zero byte. No part but the last may
-// hold a zero byte (apply refuses ids and names that do), so no two lists of parts make the same key and none is the
-// beginning of another. Unlike the indexers of memdb it needs no reflection.
+// indexer builds an index key from parts, each followed by a zero byte. Only the last part may contain a zero byte
+// (apply rejects IDs and names that do), so keys are unambiguous and none is a prefix of another. Unlike memdb's
+// indexers, it uses no reflection.
 type indexer[R any] struct {
 	parts    func(*R) []string
 	optional bool
@@ -223,7 +222,7 @@ func (x indexer[R]) FromArgs(args ...any) ([]byte, error) {
 	return key, nil
 }
 
-// PrefixFromArgs returns the beginning that the keys of all records with these first parts share.
+// PrefixFromArgs returns the key prefix shared by all records with the given leading parts.
 func (x indexer[R]) PrefixFromArgs(args ...any) ([]byte, error) { return x.FromArgs(args...) }
 
 // New returns an empty state.
@@ -240,13 +239,13 @@ func New() *memdb.MemDB {
 	}
 	db, err := memdb.NewMemDB(schema)
 	if err != nil {
-		panic(fmt.Sprintf("cluster: schema of the state: %v", err)) // a constant; every test opens it
+		panic(fmt.Sprintf("cluster: schema of the state: %v", err)) // the schema is constant and every test loads it
 	}
-	return db.Snapshot() // which keeps no book of changes for those who watch records: nobody does
+	return db.Snapshot() // a snapshot skips change tracking for watchers, which is unused
 }
 
-// first returns the record with these key parts, nil when there is none. The schema is fixed, so an error of memdb is a
-// mistake in this package.
+// first returns the record with the given key parts, or nil. It panics on a memdb error, which can only be a bug
+// because the schema is fixed.
 func first[R any](txn *memdb.Txn, table, index string, parts ...any) *R {
 	found, err := txn.First(table, index, parts...)
 	if err != nil {
@@ -256,8 +255,8 @@ func first[R any](txn *memdb.Txn, table, index string, parts ...any) *R {
 	return r
 }
 
-// all returns the records with these key parts, or beginnings of key parts for an index named with "_prefix", in order
-// of the index.
+// all returns the records with the given key parts, in index order. If the index name ends in "_prefix", parts may be
+// just the leading parts.
 func all[R any](txn *memdb.Txn, table, index string, parts ...any) []*R {
 	it, err := txn.Get(table, index, parts...)
 	if err != nil {
@@ -281,7 +280,7 @@ func put(txn *memdb.Txn, table string, record any) {
 	insert(txn, table, record)
 }
 
-// insert and remove change a table and nothing that is counted. The schema is fixed, so an error is a mistake in this package.
+// insert and remove modify a table without updating the record counts. They panic on error, because the schema is fixed.
 func insert(txn *memdb.Txn, table string, record any) {
 	if err := txn.Insert(table, record); err != nil {
 		panic(fmt.Sprintf("cluster: put a record into %s: %v", table, err))
@@ -294,7 +293,7 @@ func remove(txn *memdb.Txn, table string, record any) {
 	}
 }
 
-// replace puts a changed copy in place of a record: views hold the record as it was.
+// replace stores a modified copy of r. Records are never modified in place, because views share them.
 func replace[R any](txn *memdb.Txn, table string, r *R, how func(*R)) command.Outcome {
 	next := *r
 	how(&next)
@@ -307,7 +306,7 @@ func drop(txn *memdb.Txn, table string, record any) {
 	remove(txn, table, record)
 }
 
-// dropWhere drops the records with these key parts for which a condition holds.
+// dropWhere deletes the records with the given key parts that satisfy condition.
 func dropWhere[R any](txn *memdb.Txn, table string, condition func(*R) bool, index string, parts ...any) {
 	for _, r := range all[R](txn, table, index, parts...) {
 		if condition(r) {
@@ -316,7 +315,7 @@ func dropWhere[R any](txn *memdb.Txn, table string, condition func(*R) bool, ind
 	}
 }
 
-// dropAll drops the records with these key parts.
+// dropAll deletes the records with the given key parts.
 func dropAll(txn *memdb.Txn, table, index string, parts ...any) {
 	it, err := txn.Get(table, index, parts...)
 	if err != nil {
@@ -331,14 +330,14 @@ func dropAll(txn *memdb.Txn, table, index string, parts ...any) {
 	}
 }
 
-// item is one record as it stands in a snapshot and as it is hashed: the array [table number, record].
+// item is the encoding of one record in snapshots and digests: the array [table number, record].
 type item struct {
 	_      struct{} `cbor:",toarray"`
 	Table  uint8
 	Record cbor.RawMessage
 }
 
-// EncodeItems calls yield with the encoding of every record, in order of table and primary key: equal states give equal
+// EncodeItems calls yield with every encoded record, ordered by table and primary key. Equal states yield equal
 // sequences.
 func (v *View) EncodeItems(yield func(encoded []byte) error) error {
 	for _, t := range tables {
@@ -369,7 +368,7 @@ func encodeItem(table uint8, r any) ([]byte, error) {
 	return command.Marshal(item{Table: table, Record: record})
 }
 
-// DecodeItems puts records that EncodeItems wrote, one behind the other, into txn and returns how many they were.
+// DecodeItems inserts a sequence of records from EncodeItems into txn and returns their number.
 func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 	for len(b) > 0 {
 		var i item
@@ -384,7 +383,7 @@ func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 	return n, nil
 }
 
-// putItem puts a record that EncodeItems wrote.
+// putItem decodes and inserts one record from EncodeItems.
 func putItem(txn *memdb.Txn, i item) error {
 	at := slices.IndexFunc(tables, func(t table) bool { return t.number == i.Table })
 	if at < 0 {
@@ -420,7 +419,7 @@ func allRecords(txn *memdb.Txn, table string) iter.Seq[any] {
 	}
 }
 
-// recordsInMemory is like each, but omits imported keys that are kept on disk.
+// recordsInMemory is like allRecords but omits imported keys that are on disk.
 func recordsInMemory(txn *memdb.Txn, table string) iter.Seq[any] {
 	return func(yield func(any) bool) {
 		it, err := txn.Get(table, indexID)

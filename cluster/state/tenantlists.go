@@ -8,20 +8,19 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// The lists of a tenant that can grow long, read one record after the other. Each begins at a span's first record without a look
-// at those before it.
+// This file has iterators for tenant lists that can grow long. Each seeks directly to the first record of its span.
 
 // ContextsIn iterates over the tenant's contexts in order of name.
 func (t *TenantView) ContextsIn(s directory.Span) iter.Seq[*directory.Context] {
 	return scan[directory.Context](t.view.txn, tableContexts, indexID, s, t.id)
 }
 
-// ObjectsIn iterates over the tenant's key objects in order of name.
+// ObjectsIn iterates over the tenant's named keys in order of name.
 func (t *TenantView) ObjectsIn(s directory.Span) iter.Seq[*keys.Object] {
 	return scan[keys.Object](t.view.txn, tableObjects, indexID, s, t.id)
 }
 
-// ApplicationsIn iterates over the tenant's applications in order of id.
+// ApplicationsIn iterates over the tenant's applications in order of ID.
 func (t *TenantView) ApplicationsIn(s directory.Span) iter.Seq[*directory.Application] {
 	return scan[directory.Application](t.view.txn, tableApplications, indexTenant, s, t.id)
 }
@@ -36,28 +35,28 @@ func (t *TenantView) PoliciesIn(s directory.Span) iter.Seq[*directory.Policy] {
 	return scan[directory.Policy](t.view.txn, tablePolicies, indexID, s, t.id)
 }
 
-// InvitationsIn iterates over the tenant's invitations in order of id.
+// InvitationsIn iterates over the tenant's invitations in order of ID.
 func (t *TenantView) InvitationsIn(s directory.Span) iter.Seq[*directory.Invitation] {
 	return scan[directory.Invitation](t.view.txn, tableInvitations, indexID, s, t.id)
 }
 
-// ApprovalsIn iterates over the tenant's requests for approval in order of id.
+// ApprovalsIn iterates over the tenant's approval requests in order of ID.
 func (t *TenantView) ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval] {
 	return scan[directory.Approval](t.view.txn, tableApprovals, indexID, s, t.id)
 }
 
-// ImportsIn iterates over the pairs that wait for a wrapped key in order of id.
+// ImportsIn iterates over the tenant's pending imports in order of ID.
 func (t *TenantView) ImportsIn(s directory.Span) iter.Seq[*keys.Import] {
 	return scan[keys.Import](t.view.txn, tableImports, indexID, s, t.id)
 }
 
-// VersionsBelow iterates over the versions of a key object, or with no object's name of a context's own key, newest first: those
-// with a number below the given one, or with 0 all.
+// VersionsBelow iterates, newest first, over the versions of a named key or, if object is empty, of a context's own
+// key. It yields the versions below number, or all versions if number is 0.
 func (t *TenantView) VersionsBelow(context, object string, number uint32) iter.Seq[*keys.Version] {
 	return func(yield func(*keys.Version) bool) {
 		from := numberKey(number)
 		if number == 0 {
-			from = ":" // behind all digits
+			from = ":" // sorts after all digits
 		}
 		found, err := t.view.txn.ReverseLowerBound(tableVersions, indexContext, t.id, context, object, from)
 		if err != nil {
@@ -72,7 +71,7 @@ func (t *TenantView) VersionsBelow(context, object string, number uint32) iter.S
 	}
 }
 
-// contextOf names the context of a key object; empty when there is no such object.
+// contextOf returns the context of a named key, or "" if the key does not exist.
 func (t *TenantView) contextOf(object string) string {
 	if o := t.Object(object); o != nil {
 		return o.Context

@@ -67,8 +67,8 @@ func scheduleTenantDeletion(txn *memdb.Txn, c command.ScheduleTenantDeletion) co
 	return accepted
 }
 
-// deleteTenant removes everything of a tenant. Of an imported master key the number stays taken: a token object has it in its
-// label.
+// deleteTenant deletes a tenant and all its records. The numbers of its imported master keys stay reserved, because
+// they appear in HSM object labels.
 func deleteTenant(txn *memdb.Txn, c command.DeleteTenant) command.Outcome {
 	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {

@@ -8,13 +8,13 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// TenantView is one tenant's part of a View: it finds nothing that belongs to another.
+// TenantView is a View restricted to one tenant. Lookups of other tenants' records return nil.
 type TenantView struct {
 	view *View
 	id   string
 }
 
-// Record returns the tenant itself.
+// Record returns the tenant record, or nil.
 func (t *TenantView) Record() *directory.Tenant {
 	return first[directory.Tenant](t.view.txn, tableTenants, indexID, t.id)
 }
@@ -29,7 +29,7 @@ func (t *TenantView) Contexts() []*directory.Context {
 	return all[directory.Context](t.view.txn, tableContexts, indexID+"_prefix", t.id)
 }
 
-// Version returns a key version by its id. A version of another tenant is not found.
+// Version returns one of the tenant's key versions by ID, or nil.
 func (t *TenantView) Version(keyID string) *keys.Version {
 	v := first[keys.Version](t.view.txn, tableVersions, indexID, keyID)
 	if v == nil || v.Tenant != t.id {
@@ -38,7 +38,7 @@ func (t *TenantView) Version(keyID string) *keys.Version {
 	return v
 }
 
-// User returns a user by id. A user of another tenant is not found.
+// User returns one of the tenant's users by ID, or nil.
 func (t *TenantView) User(id string) *directory.User {
 	u := first[directory.User](t.view.txn, tableUsers, indexID, id)
 	if u == nil || u.Tenant != t.id {
@@ -52,27 +52,27 @@ func (t *TenantView) Users() []*directory.User {
 	return all[directory.User](t.view.txn, tableUsers, indexName+"_prefix", t.id)
 }
 
-// Applications returns the tenant's applications in order of id.
+// Applications returns the tenant's applications in order of ID.
 func (t *TenantView) Applications() []*directory.Application {
 	return all[directory.Application](t.view.txn, tableApplications, indexTenant, t.id)
 }
 
-// Object returns a key object by its name.
+// Object returns a named key, or nil.
 func (t *TenantView) Object(name string) *keys.Object {
 	return first[keys.Object](t.view.txn, tableObjects, indexID, t.id, name)
 }
 
-// Objects returns the tenant's key objects in order of name.
+// Objects returns the tenant's named keys in order of name.
 func (t *TenantView) Objects() []*keys.Object {
 	return all[keys.Object](t.view.txn, tableObjects, indexID+"_prefix", t.id)
 }
 
-// ObjectVersions returns the versions of a key object, newest first.
+// ObjectVersions returns the versions of a named key, newest first.
 func (t *TenantView) ObjectVersions(name string) []*keys.Version {
 	return slices.Collect(t.VersionsBelow(t.contextOf(name), name, 0))
 }
 
-// Import returns a pair that waits for a wrapped key.
+// Import returns a pending import, or nil.
 func (t *TenantView) Import(id string) *keys.Import {
 	return first[keys.Import](t.view.txn, tableImports, indexID, t.id, id)
 }
@@ -82,12 +82,13 @@ func (t *TenantView) LegacyKey(keyID string) *keys.LegacyKey {
 	return legacyKey(t.view.txn, t.id, keyID)
 }
 
-// LegacyKeyUniformTime is LegacyKey, but its time does not tell whether there is such a key: it reads from the disk in any case, when some lie there.
+// LegacyKeyUniformTime is like LegacyKey, but its timing does not reveal whether the key exists. If any keys are on
+// disk, it always reads a frame.
 func (t *TenantView) LegacyKeyUniformTime(keyID string) *keys.LegacyKey {
 	return legacyKeyUniformTime(t.view.txn, t.id, keyID)
 }
 
-// LegacyKeys iterates over the key versions of all imported deployments, in order of id. There can be millions, which it reads from the disk.
+// LegacyKeys iterates over the tenant's imported key versions in order of ID. It may read millions of keys from disk.
 func (t *TenantView) LegacyKeys() iter.Seq[*keys.LegacyKey] {
 	if !validKey(t.id) {
 		return func(func(*keys.LegacyKey) bool) {}
@@ -95,7 +96,7 @@ func (t *TenantView) LegacyKeys() iter.Seq[*keys.LegacyKey] {
 	return legacyKeys(t.view.txn, t.id)
 }
 
-// LegacyCounts returns how many of them there are of each kind, in order of master key and context.
+// LegacyCounts returns the counts of the tenant's imported keys, in order of master key and context.
 func (t *TenantView) LegacyCounts() []*keys.LegacyCount {
 	if !validKey(t.id) {
 		return nil
@@ -108,7 +109,7 @@ func (t *TenantView) LegacyMasters() []*keys.LegacyMaster {
 	return slices.DeleteFunc(all[keys.LegacyMaster](t.view.txn, tableMasters, indexTenant, t.id), (*keys.LegacyMaster).Destroyed)
 }
 
-// LegacyMaster returns a master key of an imported deployment by its number. One of another tenant is not found.
+// LegacyMaster returns one of the tenant's imported master keys by number, or nil if it is missing or destroyed.
 func (t *TenantView) LegacyMaster(number uint32) *keys.LegacyMaster {
 	m := first[keys.LegacyMaster](t.view.txn, tableMasters, indexID, numberKey(number))
 	if m == nil || m.Tenant != t.id || m.Destroyed() {
@@ -117,17 +118,17 @@ func (t *TenantView) LegacyMaster(number uint32) *keys.LegacyMaster {
 	return m
 }
 
-// Application returns an application by id. One of another tenant is not found.
+// Application returns one of the tenant's applications by ID, or nil.
 func (t *TenantView) Application(id string) *directory.Application {
 	return applicationOf(t.view.txn, t.id, id)
 }
 
-// ApplicationOf returns the application that a user made under a name in an environment.
+// ApplicationOf returns the application with the given creator, name and environment, or nil.
 func (t *TenantView) ApplicationOf(user, name, environment string) *directory.Application {
 	return first[directory.Application](t.view.txn, tableApplications, indexOwner, user, t.id, name, environment)
 }
 
-// RefreshFamilies returns the families of refresh tokens of an application, in no order.
+// RefreshFamilies returns an application's refresh token families in unspecified order.
 func (t *TenantView) RefreshFamilies(application string) []*directory.RefreshFamily {
 	if t.Application(application) == nil {
 		return nil
@@ -140,12 +141,12 @@ func (t *TenantView) ContextVersions(name string) []*keys.Version {
 	return slices.Collect(t.VersionsBelow(name, "", 0))
 }
 
-// Versions returns all key versions of the tenant, those of key objects included.
+// Versions returns all key versions of the tenant, including those of named keys.
 func (t *TenantView) Versions() []*keys.Version {
 	return all[keys.Version](t.view.txn, tableVersions, indexContext+"_prefix", t.id)
 }
 
-// Usage returns how much a key version was used, as far as the nodes have told; nil is not at all.
+// Usage returns the usage of a key version that nodes have reported so far, or nil.
 func (t *TenantView) Usage(keyID string) *keys.Usage {
 	u := first[keys.Usage](t.view.txn, tableUsage, indexID, keyID)
 	if u == nil || u.Tenant != t.id {
@@ -159,12 +160,12 @@ func (t *TenantView) UserNamed(name string) *directory.User {
 	return first[directory.User](t.view.txn, tableUsers, indexName, t.id, name)
 }
 
-// UserIdentified returns the user whom an identity provider calls by a subject.
+// UserIdentified returns the user with the given identity provider issuer and subject, or nil.
 func (t *TenantView) UserIdentified(issuer, subject string) *directory.User {
 	return first[directory.User](t.view.txn, tableUsers, indexIdentity, issuer, t.id, subject)
 }
 
-// Sessions returns the sessions of a user, in no order.
+// Sessions returns a user's sessions in unspecified order.
 func (t *TenantView) Sessions(user string) []*directory.Session {
 	if t.User(user) == nil {
 		return nil
@@ -172,7 +173,7 @@ func (t *TenantView) Sessions(user string) []*directory.Session {
 	return all[directory.Session](t.view.txn, tableSessions, indexOwner, user)
 }
 
-// Invitations returns the tenant's invitations in order of id.
+// Invitations returns the tenant's invitations in order of ID.
 func (t *TenantView) Invitations() []*directory.Invitation {
 	return all[directory.Invitation](t.view.txn, tableInvitations, indexID+"_prefix", t.id)
 }
@@ -187,12 +188,12 @@ func (t *TenantView) Policies() []*directory.Policy {
 	return all[directory.Policy](t.view.txn, tablePolicies, indexID+"_prefix", t.id)
 }
 
-// Approval returns a request for approval by id.
+// Approval returns an approval request by ID, or nil.
 func (t *TenantView) Approval(id string) *directory.Approval {
 	return first[directory.Approval](t.view.txn, tableApprovals, indexID, t.id, id)
 }
 
-// Approvals returns the tenant's requests for approval in order of id.
+// Approvals returns the tenant's approval requests in order of ID.
 func (t *TenantView) Approvals() []*directory.Approval {
 	return all[directory.Approval](t.view.txn, tableApprovals, indexID+"_prefix", t.id)
 }

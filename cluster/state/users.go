@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// How many invitations of a tenant, and how many sign-ins without a browser, may wait at once.
+// Limits on pending invitations per tenant and pending device logins per cluster.
 const (
 	maxInvitations = 1000
 	maxDevices     = 10_000
@@ -31,8 +31,8 @@ func userOf(txn *memdb.Txn, tenant, id string) *directory.User {
 	return u
 }
 
-// checkLastRoleHolder refuses to leave a user no more than these roles when they are the last who could give one of the others: a tenant keeps
-// an owner, the appliance an operator.
+// checkLastRoleHolder rejects reducing a user's roles to left if the tenant would lose its last owner or the appliance
+// its last operator.
 func checkLastRoleHolder(txn *memdb.Txn, u *directory.User, left ...directory.Role) command.Outcome {
 	switch {
 	case !slices.Contains(left, directory.Owner) && u.IsLastWithRole(directory.Owner, all[directory.User](txn, tableUsers, indexName+"_prefix", u.Tenant)):
@@ -49,8 +49,8 @@ func maySignIn(txn *memdb.Txn, u *directory.User) bool {
 	return u.Status == directory.Enabled && t != nil && t.Status == directory.Enabled
 }
 
-// changeUser replaces a user's record by a changed copy with the next revision. What he approved and others still wait for, he
-// must approve again.
+// changeUser stores a modified copy of a user with the next revision. It also withdraws the user's pending approvals
+// and invitations.
 func changeUser(txn *memdb.Txn, u *directory.User, change func(*directory.User)) {
 	next := *u
 	change(&next)
@@ -61,7 +61,8 @@ func changeUser(txn *memdb.Txn, u *directory.User, change func(*directory.User))
 	revokeAllPending(txn, u)
 }
 
-// dropInvitationsOf withdraws the invitations that a user wrote: they may no longer be allowed to give its roles.
+// dropInvitationsOf revokes the invitations that a user created, since the user may no longer be allowed to grant their
+// roles.
 func dropInvitationsOf(txn *memdb.Txn, u *directory.User) {
 	dropWhere(txn, tableInvitations, func(i *directory.Invitation) bool { return i.CreatedBy == u.ID }, indexID+"_prefix", u.Tenant)
 }
@@ -112,15 +113,15 @@ func deleteUser(txn *memdb.Txn, c command.DeleteUser) command.Outcome {
 	revokeSessions(txn, u.ID, [32]byte{})
 	withdrawApprovals(txn, u)
 	if t := first[directory.Tenant](txn, tableTenants, indexID, u.Tenant); since3(txn) && t.FirstUser == "" && firstUser(txn, u.Tenant) == u.ID {
-		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID }) // nobody takes their place
+		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID }) // no other user inherits first-user status
 	}
 	revokeAllPending(txn, u)
 	dropUser(txn, u)
 	return accepted
 }
 
-// revokeSessions ends a user's sessions but one, and the sign-ins that they approved and that are no sessions yet: whoever had one of the
-// sessions could have approved them.
+// revokeSessions revokes a user's sessions except keep. It also revokes the unredeemed device logins that the user
+// approved, because an attacker with one of the sessions could have approved them.
 func revokeSessions(txn *memdb.Txn, user string, keep [32]byte) {
 	dropDevices(txn, func(d *directory.Device) bool { return d.User == user })
 	dropWhere(txn, tableSessions, func(s *directory.Session) bool { return s.Hash != keep }, indexOwner, user)
@@ -145,11 +146,11 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 	next.Password, next.PasswordBy = c.Password, c.By
 	if since3(txn) {
 		if c.Anew != "" {
-			next.PasswordBy = u.PasswordBy // it is the same password
+			next.PasswordBy = u.PasswordBy // a rehash of the same password
 		}
 		if c.By != "" {
 			before := directory.Recoveries(u.Controls)
-			if len(u.Passkeys) > 0 { // whoever could sign in may have added one, which outlives the password
+			if len(u.Passkeys) > 0 { // an earlier controller may have added a passkey, which outlives the password
 				before = u.Controls
 			}
 			next.Controls = directory.AddControls(controlBy(txn, c.By, u.ID, false), before)
@@ -174,7 +175,7 @@ func touchSession(txn *memdb.Txn, c command.TouchSession) command.Outcome {
 func endSession(txn *memdb.Txn, c command.EndSession) command.Outcome {
 	if s := first[directory.Session](txn, tableSessions, indexID, string(c.Hash[:])); s != nil {
 		drop(txn, tableSessions, s)
-		// Whoever had it could have approved sign-ins that are no sessions yet.
+		// An attacker with this session could have approved device logins that are not yet redeemed.
 		dropDevices(txn, func(d *directory.Device) bool { return d.User == s.User })
 	}
 	return accepted
@@ -224,8 +225,8 @@ func dropInvitation(txn *memdb.Txn, c command.DropInvitation) command.Outcome {
 	return accepted
 }
 
-// acceptInvitation makes the user that the invitation is for. It decides tenant and roles, whatever the record says, and ends
-// with the user who made it: nobody comes back by a code that they kept.
+// acceptInvitation creates the invited user. The tenant and roles come from the invitation, not from the command. An
+// invitation is valid only while its creator is enabled, so a removed user cannot return with a saved code.
 func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcome {
 	i := first[directory.Invitation](txn, tableInvitations, indexCode, string(c.Hash[:]))
 	if i == nil || i.ExpiresAt <= c.At {
@@ -240,29 +241,29 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
 	if creator != nil && creator.Tenant != i.Tenant && (!creator.Has(directory.Operator) || hasOwner(txn, i.Tenant)) {
-		// An operator invites the first owner of a tenant and nobody else.
+		// An operator from another tenant may invite only the tenant's first owner.
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
 	u := c.User
 	u.Tenant, u.Roles, u.Status, u.Revision = i.Tenant, i.Roles, directory.Enabled, 0
 	u.Controls, u.Passkeys = nil, nil
 	if u.Issuer == "" && since3(txn) && firstUser(txn, i.Tenant) != "" {
-		// Whoever wrote the invitation had its code. They cannot vouch for an identity provider. The first user is whom the founder
-		// of the tenant says that it belongs to.
+		// The inviter knew the code and so could control the account. That does not apply to identity provider
+		// accounts, or to the tenant's first user, whom its creator designates.
 		u.Controls = controlBy(txn, i.CreatedBy, u.ID, true)
 	}
 	if u.Issuer != "" && since3(txn) {
 		u.Controls = directory.Recoveries(controlBy(txn, i.CreatedBy, u.ID, true))
 	}
 	founds := false
-	if i.CreatedBy == "" && since3(txn) { // the appliance wrote it, on the machine of a node
+	if i.CreatedBy == "" && since3(txn) { // issued by the appliance during access recovery on a host
 		u.Controls = []directory.Control{directory.Recovery(i.CreatedAt)}
 		founds = u.Has(directory.Owner) && !ownerCanSignIn(txn, i.Tenant)
 	}
 	if out := addUser(txn, &u); out.Refused != 0 {
 		return out
 	}
-	if founds { // somebody must say who the people of the tenant are
+	if founds { // the recovered owner becomes the tenant's first user
 		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID })
 	}
 	drop(txn, tableInvitations, i)
@@ -283,12 +284,13 @@ func ownerCanSignIn(txn *memdb.Txn, tenant string) bool {
 	})
 }
 
-// firstUser returns the id of a tenant's first user.
+// firstUser returns the ID of a tenant's first user.
 func firstUser(txn *memdb.Txn, tenant string) string {
 	return first[directory.Tenant](txn, tableTenants, indexID, tenant).FirstUserID(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant))
 }
 
-// controlBy returns the controls that the account of gets when the user by changes it. Nobody has control of themselves.
+// controlBy returns the controls to add to account of when user by modifies it. A user's control over their own account
+// is not recorded.
 func controlBy(txn *memdb.Txn, by, of string, made bool) []directory.Control {
 	u := first[directory.User](txn, tableUsers, indexID, by)
 	if u == nil || by == of {
@@ -297,7 +299,8 @@ func controlBy(txn *memdb.Txn, by, of string, made bool) []directory.Control {
 	return slices.DeleteFunc(directory.ControlBy(u, made), func(c directory.Control) bool { return c.User == of })
 }
 
-// recordAppointment records who gave a user a role or enabled them: a requester must not choose who approves.
+// recordAppointment records who changed a user's roles or enabled the user, so that a requester cannot appoint their
+// own approver.
 func recordAppointment(txn *memdb.Txn, by string, c command.Command) {
 	var of string
 	switch c := c.(type) {
@@ -364,7 +367,7 @@ func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {
 		// The proposer may have read the record before the user was disabled: enabling them would revive the session.
 		return disabledUser
 	case s.Hash == [32]byte{}:
-		// It stands for none where commands say which session to keep.
+		// The zero hash means "none" in commands that name a session to keep.
 		return rejection(fault.Malformed, "the session has no hash")
 	case s.ExpiresAt <= s.CreatedAt:
 		return rejection(fault.Malformed, "the session ends before it begins")

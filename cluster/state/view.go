@@ -11,19 +11,19 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// View is the state after one entry of the log. It never changes, goroutines may share it, and the records that it
-// returns must not be changed. A missing record is nil.
+// View is an immutable snapshot of the state at one log index. It is safe for concurrent use. Callers must not modify
+// the returned records. Lookups return nil for a missing record.
 type View struct {
-	txn     *memdb.Txn // a read transaction, which memdb lets any number of goroutines read
-	applied uint64     // index of the last entry that this state contains
+	txn     *memdb.Txn // read transaction; safe for concurrent use
+	applied uint64     // last applied log index
 }
 
-// NewView returns what db holds now: the state after the entry with the index applied.
+// NewView returns a view of the current contents of db, whose last applied index is applied.
 func NewView(db *memdb.MemDB, applied uint64) *View {
 	return &View{txn: db.Txn(false), applied: applied}
 }
 
-// ViewInTxn returns the state in the middle of a transaction, after the entry at an index.
+// ViewInTxn returns a view of an uncommitted transaction, whose last applied index is applied.
 func ViewInTxn(txn *memdb.Txn, applied uint64) *View {
 	return &View{txn: txn.Snapshot(), applied: applied}
 }
@@ -31,7 +31,7 @@ func ViewInTxn(txn *memdb.Txn, applied uint64) *View {
 // Applied returns the index of the last log entry that the view contains.
 func (v *View) Applied() uint64 { return v.applied }
 
-// Cluster returns the record about the cluster, nil before there is one.
+// Cluster returns the cluster record, or nil before the cluster is created.
 func (v *View) Cluster() *directory.Cluster {
 	return first[directory.Cluster](v.txn, tableCluster, indexID, "")
 }
@@ -41,7 +41,7 @@ func (v *View) Application(id string) *directory.Application {
 	return first[directory.Application](v.txn, tableApplications, indexID, id)
 }
 
-// RefreshFamily returns a family of refresh tokens of any tenant.
+// RefreshFamily returns a refresh token family of any tenant.
 func (v *View) RefreshFamily(id string) *directory.RefreshFamily {
 	return first[directory.RefreshFamily](v.txn, tableRefresh, indexID, id)
 }
@@ -51,12 +51,12 @@ func (v *View) Session(hash [32]byte) *directory.Session {
 	return first[directory.Session](v.txn, tableSessions, indexID, string(hash[:]))
 }
 
-// LegacyMasters returns how many master keys of imported deployments there are, of all tenants. They are numbered from 1.
+// LegacyMasters returns the number of imported master keys across all tenants. They are numbered from 1.
 func (v *View) LegacyMasters() int {
 	return len(all[keys.LegacyMaster](v.txn, tableMasters, indexID))
 }
 
-// DestroyedLegacyMasters returns the records of those that were destroyed, of which a token may still hold the object.
+// DestroyedLegacyMasters returns the records of destroyed imported master keys, whose objects may still exist in an HSM.
 func (v *View) DestroyedLegacyMasters() []*keys.LegacyMaster {
 	return slices.DeleteFunc(all[keys.LegacyMaster](v.txn, tableMasters, indexID), func(m *keys.LegacyMaster) bool { return !m.Destroyed() })
 }
@@ -72,8 +72,8 @@ func (v *View) ApplicationByCertificate(hash [32]byte) *directory.Application {
 	return first[directory.Application](v.txn, tableApplications, indexCertificate, string(hash[:]))
 }
 
-// AccessRevoked reports whether the access token with this SHA-256 was ended, alone or with the family of refresh tokens that it came
-// from; an empty family is none.
+// AccessRevoked reports whether the access token with this SHA-256 was revoked, individually or through its refresh
+// token family. family may be empty.
 func (v *View) AccessRevoked(token [32]byte, family string) bool {
 	if first[directory.RevokedToken](v.txn, tableRevoked, indexID, string(token[:])) != nil {
 		return true
@@ -87,12 +87,12 @@ func (v *View) Invitation(hash [32]byte) *directory.Invitation {
 	return first[directory.Invitation](v.txn, tableInvitations, indexCode, string(hash[:]))
 }
 
-// Device returns the sign-in whose device code has this SHA-256.
+// Device returns the device login whose device code has this SHA-256.
 func (v *View) Device(hash [32]byte) *directory.Device {
 	return first[directory.Device](v.txn, tableDevices, indexID, string(hash[:]))
 }
 
-// DeviceByUserCode returns the sign-in that waits under a user code.
+// DeviceByUserCode returns the device login with the given user code.
 func (v *View) DeviceByUserCode(code string) *directory.Device {
 	return first[directory.Device](v.txn, tableDevices, indexCode, code)
 }
@@ -102,66 +102,65 @@ func (v *View) User(id string) *directory.User {
 	return first[directory.User](v.txn, tableUsers, indexID, id)
 }
 
-// Tenants returns every tenant in order of id.
+// Tenants returns every tenant in order of ID.
 func (v *View) Tenants() []*directory.Tenant {
 	return all[directory.Tenant](v.txn, tableTenants, indexID)
 }
 
-// TenantsIn iterates over the tenants in order of id.
+// TenantsIn iterates over the tenants in order of ID.
 func (v *View) TenantsIn(s directory.Span) iter.Seq[*directory.Tenant] {
 	return scan[directory.Tenant](v.txn, tableTenants, indexID, s)
 }
 
-// JoinInvitationsIn iterates over the invitations to join in order of id.
+// JoinInvitationsIn iterates over the join invitations in order of ID.
 func (v *View) JoinInvitationsIn(s directory.Span) iter.Seq[*directory.JoinInvitation] {
 	return scan[directory.JoinInvitation](v.txn, tableJoinCodes, indexID, s)
 }
 
-// JoinsIn iterates over the requests to join in order of id.
+// JoinsIn iterates over the join requests in order of ID.
 func (v *View) JoinsIn(s directory.Span) iter.Seq[*directory.Join] {
 	return scan[directory.Join](v.txn, tableJoins, indexID, s)
 }
 
-// Tenant returns the part of the view that belongs to one tenant. It is never nil: that of an unknown tenant finds
-// nothing.
+// Tenant returns the view restricted to one tenant. It never returns nil; the view of an unknown tenant is empty.
 func (v *View) Tenant(id string) *TenantView {
 	if !validKey(id) {
-		id = "" // no tenant's: an id with the byte that ends a key part would be the beginning of another's keys
+		id = "" // an ID with a zero byte could match another tenant's key prefix
 	}
 	return &TenantView{view: v, id: id}
 }
 
-// Members returns the nodes of the cluster, removed ones too, in order of id.
+// Members returns all members, including removed ones, in order of ID.
 func (v *View) Members() []*directory.Member {
 	return all[directory.Member](v.txn, tableMembers, indexID)
 }
 
-// Member returns a node of the cluster by its id.
+// Member returns a member by node ID.
 func (v *View) Member(id string) *directory.Member {
 	return first[directory.Member](v.txn, tableMembers, indexID, id)
 }
 
-// JoinInvitations returns the invitations to join, in order of id.
+// JoinInvitations returns the join invitations in order of ID.
 func (v *View) JoinInvitations() []*directory.JoinInvitation {
 	return all[directory.JoinInvitation](v.txn, tableJoinCodes, indexID)
 }
 
-// JoinInvitation returns the invitation whose code's secret has this SHA-256.
+// JoinInvitation returns the join invitation whose secret has this SHA-256.
 func (v *View) JoinInvitation(hash [32]byte) *directory.JoinInvitation {
 	return first[directory.JoinInvitation](v.txn, tableJoinCodes, indexCode, string(hash[:]))
 }
 
-// Joins returns the requests to join, in order of id.
+// Joins returns the join requests in order of ID.
 func (v *View) Joins() []*directory.Join {
 	return all[directory.Join](v.txn, tableJoins, indexID)
 }
 
-// Join returns a request to join.
+// Join returns a join request by ID.
 func (v *View) Join(id string) *directory.Join {
 	return first[directory.Join](v.txn, tableJoins, indexID, id)
 }
 
-// ActiveMembers returns the members that were not removed, in order of id.
+// ActiveMembers returns the members that have not been removed, in order of ID.
 func (v *View) ActiveMembers() []*directory.Member { return activeMembers(v.txn) }
 
 // StoredOutcome returns the outcome of the command.Once with this ID, or nil.
@@ -169,12 +168,12 @@ func (v *View) StoredOutcome(id [16]byte) *StoredOutcome {
 	return first[StoredOutcome](v.txn, tableOutcomes, indexID, string(id[:]))
 }
 
-// BackupRuns returns the newest backups and rehearsals, in order of id.
+// BackupRuns returns the most recent backup and rehearsal runs in order of ID.
 func (v *View) BackupRuns() []*directory.BackupRun {
 	return all[directory.BackupRun](v.txn, tableBackupRuns, indexID)
 }
 
-// Records iterates over all records, each with the name of its table, in the order of a snapshot.
+// Records iterates over all records and their table names in snapshot order.
 func (v *View) Records() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
 		for _, t := range tables {
@@ -187,8 +186,8 @@ func (v *View) Records() iter.Seq2[string, any] {
 	}
 }
 
-// Digest returns the SHA-256 over all records, in deterministic order and encoding: two nodes with equal state at one
-// index have equal digests. It walks the whole state. That of a state with keys on a dead disk is zero: its node stops.
+// Digest returns the SHA-256 of all records in their deterministic order and encoding, so equal states have equal
+// digests. It scans the whole state. If imported keys cannot be read from disk, it returns zero and the node stops.
 func (v *View) Digest() [32]byte {
 	h := sha256.New()
 	err := v.EncodeItems(func(encoded []byte) error {

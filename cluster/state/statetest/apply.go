@@ -8,11 +8,11 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// ApplyFunc applies the command of the log entry at an index, as state.Apply does. It is handed over because the tests of package
-// state use this package, too.
+// ApplyFunc has the signature of state.Apply. It is a parameter because importing package state would create an import
+// cycle in that package's tests.
 type ApplyFunc func(txn *memdb.Txn, index uint64, c command.Command) command.Outcome
 
-// Apply applies commands as the state machine does, after a round trip through their encoding. They come as entries 1, 2 and so on.
+// Apply encodes, decodes and applies commands as log entries 1, 2 and so on.
 func Apply(t testing.TB, db *memdb.MemDB, apply ApplyFunc, commands ...command.Command) []command.Outcome {
 	t.Helper()
 	outcomes := make([]command.Outcome, len(commands))
@@ -28,7 +28,7 @@ func Apply(t testing.TB, db *memdb.MemDB, apply ApplyFunc, commands ...command.C
 	return outcomes
 }
 
-// MustApply applies commands that must not be refused.
+// MustApply applies commands and fails the test if any is rejected.
 func MustApply(t testing.TB, db *memdb.MemDB, apply ApplyFunc, commands ...command.Command) {
 	t.Helper()
 	for i, out := range Apply(t, db, apply, commands...) {
@@ -46,7 +46,7 @@ func Encoded(c command.Command) []byte {
 	return data
 }
 
-// Changed returns a command with a change.
+// Changed returns a copy of c modified by change.
 func Changed[C command.Command](c C, change func(*C)) command.Command {
 	change(&c)
 	return c

@@ -16,14 +16,14 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// NewCheckpoint is the head of a node's audit log with so many records, the same each time.
+// NewCheckpoint returns a fixed checkpoint of node-1's audit log with size records.
 func NewCheckpoint(size int64) command.RecordCheckpoint {
 	return SignedCheckpoint(checkpoint.Origin("cls_0123456789abcdef", "node-1"), 1, size, sha256.Sum256(fmt.Append(nil, size)))
 }
 
 var signedCheckpoints sync.Map
 
-// SignedCheckpoint is a checkpoint of a log of the first node, signed with one of some keys.
+// SignedCheckpoint returns a checkpoint of node-1, signed with test keys derived from key.
 func SignedCheckpoint(origin string, key byte, size int64, root [32]byte) command.RecordCheckpoint {
 	name := fmt.Sprint(origin, key, size, root)
 	if c, ok := signedCheckpoints.Load(name); ok {

@@ -1,5 +1,5 @@
-// Package statetest has the commands and states that the tests of package state and those of package cluster share.
+// Package statetest provides test fixtures for packages state and cluster.
 //
-// Seed is a small state, World one with a record in every table. Apply takes them into a state. This package does not know package
-// state, whose own tests use it: they hand state.Apply over.
+// Seed returns the commands for a small state, and World those for a state with a record in every table. To avoid an
+// import cycle, callers pass state.Apply to Apply.
 package statetest

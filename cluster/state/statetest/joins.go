@@ -12,7 +12,7 @@ func JoinCodeID(n int) string { return fmt.Sprintf("joincode_%016d", n) }
 func JoinID(n int) string     { return fmt.Sprintf("join_%016d", n) }
 func JoinNodeID(n int) string { return fmt.Sprintf("node_%016d", n) }
 
-// JoinHash is that of the n-th invitation's secret.
+// JoinHash returns the hash of the nth join invitation's secret.
 func JoinHash(n int) [32]byte { return sha256.Sum256(fmt.Appendf(nil, "join %d", n)) }
 
 func NewJoinInvitation(n int, from, to int64) command.CreateJoinInvitation {
@@ -21,7 +21,7 @@ func NewJoinInvitation(n int, from, to int64) command.CreateJoinInvitation {
 	}}
 }
 
-// NewJoin is what node n asks with the n-th invitation.
+// NewJoin returns the join request of node n, using the nth invitation.
 func NewJoin(n int, from, to int64) command.RequestJoin {
 	return command.RequestJoin{Join: directory.Join{
 		ID: JoinID(n), Invitation: JoinCodeID(n), Hash: JoinHash(n), Node: JoinNodeID(n), Name: fmt.Sprintf("host-%d", n),
@@ -39,7 +39,7 @@ func NewKeyTransfer() *directory.KeyTransfer {
 	return &directory.KeyTransfer{Master: Fill(512, 1), WrapPrivate: Fill(512, 2), WrapSecret: Fill(512, 3), Check: JoinCheckValues()}
 }
 
-// JoinDecision is a decision about a request as it should be.
+// JoinDecision returns a valid decision on a join request.
 func JoinDecision(j *directory.Join, approve bool, at int64) command.DecideJoin {
 	c := command.DecideJoin{ID: j.ID, Approve: approve, Fingerprint: j.Fingerprint(), By: UserID("ten-b", 1), At: at}
 	if approve && j.Method == directory.JoinWrap {
@@ -55,7 +55,7 @@ func NewMember(id string) command.AddMember {
 	}}
 }
 
-// MembershipCommands makes an invitation (1), a request that waits (2), one that is approved (3), and a member that joined (4).
+// MembershipCommands creates an invitation (1), a pending request (2), an approved request (3) and a joined member (4).
 func MembershipCommands() []command.Command {
 	var list []command.Command
 	for n := 1; n <= 4; n++ {
@@ -66,7 +66,7 @@ func MembershipCommands() []command.Command {
 		command.CompleteJoin{ID: JoinID(4), At: 40})
 }
 
-// NewCustodians is a ceremony in place of another one.
+// NewCustodians returns a key ceremony that replaces the one with ID replaces.
 func NewCustodians(id, replaces string) command.SetCustodians {
 	return command.SetCustodians{Replaces: replaces, Custodians: directory.Custodians{
 		ID: id, MadeAt: 5, Needed: 2, Shares: 3, PublicKey: Fill(550, 1), PrivateKey: Fill(2400, 2),
@@ -78,7 +78,7 @@ func NewCustodians(id, replaces string) command.SetCustodians {
 	}}
 }
 
-// NewAuditHold is a hold of user 1, open at its end.
+// NewAuditHold returns an open-ended legal hold set by user 1.
 func NewAuditHold(tenant, name string) command.SetAuditHold {
 	return command.SetAuditHold{Hold: directory.AuditHold{
 		ID: "hold-" + tenant + "-" + name, Tenant: tenant, Name: name, Reason: "a court asked", From: 10, By: UserID(tenant, 1), At: 20,

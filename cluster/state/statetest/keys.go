@@ -28,7 +28,7 @@ func NewContext(tenant, name, key string) command.CreateContext {
 	}
 }
 
-// Rotation gives apple of ten-a, whose first version is key 3, its next one.
+// Rotation rotates Seed's context "apple" in ten-a, whose first version is key 3.
 func Rotation(number uint32, key int) command.RotateContext {
 	return command.RotateContext{Version: NewVersion("ten-a", "apple", number, KeyID("apple", key))}
 }
@@ -66,7 +66,7 @@ func NewImport(tenant, id string, from, to int64) command.CreateImport {
 	}}
 }
 
-// HSMImport is an import whose private half is in the token.
+// HSMImport returns an import whose private key is HSM-protected.
 func HSMImport(tenant, id string, from, to int64) command.CreateImport {
 	c := NewImport(tenant, id, from, to)
 	c.Import.Protection, c.Import.Wrapped, c.Import.Sealed = keys.HSM, c.Import.Sealed, nil
@@ -90,7 +90,7 @@ func NewLegacy(tenant, context, id string, master uint32) command.ImportLegacy {
 	}}}
 }
 
-// Destruction schedules the end of a version 1000 after 100.
+// Destruction schedules a key version's destruction at time 100 with a waiting period of 1000.
 func Destruction(tenant, key string) command.ScheduleDestruction {
 	return command.ScheduleDestruction{Tenant: tenant, Key: key, At: 100, Wait: 1000, Reason: "because"}
 }

@@ -74,7 +74,7 @@ func NewPolicy(tenant, name string) command.PutPolicy {
 	}}
 }
 
-// NewRequest asks for the approval of a command of a user, at 100.
+// NewRequest returns an approval request for c, created at time 100.
 func NewRequest(tenant, id, requester string, required uint8, act directory.ApprovalAction, c command.Command) command.RequestApproval {
 	return command.RequestApproval{Approval: directory.Approval{
 		ID: id, Tenant: tenant, Act: act, Resource: "what it is about", Command: Encoded(c), Required: required, Requester: requester,
@@ -86,7 +86,7 @@ func NewSchedule(revision uint32) command.SetBackupSchedule {
 	return command.SetBackupSchedule{Schedule: directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 3, Revision: revision}}
 }
 
-// ByOwner is a command of user 1 of ten-a, authorized at 50.
+// ByOwner wraps c as a command of user 1 of ten-a, authorized at time 50.
 func ByOwner(c command.Command, changes ...func(*command.Guarded)) command.Guarded {
 	g := command.Guarded{Tenant: "ten-a", User: UserID("ten-a", 1), Session: CodeHash(1, 1), At: 50, Command: Encoded(c)}
 	for _, change := range changes {

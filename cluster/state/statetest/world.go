@@ -15,7 +15,7 @@ const (
 	SecretApplication = "walrus-application" // #nosec G101 -- a name, no credential
 )
 
-// Seed is a small state without records of keys and of what people do; FullTenant has one in every table.
+// Seed returns the commands for a small state with two tenants. See World for a state that fills every table.
 func Seed() []command.Command {
 	app := NewApplication("ten-a", "app-1", SecretContext)
 	app.Application.Name = SecretApplication
@@ -28,7 +28,7 @@ func Seed() []command.Command {
 	}
 }
 
-// The names in FullTenant. Those that are unique in a tenant only are the same in all.
+// Names used by FullTenant. Names that need only be unique within a tenant are the same in every tenant.
 const (
 	Orchard     = "orchard"
 	Press       = "press"
@@ -38,11 +38,12 @@ const (
 	HoldOne     = "case-1"
 	SubjectOne  = "subject-one"
 	IssuerOne   = "https://id.example.com"
-	// ExpiryTime is when the sessions, codes and requests of FullTenant end.
+	// ExpiryTime is the expiry of the sessions, codes and requests of FullTenant.
 	ExpiryTime = 9000
 )
 
-// UserID is a user of FullTenant: 1 and 2 are owners, 3 and 4 administrators, 5 is a viewer whom an identity provider knows.
+// UserID returns the ID of a FullTenant user: 1 and 2 are owners, 3 and 4 administrators, and 5 is a viewer from an
+// identity provider.
 func UserID(tenant string, n int) string { return fmt.Sprintf("usr-%s-%d", tenant, n) }
 
 func User(tenant string, n int, roles ...directory.Role) command.CreateUser {
@@ -54,14 +55,16 @@ func User(tenant string, n int, roles ...directory.Role) command.CreateUser {
 func AppID(tenant string) string    { return "app-" + tenant }
 func FamilyID(tenant string) string { return "ref-" + tenant }
 
-// OrchardKey is a key version in FullTenant: 1 is deactivated and 2 active in the context, 3 is active in the key press.
+// OrchardKey returns the ID of a FullTenant key version: 1 (deactivated) and 2 (active) belong to the context, and 3
+// (active) to the key Press.
 func OrchardKey(n byte, i int) string { return KeyID(Orchard, int(n)<<8|i) }
 
-// CodeHash is the hash of the n-th tenant's: 1 session, 2 refresh token, 3 invitation, 4 device code, 5 session of user 2.
+// CodeHash returns the hash of credential i of tenant n: 1 session, 2 refresh token, 3 invitation, 4 device code, 5
+// session of user 2.
 func CodeHash(n byte, i byte) [32]byte { return [32]byte(Fill(32, n<<4|i)) }
 
-// FullTenant is a tenant with a record in every table. Destroying a key needs two approvals, and user 1 has asked for those
-// of OrchardKey(n, 1).
+// FullTenant returns the commands for a tenant with a record in every tenant table. Destroying a key needs two
+// approvals, and user 1 has requested the destruction of OrchardKey(n, 1).
 func FullTenant(tenant string, n byte) []command.Command {
 	app := NewApplication(tenant, AppID(tenant), Orchard)
 	app.Application.CreatedBy, app.Application.Environment = UserID(tenant, 1), "production"
@@ -98,14 +101,14 @@ func FullTenant(tenant string, n byte) []command.Command {
 	}
 }
 
-// World makes two tenants that have FullTenant, ten-a with number 1 and ten-b with number 2, what CheckCluster makes, and a record in
-// each table that is left.
+// World returns the commands for two full tenants (ten-a with number 1 and ten-b with number 2), MembershipCommands,
+// and records for the remaining tables.
 func World() []command.Command {
 	return slices.Concat([]command.Command{NewCluster()}, FullTenant("ten-a", 1), FullTenant("ten-b", 2), MembershipCommands(), []command.Command{
 		command.RevokeAccess{At: 5, Token: directory.RevokedToken{
 			Token: [32]byte{1}, Tenant: "ten-a", Application: AppID("ten-a"), ExpiresAt: ExpiryTime,
 		}},
 		command.RecordBackup{Run: directory.BackupRun{ID: "run-1", Backup: "backup-1", Target: "local", Node: "node-1", At: 5}},
-		command.Once{ID: [16]byte{1}, Command: Encoded(command.LeaseUsage{Key: OrchardKey(1, 2)})}, // only its outcome is new
+		command.Once{ID: [16]byte{1}, Command: Encoded(command.LeaseUsage{Key: OrchardKey(1, 2)})}, // adds only a stored outcome
 	})
 }

@@ -1,6 +1,6 @@
 package classify
 
-// Default is a context that a new tenant begins with.
+// Default is a built-in context that every new tenant gets.
 type Default struct {
 	Name        string
 	Description string
@@ -8,11 +8,14 @@ type Default struct {
 	Layers      Layers
 }
 
-// DefaultName is the context of data that names none.
+// DefaultName is the context used when a request names none.
 const DefaultName = "default"
 
-// Defaults returns the contexts that a new tenant begins with, as a new slice. They state no region and no retention,
-// which depend on where the tenant works.
+// Defaults returns a new slice of the built-in contexts. They specify no region or retention, which depend on the
+// tenant's jurisdiction.
+//
+// The proposer copies these values into its commands, so rewording them affects only tenants created afterward and
+// never the state digest.
 func Defaults() []Default {
 	return []Default{
 		{

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// summary says the outcome and its inputs in one sentence.
+// summary describes the recommendation and its inputs in one sentence.
 func summary(l *Layers, d *Derived) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s with new keys every %d days and %s audit protects %s data (%s) %s",
@@ -32,14 +32,14 @@ func summary(l *Layers, d *Derived) string {
 	return b.String() + "."
 }
 
-// Why an algorithm was not taken, where the reason is the same whatever was.
+// Reasons for not recommending an algorithm that do not depend on the recommended one.
 const (
 	reasonNoQuantumNeed = "nothing here asks for quantum resistance, and each message would be 1120 bytes longer"
 	reasonNoSIVNeed     = "it reads each message twice to forgive a repeated nonce, which only the usage in_use has to fear"
 	reasonNotApproved   = "not FIPS-approved, and slower where the processor has AES instructions"
 )
 
-// alternatives returns the three nearest algorithms and why they were not chosen.
+// alternatives returns the three closest algorithms and why each was not recommended.
 func alternatives(l *Layers, d *Derived) []Alternative {
 	switch d.Algorithm {
 	case algs.AES128GCM:
@@ -65,7 +65,7 @@ func alternatives(l *Layers, d *Derived) []Alternative {
 	}
 }
 
-// aes128Alternative says why AES-256-GCM is not AES-128-GCM.
+// aes128Alternative explains why AES-256-GCM was recommended over AES-128-GCM.
 func aes128Alternative(l *Layers, d *Derived) Alternative {
 	why := fmt.Sprintf("128 bits, where at least %d are asked for", d.MinimumSecurityBits)
 	switch {
@@ -78,7 +78,7 @@ func aes128Alternative(l *Layers, d *Derived) Alternative {
 	return Alternative{algs.AES128GCM, why}
 }
 
-// hybridAlternative says why AES-256-GCM is not the hybrid.
+// hybridAlternative explains why AES-256-GCM was recommended over the hybrid algorithm.
 func hybridAlternative(l *Layers, d *Derived) Alternative {
 	why := reasonNoQuantumNeed
 	if d.QuantumResistant && l.usage() == Streaming {
@@ -87,7 +87,7 @@ func hybridAlternative(l *Layers, d *Derived) Alternative {
 	return Alternative{algs.X25519MLKEM768AES256GCM, why}
 }
 
-// describeAdversary names an adversary in a sentence.
+// describeAdversary returns the noun phrase for an adversary.
 func describeAdversary(a Adversary) string {
 	switch a {
 	case OpportunisticAttacker:
@@ -103,10 +103,10 @@ func describeAdversary(a Adversary) string {
 	}
 }
 
-// humanize turns a word of the model into words for people.
+// humanize replaces the underscores in an enum value with spaces.
 func humanize[E ~string](word E) string { return strings.ReplaceAll(string(word), "_", " ") }
 
-// formatDays gives days in words, in years where they are whole years.
+// formatDays formats a duration in days, or in years if it is a whole number of years.
 func formatDays(days uint32) string {
 	n, unit := days, "day"
 	if days > 0 && days%DaysPerYear == 0 {

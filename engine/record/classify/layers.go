@@ -5,7 +5,7 @@ import "slices"
 // Category is the kind of data.
 type Category string
 
-// The categories.
+// Categories.
 const (
 	PersonalIdentifier   Category = "personal_identifier"
 	Financial            Category = "financial"
@@ -15,10 +15,10 @@ const (
 	GeneralData          Category = "general"
 )
 
-// Sensitivity is the harm that disclosure does.
+// Sensitivity rates the harm that disclosure would cause.
 type Sensitivity string
 
-// The sensitivities, from the greatest harm.
+// Sensitivities, from highest to lowest.
 const (
 	SensitivityCritical Sensitivity = "critical"
 	SensitivityHigh     Sensitivity = "high"
@@ -26,10 +26,10 @@ const (
 	SensitivityLow      Sensitivity = "low"
 )
 
-// Usage is where the data is when it needs protection. Empty means AtRest.
+// Usage is the state in which the data needs protection. Empty means AtRest.
 type Usage string
 
-// The usages.
+// Usages.
 const (
 	AtRest    Usage = "at_rest"
 	InTransit Usage = "in_transit"
@@ -37,20 +37,20 @@ const (
 	Streaming Usage = "streaming"
 )
 
-// Deletion is how data is deleted at the end of its retention. Empty means DeletionStandard.
+// Deletion is the method for deleting data after its retention period. Empty means DeletionStandard.
 type Deletion string
 
-// The deletion methods.
+// Deletion methods.
 const (
 	DeletionCryptoShred Deletion = "crypto_shred" // the keys are destroyed
 	DeletionSecure      Deletion = "secure_delete"
 	DeletionStandard    Deletion = "standard"
 )
 
-// Adversary is who may come for the data.
+// Adversary is a class of attacker.
 type Adversary string
 
-// The adversaries.
+// Adversaries.
 const (
 	OpportunisticAttacker Adversary = "opportunistic_attacker"
 	OrganizedCrime        Adversary = "organized_crime"
@@ -59,10 +59,10 @@ const (
 	QuantumComputer       Adversary = "quantum_computer"
 )
 
-// Frequency is how often the data is used. Empty means not stated.
+// Frequency is how often the data is accessed. Empty means unspecified.
 type Frequency string
 
-// The frequencies.
+// Frequencies.
 const (
 	FrequencyHigh   Frequency = "high"
 	FrequencyMedium Frequency = "medium"
@@ -81,9 +81,9 @@ var (
 	frequencies   = []Frequency{FrequencyHigh, FrequencyMedium, FrequencyLow, FrequencyRare}
 )
 
-// Layers is what people say about a context's data. It is stored in replicated state: names of fields in storage are
-// numbers, never change or reuse one; there are no floating-point numbers, which encoders round differently. Layers are
-// replaced, never changed in place, so goroutines share them freely.
+// Layers is the user-supplied classification of a context's data. It is part of the replicated state, so field numbers
+// must never be changed or reused, and it has no floating-point fields, which encoders round differently. Values are
+// never modified in place and are safe for concurrent use.
 type Layers struct {
 	DataIdentity   DataIdentity   `cbor:"1,keyasint,omitempty"`
 	Regulatory     Regulatory     `cbor:"2,keyasint,omitempty"`
@@ -91,20 +91,20 @@ type Layers struct {
 	AccessPatterns AccessPatterns `cbor:"4,keyasint,omitempty"`
 }
 
-// DataIdentity says what the data is. Category and Sensitivity must be stated.
+// DataIdentity describes the data. Category and Sensitivity are required.
 type DataIdentity struct {
 	Category             Category    `cbor:"1,keyasint,omitempty"`
 	Subcategory          string      `cbor:"2,keyasint,omitempty"`
 	Sensitivity          Sensitivity `cbor:"3,keyasint,omitempty"`
 	UsageContext         Usage       `cbor:"4,keyasint,omitempty"`
-	PII                  bool        `cbor:"5,keyasint,omitempty"` // identifies a person
-	PHI                  bool        `cbor:"6,keyasint,omitempty"` // health data of a person
-	PCI                  bool        `cbor:"7,keyasint,omitempty"` // card data
-	NotificationRequired bool        `cbor:"8,keyasint,omitempty"` // a breach must be told to those concerned
-	Examples             []string    `cbor:"9,keyasint,omitempty"` // kinds of fields, no data
+	PII                  bool        `cbor:"5,keyasint,omitempty"` // personally identifiable information
+	PHI                  bool        `cbor:"6,keyasint,omitempty"` // protected health information
+	PCI                  bool        `cbor:"7,keyasint,omitempty"` // payment card data
+	NotificationRequired bool        `cbor:"8,keyasint,omitempty"` // a breach must be reported to those affected
+	Examples             []string    `cbor:"9,keyasint,omitempty"` // example field types, not actual data
 }
 
-// Regulatory says what the law and contracts ask.
+// Regulatory describes legal and contractual requirements.
 type Regulatory struct {
 	Frameworks         []string  `cbor:"1,keyasint,omitempty"` // names such as PCI-DSS
 	DataResidency      Residency `cbor:"2,keyasint,omitempty"`
@@ -112,28 +112,28 @@ type Regulatory struct {
 	CrossBorderAllowed bool      `cbor:"4,keyasint,omitempty"`
 }
 
-// Residency says where the data may be. No allowed region means any that is not prohibited.
+// Residency restricts where the data may be stored. An empty AllowedRegions allows any region that is not prohibited.
 type Residency struct {
 	AllowedRegions    []string `cbor:"1,keyasint,omitempty"`
 	ProhibitedRegions []string `cbor:"2,keyasint,omitempty"`
 }
 
-// Retention says how long the data is kept. A number of 0 means no limit.
+// Retention specifies how long the data is kept. Zero means no limit.
 type Retention struct {
 	MinimumDays    uint32   `cbor:"1,keyasint,omitempty"`
 	MaximumDays    uint32   `cbor:"2,keyasint,omitempty"`
 	DeletionMethod Deletion `cbor:"3,keyasint,omitempty"`
 }
 
-// ThreatModel says against whom, how and how long the data is protected.
+// ThreatModel describes the expected attackers and how long the data needs protection.
 type ThreatModel struct {
 	Adversaries   []Adversary `cbor:"1,keyasint,omitempty"`
 	AttackVectors []string    `cbor:"2,keyasint,omitempty"`
-	// ProtectionLifetimeDays is how long the data must stay secret; 0 means not stated.
+	// ProtectionLifetimeDays is how long the data must stay secret; 0 means unspecified.
 	ProtectionLifetimeDays uint32 `cbor:"3,keyasint,omitempty"`
 }
 
-// AccessPatterns says how the data is used. A number of 0 means not stated.
+// AccessPatterns describes how the data is used. Zero means unspecified.
 type AccessPatterns struct {
 	Frequency            Frequency `cbor:"1,keyasint,omitempty"`
 	OperationsPerSecond  uint32    `cbor:"2,keyasint,omitempty"`

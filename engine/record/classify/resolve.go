@@ -8,10 +8,10 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// AuditLevel is how much the audit of a context should tell.
+// AuditLevel is the recommended audit detail for a context.
 type AuditLevel string
 
-// The audit levels, from the most.
+// Audit levels, from most to least detailed.
 const (
 	AuditFull     AuditLevel = "full"
 	AuditDetailed AuditLevel = "detailed"
@@ -19,20 +19,20 @@ const (
 	AuditMinimal  AuditLevel = "minimal"
 )
 
-// Derived is the fifth layer: what follows from the other four.
+// Derived is the fifth layer, computed from the other four.
 type Derived struct {
-	MinimumSecurityBits  uint16 // of the cipher's key: compare with KeyBits, not SecurityBits, of package algs
+	MinimumSecurityBits  uint16 // cipher key length; compare with algs.Row.KeyBits, not SecurityBits
 	QuantumResistant     bool
 	KeyRotationDays      uint32
-	Algorithm            algs.Name // of the context; algs.Mode.Choose gives what a FIPS mode takes in its place
+	Algorithm            algs.Name // see algs.Mode.Choose for the FIPS replacement
 	AuditLevel           AuditLevel
-	HardwareAcceleration bool     // preferred
-	Suite                Suite    // advice for key objects of the context
+	HardwareAcceleration bool     // preferred, not required
+	Suite                Suite    // recommended for the context's named keys
 	Rationale            []string // one sentence for each of Detail.Factors
 	Detail               Detail
 }
 
-// Suite names algorithms for the other keys of a context.
+// Suite lists the recommended algorithms for a context's named keys.
 type Suite struct {
 	Signing, Hash, KDF, MAC algs.Name
 }
@@ -41,11 +41,11 @@ type Suite struct {
 type Detail struct {
 	Summary      string
 	Factors      []Factor
-	Alternatives []Alternative // three
+	Alternatives []Alternative // always three
 }
 
-// Factor is one input and what it led to. Field is the dotted path of the input, empty where several inputs or an earlier
-// consequence are the input.
+// Factor is one input and its consequence. Field is the dotted path of the input, or empty if the factor derives from
+// several inputs or an earlier consequence.
 type Factor struct {
 	Field, Input, Consequence string
 }
@@ -59,24 +59,24 @@ type Alternative struct {
 	WhyNot    string
 }
 
-// What the rules compare with.
+// Thresholds used by the rules.
 const (
-	quantumHorizonDays     = 10 * DaysPerYear // a quantum computer may come within more than this
-	nationStateHorizonDays = 5 * DaysPerYear  // a nation state records today what it opens within more than this
+	quantumHorizonDays     = 10 * DaysPerYear // longer lifetimes need quantum resistance
+	nationStateHorizonDays = 5 * DaysPerYear  // the same, against a nation state that records ciphertext
 	frameworkDays          = 90               // rotation under PCI-DSS and HIPAA
 	lowLatencyMS           = 10
 	highOperationRate      = 1000
 )
 
-// sensitivityProfile is what sensitivity alone decides.
+// sensitivityProfile holds the requirements that follow from sensitivity alone.
 type sensitivityProfile struct {
 	bits                    uint16
 	rotation                uint32
 	audit                   AuditLevel
-	signing, quantumSigning algs.Name // safely is against quantum computers
+	signing, quantumSigning algs.Name // without and with quantum resistance
 }
 
-// profileFor takes a sensitivity that it does not know for critical.
+// profileFor returns the profile for s. An unknown sensitivity is treated as critical.
 func profileFor(s Sensitivity) sensitivityProfile {
 	switch s {
 	case SensitivityHigh:
@@ -90,7 +90,7 @@ func profileFor(s Sensitivity) sensitivityProfile {
 	}
 }
 
-// Resolve derives what protects the data of a context. The layers must be valid; it never fails.
+// Resolve derives the protection requirements for a context. The layers must be valid.
 func Resolve(l *Layers) Derived {
 	r := resolver{l: l, profile: profileFor(l.DataIdentity.Sensitivity)}
 	r.sensitivity()
@@ -108,7 +108,7 @@ func Resolve(l *Layers) Derived {
 	return r.out
 }
 
-// resolver fills out in, and gives a factor for each thing it reads.
+// resolver builds a Derived, adding a Factor for each input that it evaluates.
 type resolver struct {
 	l       *Layers
 	profile sensitivityProfile
@@ -126,7 +126,7 @@ func (r *resolver) sensitivity() {
 		"at least %d bits, new keys every %d days, audit level %s", g.bits, g.rotation, g.audit)
 }
 
-// threats decides about quantum resistance and raises the bits.
+// threats decides whether quantum resistance is required and raises the minimum strength.
 func (r *resolver) threats() {
 	const adversaries, lifetime = "threat_model.adversaries", "threat_model.protection_lifetime_days"
 	state, quantum, days := r.l.hasAdversary(NationState), r.l.hasAdversary(QuantumComputer), r.l.ThreatModel.ProtectionLifetimeDays
@@ -163,7 +163,7 @@ func (r *resolver) threats() {
 	}
 }
 
-// otherAdversaries returns those that the rules ask nothing more for.
+// otherAdversaries returns the adversaries that add no requirements.
 func (r *resolver) otherAdversaries() []string {
 	var others []string
 	for _, a := range r.l.ThreatModel.Adversaries {
@@ -174,7 +174,7 @@ func (r *resolver) otherAdversaries() []string {
 	return others
 }
 
-// raiseBits raises the bits to 256 and returns the verb that says whether this changed them.
+// raiseBits raises the minimum strength to 256 bits and returns a verb phrase that reflects whether it changed.
 func (r *resolver) raiseBits() string {
 	if r.out.MinimumSecurityBits >= 256 {
 		return "also asks for"
@@ -183,7 +183,7 @@ func (r *resolver) raiseBits() string {
 	return "raises the minimum to"
 }
 
-// frameworks caps the rotation.
+// frameworks caps the rotation period for regulated data.
 func (r *resolver) frameworks() {
 	const field = "regulatory.frameworks"
 	var capped, others []string
@@ -217,7 +217,7 @@ func (r *resolver) capRotation(field, input string) {
 	r.out.KeyRotationDays = frameworkDays
 }
 
-// capsRotation knows PCI-DSS, also as PCI alone, and HIPAA, in any spelling and version.
+// capsRotation reports whether a framework name starts with PCI or HIPAA, ignoring case and punctuation.
 func capsRotation(framework string) bool {
 	plain := strings.Map(func(c rune) rune {
 		if unicode.IsLetter(c) || unicode.IsDigit(c) {
@@ -313,7 +313,7 @@ func (r *resolver) hardware(field, input string) {
 	r.addFactor(field, input, "processors with AES instructions are preferred")
 }
 
-// handling says who has to act on what no algorithm can do.
+// handling adds factors for requirements that the application or operator must meet.
 func (r *resolver) handling() {
 	g, a := &r.l.Regulatory, &r.l.AccessPatterns
 	if a.SearchRequired {

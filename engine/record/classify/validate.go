@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// The bounds of layers: items of a list, bytes of a text, days.
+// Limits on list length, text size in bytes, and durations in days.
 const (
 	ListMax    = 32
 	TextMax    = 64
@@ -19,11 +19,11 @@ const (
 	DaysMax    = 100 * DaysPerYear
 )
 
-// DaysPerYear is how lifetimes in years become days, rounded down: 10 years are 3650 days, 0.01 years are 3.
+// DaysPerYear converts years to days, rounding down: 10 years are 3650 days and 0.01 years are 3.
 const DaysPerYear = 365
 
-// Validate reports the first thing that is wrong as fault.Malformed, with the dotted path of its field such as
-// regulatory.retention.maximum_days. Texts are UTF-8 that can be printed; lists hold nothing twice.
+// Validate returns the first invalid field as a fault.Malformed error with its dotted path, such as
+// regulatory.retention.maximum_days. Text must be printable UTF-8, and lists must not contain duplicates.
 func (l *Layers) Validate() error {
 	var c validator
 	d := &l.DataIdentity
@@ -63,7 +63,7 @@ func (l *Layers) Validate() error {
 	return nil
 }
 
-// validator keeps the first refusal.
+// validator records the first validation error.
 type validator struct{ first *fault.Error }
 
 func (c *validator) reject(path, detail string) {
@@ -75,7 +75,7 @@ func (c *validator) reject(path, detail string) {
 	}
 }
 
-// text checks a text that may be empty.
+// text validates an optional text field.
 func (c *validator) text(path, s string, limit int) {
 	switch {
 	case len(s) > limit:

@@ -2,8 +2,8 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// ChangeApplication replaces what an application may do and what is said about it. Grants must have been what Before says,
-// else somebody changed them in between and it is a conflict.
+// ChangeApplication replaces an application's grants, team and description. It is rejected as a conflict unless the
+// current grants equal Before.
 type ChangeApplication struct {
 	Tenant      string            `cbor:"1,keyasint"`
 	Application string            `cbor:"2,keyasint"`
@@ -20,8 +20,8 @@ type SetApplicationStatus struct {
 	Status      directory.Status `cbor:"3,keyasint"`
 }
 
-// SetApplicationKey replaces the key and the certificate of an application, so that all its access tokens end, and revokes
-// its families of refresh tokens. KeyID must be new.
+// SetApplicationKey replaces an application's key and certificate, which invalidates all its access tokens, and revokes
+// its refresh token families. KeyID must be new.
 type SetApplicationKey struct {
 	Tenant      string `cbor:"1,keyasint"`
 	Application string `cbor:"2,keyasint"`
@@ -29,26 +29,26 @@ type SetApplicationKey struct {
 	PublicKey   []byte `cbor:"4,keyasint"`
 	SealedKey   []byte `cbor:"5,keyasint,omitempty"`
 	Certificate []byte `cbor:"6,keyasint,omitempty"`
-	// NotBefore, if not 0, replaces that of the application, which a wrong clock left in the future. No token is
-	// revived, because the old ones name the old key. Since protocol version 4.
+	// NotBefore, if not 0, replaces an application's NotBefore that a wrong clock set in the future. No token becomes
+	// valid again, because old tokens name the old key. Since protocol version 4.
 	NotBefore int64 `cbor:"7,keyasint,omitempty"`
 }
 
-// RevokeApplicationTokens ends the access tokens of an application that were issued up to the second of NotBefore, and its
-// families of refresh tokens. The key stays.
+// RevokeApplicationTokens revokes an application's refresh token families and the access tokens issued up to and
+// including the second of NotBefore. The key is unchanged.
 type RevokeApplicationTokens struct {
 	Tenant      string `cbor:"1,keyasint"`
 	Application string `cbor:"2,keyasint"`
 	NotBefore   int64  `cbor:"3,keyasint"`
 }
 
-// DeleteApplication deletes an application and its families of refresh tokens.
+// DeleteApplication deletes an application and its refresh token families.
 type DeleteApplication struct {
 	Tenant      string `cbor:"1,keyasint"`
 	Application string `cbor:"2,keyasint"`
 }
 
-// RevokeRefresh ends a family of refresh tokens. One that is unknown is not an error.
+// RevokeRefresh revokes a refresh token family. An unknown family is not an error.
 type RevokeRefresh struct {
 	Tenant string `cbor:"1,keyasint"`
 	Family string `cbor:"2,keyasint"`

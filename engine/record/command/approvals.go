@@ -2,23 +2,23 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// RequestApproval adds a request, pending and without a decision, and drops those of its tenant that were decided or expired
-// 90 days before its CreatedAt. A tenant can have 1,000: when there are more, the oldest of those that were decided or expired
-// go earlier, and when all wait it is refused. The requester's record must be enabled and have the revision that it names.
+// RequestApproval adds a pending approval request and drops the tenant's requests that were decided or expired 90 days
+// before its CreatedAt. At the limit of 1,000 per tenant, the oldest decided or expired requests are dropped early; if
+// all are pending, the command is rejected. The requester must be enabled and have the given revision.
 type RequestApproval struct {
 	Approval directory.Approval `cbor:"1,keyasint"`
 }
 
-// DecideApproval adds a user's decision to a request: not the requester's own, and one for each user. The decision that
-// completes it applies the command of the request; a rejection ends it. At is when it was decided. It needs as many approvals
-// as when it was asked for, or as the settings say by now when that is more.
+// DecideApproval records a user's decision on an approval request. Each user other than the requester can decide once.
+// The final approval executes the request's command, and a rejection closes the request. The number of approvals
+// required is the greater of the number at creation and the current setting.
 type DecideApproval struct {
 	Tenant   string             `cbor:"1,keyasint"`
 	ID       string             `cbor:"2,keyasint"`
 	Decision directory.Decision `cbor:"3,keyasint"`
 }
 
-// CancelApproval withdraws a request.
+// CancelApproval cancels a pending approval request.
 type CancelApproval struct {
 	Tenant string `cbor:"1,keyasint"`
 	ID     string `cbor:"2,keyasint"`

@@ -2,19 +2,19 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// RecordCheckpoint says how far a node's audit log has come. The key in the node's token must have signed it. It is refused as fault.Conflict when
-// the cluster knows a longer log, or another one of the same length.
+// RecordCheckpoint records the latest checkpoint of a node's audit log, which the node's HSM must have signed. It is
+// rejected with fault.Conflict if the recorded log is longer, or has the same length and a different root.
 type RecordCheckpoint struct {
 	Log directory.AuditLog `cbor:"1,keyasint"`
 }
 
-// SetAuditHold keeps audit records past their time. When it has returned, no node removes one of them. A used name, and one hold more than
-// directory.AuditHoldsMax, are refused as fault.Conflict.
+// SetAuditHold places a legal hold on audit records. Once the proposal returns, no node deletes a record that it
+// covers. A duplicate name, or exceeding directory.AuditHoldsMax, is rejected with fault.Conflict.
 type SetAuditHold struct {
 	Hold directory.AuditHold `cbor:"1,keyasint"`
 }
 
-// ReleaseAuditHold ends a hold.
+// ReleaseAuditHold releases a legal hold.
 type ReleaseAuditHold struct {
 	ID string `cbor:"1,keyasint"`
 }

@@ -9,29 +9,29 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// Version is the version of the envelope and of every command body in it. After a release a command gets no new field: add a new
-// type instead, so that an older program can tell that it does not understand. A record in a command may gain an optional field
-// (omitempty), which stays empty until the cluster is finalised at the version that brought it. Needs does not check this: the code
-// that fills the field does.
+// Version is the version of the envelope and of every command body. A released command must not gain fields; add a new
+// command type instead, which older versions recognize as unknown. A record inside a command may gain an optional
+// (omitempty) field, which must stay empty until the cluster is finalized at the protocol version that introduced it.
+// RequiredVersion does not check this; the code that fills the field must.
 const Version = 1
 
 var (
-	// ErrUnknown is a command that a newer program wrote: its version or its type is not known here. The error names
-	// both numbers. A node that meets one in the log must stop, since it cannot know what the command changed.
+	// ErrUnknown means that a command has a version or type from a newer release. A node that finds one in the log must
+	// stop, because it cannot apply it.
 	ErrUnknown = errors.New("unknown command")
-	// ErrMalformed is an encoding that no program of any version writes.
+	// ErrMalformed means that the encoding is invalid in every version.
 	ErrMalformed = errors.New("malformed command")
 )
 
-// envelope is what a command looks like in the log: the map {1: version, 2: type, 3: body}. Its shape never changes, so
-// that every program can read the numbers of every command.
+// envelope is the log encoding of a command: the map {1: version, 2: type, 3: body}. Its layout never changes, so every
+// release can read the version and type of every command.
 type envelope struct {
 	Version uint64 `cbor:"1,keyasint"`
 	Type    uint64 `cbor:"2,keyasint"`
 	Body    []byte `cbor:"3,keyasint"`
 }
 
-// Encode returns the envelope of a command. Equal commands give equal bytes.
+// Encode returns the deterministic encoding of a command in its envelope.
 func Encode(c Command) ([]byte, error) {
 	number := kindNumbers[reflect.TypeOf(c)]
 	if number == 0 {
@@ -44,11 +44,11 @@ func Encode(c Command) ([]byte, error) {
 	return Marshal(envelope{Version: Version, Type: number, Body: body})
 }
 
-// Decode returns the command that an envelope holds. It accepts exactly the bytes that Encode makes: anything else gives
-// ErrMalformed, and a version or type from a later program gives ErrUnknown.
+// Decode decodes the output of Encode. It returns ErrUnknown for a version or type from a newer release and
+// ErrMalformed for any other input.
 func Decode(data []byte) (Command, error) { return decodeNested(nil, data) }
 
-// decodeNested decodes a command that stands in another one, nil when it stands by itself.
+// decodeNested decodes a command wrapped in outer, which is nil at the top level.
 func decodeNested(outer Command, data []byte) (Command, error) {
 	var e envelope
 	if err := Unmarshal(data, &e); err != nil {
@@ -72,21 +72,22 @@ func decodeNested(outer Command, data []byte) (Command, error) {
 	return c, nil
 }
 
-// wrapper is a command that holds another one. Decode reads that too, so that a node stops at the entry that brings what it
-// does not know, and not when it is carried out.
+// wrapper is a command that contains another. Decode also decodes the inner command, so that a node stops at the entry
+// that introduces an unknown command and not later, when it is executed.
 type wrapper interface{ Inner() (Command, error) }
 
-// Inner returns the command that takes effect once.
+// Inner decodes the deduplicated command.
 func (o Once) Inner() (Command, error) { return decodeNested(o, o.Command) }
 
-// Inner returns the command that is guarded.
+// Inner decodes the guarded command.
 func (g Guarded) Inner() (Command, error) { return decodeNested(g, g.Command) }
 
-// Inner returns the command that waits for approval.
+// Inner decodes the command that awaits approval.
 func (r RequestApproval) Inner() (Command, error) { return decodeNested(r, r.Approval.Command) }
 
-// nestingLevel bounds how deep commands stand in each other: one holds only commands of a lower level. So there are at most four, a guarded
-// request for approval of an act, made once. It is asked before a body is read, so that no chain of them is followed to its end.
+// nestingLevel limits nesting: a command may contain only commands of a lower level. The deepest chain is Once,
+// Guarded, RequestApproval and the approved command. The level is checked before a body is decoded, which bounds
+// recursion.
 func nestingLevel(c Command) int {
 	switch c.(type) {
 	case Once, Tick:
@@ -120,13 +121,13 @@ func modes() (cbor.EncMode, cbor.DecMode) {
 	return enc, dec
 }
 
-// Marshal returns the deterministic encoding of a command body or of a record: core deterministic CBOR (RFC 8949 section
-// 4.2.1) with integer keys. Equal values give equal bytes, so that what is encoded can be hashed and compared.
+// Marshal encodes a command body or record as core deterministic CBOR (RFC 8949 section 4.2.1) with integer keys. Equal
+// values have equal encodings, so the result can be hashed and compared.
 func Marshal(v any) ([]byte, error) { return encoding.Marshal(v) }
 
-// Unmarshal reads what Marshal wrote into v, which must be a pointer to a zero value. It is strict: an unknown or missing
-// field, a duplicate key, a tag, an indefinite length, trailing bytes or any encoding but the one that Marshal gives is
-// ErrMalformed.
+// Unmarshal decodes the output of Marshal into v, which must point to a zero value. It returns ErrMalformed for an
+// unknown or missing field, a duplicate key, a tag, an indefinite length, trailing bytes or any other non-canonical
+// encoding.
 func Unmarshal(data []byte, v any) error {
 	if err := decoding.Unmarshal(data, v); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
@@ -141,7 +142,7 @@ func Unmarshal(data []byte, v any) error {
 	return nil
 }
 
-// UnmarshalFirst reads the first value of a sequence of encoded values into v, as strictly as Unmarshal, and returns the rest.
+// UnmarshalFirst is like Unmarshal for the first value of a sequence, and returns the remaining bytes.
 func UnmarshalFirst(data []byte, v any) (rest []byte, err error) {
 	var raw cbor.RawMessage
 	rest, err = decoding.UnmarshalFirst(data, &raw)
@@ -151,8 +152,8 @@ func UnmarshalFirst(data []byte, v any) (rest []byte, err error) {
 	return rest, Unmarshal(raw, v)
 }
 
-// UnmarshalFirstTrusted reads the first value of a sequence into v and returns the rest. Unlike UnmarshalFirst it takes for granted that the encoding is the one that
-// Marshal gives: it is for bytes under a seal, which this program has written.
+// UnmarshalFirstTrusted is like UnmarshalFirst but skips the check for canonical encoding. Use it only for
+// authenticated data that Marshal produced.
 func UnmarshalFirstTrusted(data []byte, v any) (rest []byte, err error) {
 	if rest, err = decoding.UnmarshalFirst(data, v); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)

@@ -5,7 +5,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// PutPolicy adds a policy (Create) or replaces one that exists. A tenant can have 1,000.
+// PutPolicy adds a policy if Create is set, and otherwise replaces an existing one. A tenant can have 1,000 policies.
 type PutPolicy struct {
 	Policy directory.Policy `cbor:"1,keyasint"`
 	Create bool             `cbor:"2,keyasint,omitempty"`
@@ -17,9 +17,9 @@ type DeletePolicy struct {
 	Name   string `cbor:"2,keyasint"`
 }
 
-// ChangeContext replaces a context's description, algorithm, algorithm policy, rotation, layers and who may grant it; all
-// else stays. The revision must be one more than the present one, else somebody changed it in between and it is a conflict.
-// A new algorithm or format needs a new Version, which becomes the active one as in RotateContext.
+// ChangeContext replaces a context's configurable fields: description, algorithm, algorithm policy, rotation, layers
+// and self-service. The revision must be one more than the current one, so a concurrent change causes a conflict. A new
+// algorithm or format requires a new Version, which becomes active as in RotateContext.
 type ChangeContext struct {
 	Context directory.Context `cbor:"1,keyasint"`
 	Version *keys.Version     `cbor:"2,keyasint,omitempty"`
@@ -32,7 +32,8 @@ type SetContextStatus struct {
 	Status directory.Status `cbor:"3,keyasint"`
 }
 
-// DeleteContext deletes a context that is empty: every version of its key destroyed, no key object in it, granted to nobody.
+// DeleteContext deletes a context. All its key versions, including those of its named keys, must be destroyed, and it
+// must have no grants or imported keys.
 type DeleteContext struct {
 	Tenant string `cbor:"1,keyasint"`
 	Name   string `cbor:"2,keyasint"`

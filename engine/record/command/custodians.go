@@ -2,9 +2,9 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// SetCustodians replaces the recovery key for which the keys of the cluster are wrapped, or adds to the keys that are.
+// SetCustodians replaces the custodians' recovery key, or adds to the keys wrapped for it.
 type SetCustodians struct {
 	Custodians directory.Custodians `cbor:"1,keyasint"`
-	// Replaces is the id of the ceremony that counts now; another one is refused as fault.Conflict. Empty is none.
+	// Replaces is the ID of the current ceremony, or empty if there is none. A mismatch is rejected with fault.Conflict.
 	Replaces string `cbor:"2,keyasint,omitempty"`
 }

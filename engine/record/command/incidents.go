@@ -2,15 +2,15 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// RevokeAccess ends one access token of an application. The tokens of the application that would have ended by themselves are
-// forgotten. An application can have 1,000.
+// RevokeAccess revokes one access token and drops the application's revocations that have expired. An application can
+// have 1,000 revocations.
 type RevokeAccess struct {
 	Token directory.RevokedToken `cbor:"1,keyasint"`
 	At    int64                  `cbor:"2,keyasint"`
 }
 
-// ContainApplication ends the access tokens of an application that were issued up to the second of NotBefore and its families of
-// refresh tokens, and disables it if Disable says so.
+// ContainApplication revokes an application's tokens as RevokeApplicationTokens does, and disables the application if
+// Disable is set.
 type ContainApplication struct {
 	Tenant      string `cbor:"1,keyasint"`
 	Application string `cbor:"2,keyasint"`
@@ -18,10 +18,11 @@ type ContainApplication struct {
 	Disable     bool   `cbor:"4,keyasint,omitempty"`
 }
 
-// ContainPerson ends everything that a user can sign in with (sessions, approved sign-ins of programs, their password) and all
-// that they have left open. A user who has left is disabled. NotBefore, if not 0, ends the tokens of the applications that they
-// created, as ContainApplication does. Heir, if not empty, takes over these applications. RecoveredAt, if not 0, is when somebody found
-// that the user came in by a recovery of access that nobody knows of: they may be the last owner then.
+// ContainPerson revokes all of a user's credentials (sessions, approved device logins, password and passkeys) and their
+// pending invitations and approvals. Left also disables the user. A nonzero NotBefore revokes the tokens of the
+// applications that the user created, as ContainApplication does. Heir, if set, takes over those applications. A
+// nonzero RecoveredAt is when the user's access recovery was found to be unauthorized; the user may then be contained
+// even as the last owner.
 type ContainPerson struct {
 	Tenant    string `cbor:"1,keyasint"`
 	User      string `cbor:"2,keyasint"`
@@ -32,10 +33,10 @@ type ContainPerson struct {
 	RecoveredAt int64 `cbor:"6,keyasint,omitempty"`
 }
 
-// ContainNode removes a member as RemoveMember does, ends every session but Keep, since their tokens may have passed through it,
-// and all invitations and requests to join that are open.
+// ContainNode removes a member as RemoveMember does. It revokes every session except Keep, because session tokens may
+// have passed through the node, and all open invitations and join requests.
 type ContainNode struct {
 	Member string   `cbor:"1,keyasint"`
 	At     int64    `cbor:"2,keyasint"`
-	Keep   [32]byte `cbor:"3,keyasint"` // hash of a session; zero keeps none
+	Keep   [32]byte `cbor:"3,keyasint"` // session token hash; zero keeps none
 }

@@ -2,16 +2,16 @@ package command
 
 import "reflect"
 
-// latestVersion is the newest version of commands that this program writes and reads.
-// A test lowers it to be an older program.
+// latestVersion is the newest cluster protocol version that this build supports. Tests lower it to simulate an older
+// build.
 var latestVersion uint32 = 4
 
-// LatestVersion returns the newest version of commands that this program knows. A cluster writes commands up to the version that was
-// finalised, which every active member knows.
+// LatestVersion returns the newest cluster protocol version that this build supports. A cluster writes commands only up
+// to its finalized version, which every active member supports.
 func LatestVersion() uint32 { return latestVersion }
 
-// kinds has every type of command under its number, which stands in the envelope: a number is never changed, and never used again.
-// With it stands the version that the type belongs to: no cluster that is not finalised at it, or a later one, writes it.
+// kinds lists the command types by their envelope number, which must never be changed or reused. The argument is the
+// protocol version that must be finalized before the type may be written.
 var kinds = [...]kind{
 	1:  kindOf[CreateCluster](1),
 	2:  kindOf[CreateTenant](1),
@@ -111,7 +111,7 @@ var kinds = [...]kind{
 	96: kindOf[LoseMasterKey](4),
 }
 
-// kind is one type of command.
+// kind describes one command type.
 type kind struct {
 	body   reflect.Type
 	since  uint32
@@ -127,7 +127,7 @@ func kindOf[C any](since uint32) kind {
 	}}
 }
 
-// kindNumbers has the number of each type.
+// kindNumbers maps each command type to its envelope number.
 var kindNumbers = func() map[reflect.Type]uint64 {
 	m := map[reflect.Type]uint64{}
 	for number, k := range kinds[1:] {
@@ -136,7 +136,7 @@ var kindNumbers = func() map[reflect.Type]uint64 {
 	return m
 }()
 
-// Kinds returns every type of command, in order of number.
+// Kinds returns all command types in order of envelope number.
 func Kinds() []reflect.Type {
 	list := make([]reflect.Type, 0, len(kinds)-1)
 	for _, k := range kinds[1:] {
@@ -145,7 +145,7 @@ func Kinds() []reflect.Type {
 	return list
 }
 
-// RequiredVersion returns the version that a command needs: its own, and that of the commands in it.
+// RequiredVersion returns the cluster protocol version required by a command and any commands nested in it.
 func RequiredVersion(c Command) (uint32, error) {
 	v := kinds[kindNumbers[reflect.TypeOf(c)]].since
 	n, ok := c.(wrapper)

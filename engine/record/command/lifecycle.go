@@ -2,8 +2,8 @@ package command
 
 import "cryptoserve/engine/record/keys"
 
-// SetVersionState moves a key version to another state as keys.State.MayBecome allows; only the version that its context or key
-// names as the active one becomes active. Destruction has commands of its own.
+// SetVersionState changes a key version's state as keys.State.MayBecome allows. Only the ActiveKey of a context or
+// named key can become active. Destruction has separate commands.
 type SetVersionState struct {
 	Tenant string     `cbor:"1,keyasint"`
 	Key    string     `cbor:"2,keyasint"`
@@ -12,8 +12,9 @@ type SetVersionState struct {
 	Reason string     `cbor:"5,keyasint,omitempty"`
 }
 
-// ScheduleDestruction has a key version destroyed when Wait milliseconds have gone by since At, or since the last approval
-// where it needs some (directory.ActionDestroyKey). Its state must allow that. Cancel takes it back.
+// ScheduleDestruction schedules a key version's destruction for Wait milliseconds after At, or after the last approval
+// if directory.ActionDestroyKey requires approval. The version's state must allow destruction. Cancel cancels a
+// scheduled destruction.
 type ScheduleDestruction struct {
 	Tenant string `cbor:"1,keyasint"`
 	Key    string `cbor:"2,keyasint"`
@@ -23,16 +24,16 @@ type ScheduleDestruction struct {
 	Reason string `cbor:"6,keyasint,omitempty"`
 }
 
-// DestroyVersion removes all key material of a version, its salt included, and marks it as destroyed. Before its DestroyAt,
-// or without one, it is refused as a conflict. At is when that was checked.
+// DestroyVersion erases a version's key material, including its salt, and marks it as destroyed. It is rejected as a
+// conflict unless the destruction is scheduled and due at At.
 type DestroyVersion struct {
 	Tenant string `cbor:"1,keyasint"`
 	Key    string `cbor:"2,keyasint"`
 	At     int64  `cbor:"3,keyasint"`
 }
 
-// SetMinimumVersion closes the versions of a context's key below Minimum, or those of a key object when Object is not empty.
-// It is at most the number of the active version.
+// SetMinimumVersion blocks the use of versions below Minimum, for a context's key or, if Object is set, a named key.
+// Minimum cannot exceed the newest version number.
 type SetMinimumVersion struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Context string `cbor:"2,keyasint"`
@@ -40,12 +41,12 @@ type SetMinimumVersion struct {
 	Minimum uint32 `cbor:"4,keyasint"`
 }
 
-// MergeUsage adds what a node saw of the use of key versions. Versions that are gone are skipped.
+// MergeUsage adds a node's usage counts to the key versions. Deleted versions are skipped.
 type MergeUsage struct {
 	Usage []keys.Usage `cbor:"1,keyasint"`
 }
 
-// SetKeyRotation sets at which age a key object is rotated automatically.
+// SetKeyRotation sets the age at which a named key is rotated automatically.
 type SetKeyRotation struct {
 	Tenant string `cbor:"1,keyasint"`
 	Name   string `cbor:"2,keyasint"`

@@ -2,25 +2,26 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// BeginMasterKey begins the next generation of the master key and the wrapping keys. It is refused while one before is not active, unless no
-// member has that and its maker is no member any more: then another node generates it again. Since protocol
-// version 4, Generation may skip numbers whose labels are taken.
+// BeginMasterKey starts the rotation to the next generation of the master key and wrapping keys. It is rejected while
+// an earlier rotation is pending, unless that rotation's Maker has left the cluster and no member holds its keys;
+// another node then generates them again. Since protocol version 4, Generation may skip numbers whose HSM labels are
+// taken.
 type BeginMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
-	Maker      string `cbor:"2,keyasint"` // a node
+	Maker      string `cbor:"2,keyasint"` // node that generates the keys
 	RotateKeys bool   `cbor:"3,keyasint,omitempty"`
 	At         int64  `cbor:"4,keyasint"`
-	Tenant     string `cbor:"5,keyasint,omitempty"` // whose own it is; empty is the cluster's
+	Tenant     string `cbor:"5,keyasint,omitempty"` // owning tenant; empty for the cluster
 }
 
-// AskMasterKey has a member ask for the keys of a generation. Another request of it takes the place of the one before.
+// AskMasterKey records a member's request for the keys of a generation, replacing its previous request.
 type AskMasterKey struct {
 	Generation uint32                  `cbor:"1,keyasint"`
 	Node       string                  `cbor:"2,keyasint"`
 	Request    directory.MasterRequest `cbor:"3,keyasint"`
 }
 
-// GiveMasterKey has the keys for a member that asks, wrapped for the key with this SHA-256.
+// GiveMasterKey delivers the keys to a requesting member, wrapped for the transfer key whose SHA-256 is JoinKey.
 type GiveMasterKey struct {
 	Generation uint32                `cbor:"1,keyasint"`
 	Node       string                `cbor:"2,keyasint"`
@@ -28,7 +29,8 @@ type GiveMasterKey struct {
 	Transfer   directory.KeyTransfer `cbor:"4,keyasint"`
 }
 
-// HoldMasterKey says that a member's token has the keys. The maker is first and says which they are; any other token must have the same.
+// HoldMasterKey records that a member's HSM holds the keys. The generating node reports first and sets the key check
+// values, which all other HSMs must match.
 type HoldMasterKey struct {
 	Generation uint32                   `cbor:"1,keyasint"`
 	Node       string                   `cbor:"2,keyasint"`
@@ -36,40 +38,40 @@ type HoldMasterKey struct {
 	At         int64                    `cbor:"4,keyasint"`
 }
 
-// ActivateMasterKey has new keys made under a generation from here on. It is refused unless every active member has the keys.
+// ActivateMasterKey makes a generation the one used for new keys. It is rejected unless every active member holds it.
 type ActivateMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	At         int64  `cbor:"2,keyasint"`
 }
 
-// ResealKeys puts stored keys that were sealed anew, under a later master key, in the place of what is stored of them. One that was changed or
-// destroyed meanwhile is left as it is.
+// ResealKeys replaces stored keys with copies sealed under a newer master key. Keys that were changed or destroyed in
+// the meantime are skipped.
 type ResealKeys struct {
 	Keys []ResealedKey `cbor:"1,keyasint"`
 	At   int64         `cbor:"2,keyasint,omitempty"`
 }
 
-// ResealedKey is one such key, as the record has it that belongs to its tenant and has this id.
+// ResealedKey is the new sealed key for the record identified by Of, Tenant and ID.
 type ResealedKey struct {
 	Of     SealedIn `cbor:"1,keyasint"`
 	Tenant string   `cbor:"2,keyasint"`
 	ID     string   `cbor:"3,keyasint"`
-	Was    [32]byte `cbor:"4,keyasint"` // SHA-256 of what it replaces
+	Was    [32]byte `cbor:"4,keyasint"` // SHA-256 of the sealed key it replaces
 	Sealed []byte   `cbor:"5,keyasint"`
 }
 
-// SealedIn says which kind of record a sealed key stands in. The numbers are persisted.
+// SealedIn identifies the type of record that holds a sealed key. The values are persisted.
 type SealedIn uint8
 
-// The kinds.
+// Record types that hold sealed keys.
 const (
 	InVersion     SealedIn = 1
 	InApplication SealedIn = 2
 	InLegacyKey   SealedIn = 3
 )
 
-// RetireMasterKey has all nodes delete a generation from their tokens. It is refused while anything needs it. Where that takes two operators the
-// first one only asks for it.
+// RetireMasterKey makes all nodes delete a generation from their HSMs. It is rejected while any record depends on the
+// generation. Under dual control, the first operator's command only records the request.
 type RetireMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	By         string `cbor:"2,keyasint"` // the operator
@@ -91,24 +93,25 @@ type LoseMasterKey struct {
 	Node       string `cbor:"2,keyasint"`
 }
 
-// DropMasterKey says that a member's token does not have a retired generation any more.
+// DropMasterKey records that a member has deleted a retired generation from its HSM.
 type DropMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Node       string `cbor:"2,keyasint"`
 }
 
-// CoverDisk says that a member has sealed its disk under a generation, and needs no earlier one for it but the first.
+// CoverDisk records that a member has encrypted its disk under a generation and no longer needs earlier ones for it,
+// except generation 1.
 type CoverDisk struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Node       string `cbor:"2,keyasint"`
 }
 
-// PrepareAuthority announces the next CA for the certificates of the API. It is refused while another one is announced.
+// PrepareAuthority publishes the next CA for API certificates. It is rejected while another CA is pending.
 type PrepareAuthority struct {
 	Next directory.Authority `cbor:"1,keyasint"`
 }
 
-// UseAuthority has the nodes show certificates of the CA that was announced.
+// UseAuthority switches the API certificates to the prepared CA.
 type UseAuthority struct {
 	At int64 `cbor:"1,keyasint"`
 }

@@ -2,77 +2,77 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// Tick renews the leases of the members whose nonces it carries: package fence. It changes no record. An empty one is a place
-// in the log that a node can wait for.
+// Tick renews the leases of the members whose nonces it carries; see package fence. It changes no records. An empty
+// Tick serves as a barrier.
 type Tick struct {
 	Refreshes []Refresh `cbor:"1,keyasint,omitempty"`
-	// Mark has every node keep the state at this entry for a while, so that digests of one index can be compared.
+	// Mark makes every node retain its state at this index for a while, so that digests can be compared.
 	Mark bool `cbor:"2,keyasint,omitempty"`
 }
 
-// Refresh is what a member sent to have its lease renewed.
+// Refresh is a member's request to renew its lease.
 type Refresh struct {
 	Node  string   `cbor:"1,keyasint"`
 	Nonce [16]byte `cbor:"2,keyasint"`
 }
 
-// DedupWindow is over how many log entries the state keeps the outcome of a Once.
+// DedupWindow is the number of log entries for which the outcome of a Once is retained.
 const DedupWindow = 16384
 
-// Once is a command that takes effect once, however often it comes: a member repeats it when it does not know what became of
-// it. The state keeps the outcomes of the last DedupWindow entries; one that comes again has the outcome of the first. One that
-// comes more than DedupWindow entries behind After is refused as fault.LedgerUnavailable: it may have taken effect and been
-// forgotten.
+// Once makes a command idempotent, so that a member can retry a proposal whose result is unknown. A duplicate returns
+// the stored outcome of the first occurrence. A Once that lands more than DedupWindow entries after After is rejected
+// with fault.LedgerUnavailable, because an earlier outcome may already have been dropped.
 type Once struct {
-	ID      [16]byte `cbor:"1,keyasint"` // random, of this proposal
-	Command []byte   `cbor:"2,keyasint"` // as Encode gives it; never another Once
-	After   uint64   `cbor:"3,keyasint"` // index of the last entry that its proposer had applied
+	ID      [16]byte `cbor:"1,keyasint"` // random; identifies the proposal
+	Command []byte   `cbor:"2,keyasint"` // output of Encode; never another Once
+	After   uint64   `cbor:"3,keyasint"` // the proposer's last applied index
 }
 
-// AddMember adds the first member, which is the node that made the cluster. It is refused when there is a member.
+// AddMember adds the node that created the cluster as its first member. It is rejected if any member exists.
 type AddMember struct {
 	Member directory.Member `cbor:"1,keyasint"`
 }
 
-// CreateJoinInvitation lets one node ask to join. Invitations that ended before its CreatedAt are dropped.
+// CreateJoinInvitation adds a single-use join invitation and drops those that expired before its CreatedAt.
 type CreateJoinInvitation struct {
 	Invitation directory.JoinInvitation `cbor:"1,keyasint"`
 }
 
-// DropJoinInvitation takes an invitation back.
+// DropJoinInvitation revokes a join invitation.
 type DropJoinInvitation struct {
 	ID string `cbor:"1,keyasint"`
 }
 
-// RequestJoin uses up an invitation. The request must be waiting; a used, unknown or ended invitation is refused as
-// fault.Unauthenticated. Requests that ended before its CreatedAt are dropped.
+// RequestJoin consumes a join invitation and adds a pending join request. A used, unknown or expired invitation is
+// rejected with fault.Unauthenticated. Requests that expired before its CreatedAt are dropped.
 type RequestJoin struct {
 	Join directory.Join `cbor:"1,keyasint"`
 }
 
-// DecideJoin approves or denies a request that waits. Fingerprint must be that of the request.
+// DecideJoin approves or denies a pending join request. Fingerprint must match the request.
 type DecideJoin struct {
 	ID          string                 `cbor:"1,keyasint"`
 	Approve     bool                   `cbor:"2,keyasint,omitempty"`
 	Fingerprint [32]byte               `cbor:"3,keyasint"`
-	Transfer    *directory.KeyTransfer `cbor:"4,keyasint,omitempty"` // for the method wrap
+	Transfer    *directory.KeyTransfer `cbor:"4,keyasint,omitempty"` // only for JoinWrap
 	By          string                 `cbor:"5,keyasint"`
 	At          int64                  `cbor:"6,keyasint"`
 }
 
-// CompleteJoin makes the node of an approved request an active member: its token has the keys. The transfer is dropped.
+// CompleteJoin makes the node of an approved request an active member once its HSM holds the keys, and deletes the key
+// transfer.
 type CompleteJoin struct {
 	ID string `cbor:"1,keyasint"`
 	At int64  `cbor:"2,keyasint"`
 }
 
-// RemoveMember removes a member for good. The last active one is refused.
+// RemoveMember permanently removes a member. The last active member cannot be removed.
 type RemoveMember struct {
 	ID string `cbor:"1,keyasint"`
 	At int64  `cbor:"2,keyasint"`
 }
 
-// UpdateMember is what a member says of itself when it starts.
+// UpdateMember records the addresses and versions that a member reports at startup.
 type UpdateMember struct {
 	ID             string `cbor:"1,keyasint"`
 	Address        string `cbor:"2,keyasint"`
@@ -81,26 +81,26 @@ type UpdateMember struct {
 	Program        string `cbor:"5,keyasint,omitempty"`
 }
 
-// FinaliseVersion lets the cluster write commands of a version. It is refused when an active member does not know it, or when it is
-// older than what was finalised before.
+// FinaliseVersion enables a cluster protocol version. It is rejected if an active member does not support the version
+// or a newer one is already finalized.
 type FinaliseVersion struct {
 	Version uint32 `cbor:"1,keyasint"`
 }
 
-// SetBackupSchedule replaces the schedule; its revision is one more than that of the present one.
+// SetBackupSchedule replaces the backup schedule. Its revision must be one more than the current one.
 type SetBackupSchedule struct {
 	Schedule directory.BackupSchedule `cbor:"1,keyasint"`
 }
 
-// RecordBackup adds a run, or ends one that is pending. The oldest go when there are more than directory.MaxBackupRuns.
+// RecordBackup adds a run or completes a pending one. The oldest runs beyond directory.MaxBackupRuns are dropped.
 type RecordBackup struct {
 	Run directory.BackupRun `cbor:"1,keyasint"`
-	// Follows is, for a pending run that is scheduled, the newest scheduled run of its kind that the proposer knew: another one is
-	// refused as fault.Conflict, so that two leaders do nothing twice.
+	// Follows is, for a pending scheduled run, the latest scheduled run of the same kind known to the proposer. A
+	// mismatch is rejected with fault.Conflict, so that two leaders cannot start the same run.
 	Follows string `cbor:"2,keyasint,omitempty"`
 }
 
-// ResetMembers removes every member but one, which goes on alone after its cluster has lost its quorum for good.
+// ResetMembers removes every member except Survivor, which forces a new cluster after permanent quorum loss.
 type ResetMembers struct {
 	Survivor string `cbor:"1,keyasint"`
 	At       int64  `cbor:"2,keyasint"`

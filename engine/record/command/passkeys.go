@@ -2,8 +2,9 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// AddPasskey gives a user a passkey, which then counts as shown in Session. One whose credential the user has already, and one more than
-// directory.PasskeysMax, are refused as conflicts. With First it is refused unless the user has none that works at its relying party.
+// AddPasskey registers a passkey and marks Session as authenticated with it. A duplicate credential, or exceeding
+// directory.PasskeysMax, is a conflict. If First is set, the command is rejected when the user already has a passkey
+// for the relying party.
 type AddPasskey struct {
 	Tenant  string            `cbor:"1,keyasint"`
 	User    string            `cbor:"2,keyasint"`
@@ -12,8 +13,8 @@ type AddPasskey struct {
 	First   bool              `cbor:"5,keyasint,omitempty"`
 }
 
-// UsePasskey creates the session of a user who has shown a passkey. A challenge that was answered before and a counter that did not rise
-// are refused as fault.Unauthenticated.
+// UsePasskey creates a session after a passkey assertion. A reused challenge or a signature counter that did not
+// increase is rejected with fault.Unauthenticated.
 type UsePasskey struct {
 	Tenant  string                     `cbor:"1,keyasint"`
 	User    string                     `cbor:"2,keyasint"`
@@ -23,11 +24,11 @@ type UsePasskey struct {
 	Session directory.Session          `cbor:"6,keyasint"`
 }
 
-// RemovePasskey removes a passkey of a user, or all of them, and ends the sessions and device sign-ins that came of it. The session Keep
-// stays, as one without a passkey.
+// RemovePasskey removes one or all of a user's passkeys and revokes the sessions and device logins authenticated with
+// them. The session Keep stays valid, but no longer counts as passkey-authenticated.
 type RemovePasskey struct {
 	Tenant  string   `cbor:"1,keyasint"`
 	User    string   `cbor:"2,keyasint"`
-	Passkey string   `cbor:"3,keyasint,omitempty"` // empty is all
+	Passkey string   `cbor:"3,keyasint,omitempty"` // empty removes all
 	Keep    [32]byte `cbor:"4,keyasint"`
 }

@@ -1,17 +1,16 @@
 package directory
 
-// ApprovalState is how far a request for approval has come. The zero state is unknown.
+// ApprovalState is the state of an approval request. Its names appear in rejection texts and must not change.
 type ApprovalState uint8
 
-// The states of an approval. The numbers are persisted. One that has expired is still pending here: time passes without a
-// command.
+// Approval states. The values are persisted. An expired request stays pending, because no command marks the expiry.
 const (
 	ApprovalUnknown  ApprovalState = 0
 	ApprovalPending  ApprovalState = 1
-	ApprovalExecuted ApprovalState = 2 // approved by enough users, and done
+	ApprovalExecuted ApprovalState = 2 // approved and executed
 	ApprovalRejected ApprovalState = 3
-	ApprovalCanceled ApprovalState = 4 // by the user who wanted it
-	ApprovalFailed   ApprovalState = 5 // approved, but what it was about had changed
+	ApprovalCanceled ApprovalState = 4 // by the requester
+	ApprovalFailed   ApprovalState = 5 // approved, but the command was rejected
 )
 
 func (s ApprovalState) String() string {
@@ -31,7 +30,7 @@ func (s ApprovalState) String() string {
 	}
 }
 
-// Decision is what one user said to a request.
+// Decision is one user's approval or rejection of a request.
 type Decision struct {
 	User    string `cbor:"1,keyasint"`
 	At      int64  `cbor:"2,keyasint"`
@@ -39,17 +38,17 @@ type Decision struct {
 	Reason  string `cbor:"4,keyasint,omitempty"`
 }
 
-// Approval is an act that waits for others to agree. It holds the command of the act itself, so what is done is what was
-// asked for.
+// Approval is a request to perform an operation that requires approval. It stores the operation's command, so exactly
+// the requested operation is executed.
 type Approval struct {
 	ID       string         `cbor:"1,keyasint"`
-	Tenant   string         `cbor:"2,keyasint"` // whose users decide
+	Tenant   string         `cbor:"2,keyasint"` // tenant of the approvers
 	Act      ApprovalAction `cbor:"3,keyasint"`
 	Resource string         `cbor:"4,keyasint"`
-	Command  []byte         `cbor:"5,keyasint"` // as package command encodes it
+	Command  []byte         `cbor:"5,keyasint"` // output of command.Encode
 	Required uint8          `cbor:"6,keyasint"`
-	// Requester and Revision are the user who requested the act and the revision of their record: the act is refused if their
-	// rights have changed since.
+	// Requester and Revision identify the requesting user and the revision of their record. The operation is rejected
+	// if their permissions have changed since.
 	Requester string        `cbor:"7,keyasint"`
 	Revision  uint32        `cbor:"8,keyasint,omitempty"`
 	Reason    string        `cbor:"9,keyasint"`
@@ -60,5 +59,5 @@ type Approval struct {
 	DecidedAt int64         `cbor:"14,keyasint,omitempty"`
 }
 
-// ReasonMax is the longest reason, in characters; in bytes until version 3 is finalised.
+// ReasonMax is the maximum length of a reason: in characters, or in bytes before protocol version 3.
 const ReasonMax = 512

@@ -1,15 +1,17 @@
 package directory
 
-// AuditLog is what the cluster knows of a node's audit log: who signs for it, and the newest signed head of its tree. It outlives the node.
+// AuditLog records the verification keys and latest signed checkpoint of a node's audit log. It is kept after the node
+// is removed.
 type AuditLog struct {
 	Node   string `cbor:"1,keyasint"`
 	Origin string `cbor:"2,keyasint"` // the log's name in its checkpoints
-	// Keys sign the checkpoints, and Witness is the key with which the node cosigns those of others: verifier keys of C2SP's signed notes.
+	// Keys verify the node's checkpoints, and Witness verifies its cosignatures on other nodes' checkpoints. All are
+	// C2SP signed-note verifier keys.
 	Keys    []string `cbor:"3,keyasint"`
 	Witness string   `cbor:"4,keyasint"`
-	Size    int64    `cbor:"5,keyasint"` // of the tree
+	Size    int64    `cbor:"5,keyasint"` // number of records in the Merkle tree
 	Root    [32]byte `cbor:"6,keyasint"`
-	// Checkpoint is the tree's head, signed by the node and cosigned by others.
+	// Checkpoint is the tree head, signed by the node and cosigned by other nodes.
 	Checkpoint []byte `cbor:"7,keyasint"`
 	At         int64  `cbor:"8,keyasint"` // when it was signed, in Unix milliseconds
 }
@@ -21,7 +23,7 @@ const (
 	auditKeysMax  = 4
 )
 
-// Valid reports whether a record is whole and within its limits.
+// Valid reports whether the record is complete and within its size limits.
 func (l *AuditLog) Valid() bool {
 	if !ValidNodeID(l.Node) || l.Origin == "" || len(l.Origin) > auditNameMax || len(l.Witness) > auditNameMax || len(l.Keys) == 0 || len(l.Keys) > auditKeysMax {
 		return false

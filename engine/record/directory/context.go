@@ -9,14 +9,14 @@ import (
 	"cryptoserve/engine/record/classify"
 )
 
-// Derivation says how a context's data keys come from the master key. The zero value is unknown.
+// Derivation selects how a context's data keys are derived from the master key. The zero value is invalid.
 type Derivation uint8
 
-// The derivations.
+// Derivation modes.
 const (
 	DerivationUnknown Derivation = 0
-	Salted            Derivation = 1 // a random salt in each version's record; destroying it shreds the key
-	Deterministic     Derivation = 2 // no salt; derivable again from the master key alone
+	Salted            Derivation = 1 // random salt per version; destroying the salt shreds the key
+	Deterministic     Derivation = 2 // no salt; the master key alone reproduces the key
 )
 
 func (d Derivation) String() string {
@@ -36,51 +36,51 @@ type Context struct {
 	Name        string     `cbor:"2,keyasint"`
 	Description string     `cbor:"3,keyasint,omitempty"`
 	Algorithm   algs.Name  `cbor:"4,keyasint"`
-	Format      uint8      `cbor:"5,keyasint"` // the ciphertext format it writes: 3 or 4
+	Format      uint8      `cbor:"5,keyasint"` // ciphertext format for encryption: 3 or 4
 	Derivation  Derivation `cbor:"6,keyasint"`
 	Status      Status     `cbor:"7,keyasint"`
-	ActiveKey   string     `cbor:"8,keyasint"` // id of the version that protects
+	ActiveKey   string     `cbor:"8,keyasint"` // ID of the active version
 	Versions    uint32     `cbor:"9,keyasint"` // number of the newest version
 	CreatedAt   int64      `cbor:"10,keyasint"`
-	// Enforcement, Allowed, MinimumBits and QuantumSafe are the algorithm policy: what a request may name instead of the
-	// context's own algorithm.
+	// Enforcement, Allowed, MinimumBits and QuantumSafe form the algorithm policy, which limits the algorithms that a
+	// request may use instead of the context's own.
 	Enforcement Enforcement `cbor:"11,keyasint,omitempty"`
 	Allowed     []algs.Name `cbor:"12,keyasint,omitempty"`
 	MinimumBits uint16      `cbor:"13,keyasint,omitempty"`
 	QuantumSafe bool        `cbor:"14,keyasint,omitempty"`
-	// Ciphers and Modes, if not empty, limit what the policy allows to algorithms made of them, such as AES and gcm (package
-	// algs). Where Allowed is empty they are the list.
+	// Ciphers and Modes, if set, further restrict the policy to algorithms with these components, such as AES and gcm
+	// (see package algs). If Allowed is empty, they define the allowed set.
 	Ciphers []string `cbor:"15,keyasint,omitempty"`
 	Modes   []string `cbor:"16,keyasint,omitempty"`
-	// MinimumVersion closes the versions with lower numbers: they process nothing any more.
+	// MinimumVersion blocks all use of versions with lower numbers.
 	MinimumVersion uint32 `cbor:"17,keyasint,omitempty"`
-	// RotationDays and RotateAfter rotate the context by itself: when its active version is so many days old, or has
-	// protected about so many messages. 0 means never by that.
+	// RotationDays and RotateAfter trigger automatic rotation when the active version reaches that age or has encrypted
+	// approximately that many messages. Zero disables the trigger.
 	RotationDays uint16 `cbor:"18,keyasint,omitempty"`
 	RotateAfter  uint64 `cbor:"19,keyasint,omitempty"`
-	// SelfService lets developers grant the context to applications of their own.
+	// SelfService lets developers grant the context to their own applications.
 	SelfService bool `cbor:"20,keyasint,omitempty"`
-	// Layers say what the data is; nil when nobody said. What follows from them is computed, never stored.
+	// Layers is the data classification, or nil if unspecified. Recommendations are computed from it and never stored.
 	Layers *classify.Layers `cbor:"21,keyasint,omitempty"`
-	// Revision counts the changes of the record by administrators.
+	// Revision counts administrative changes to the record.
 	Revision uint32 `cbor:"22,keyasint,omitempty"`
-	// Consistency says how a node makes sure, at each use, that it knows of every right that was taken away.
+	// Consistency selects how a node ensures, on each use, that it has seen all revocations.
 	Consistency Consistency `cbor:"23,keyasint,omitempty"`
-	// ClientKeySeconds is how long applications may use a message key of the context by themselves; 0 gives them none. It came with
-	// version 3 of the commands.
+	// ClientKeySeconds is how long applications may use a message key locally; 0 disables client keys. Since protocol
+	// version 3.
 	ClientKeySeconds uint16 `cbor:"24,keyasint,omitempty"`
 }
 
-// ClientKeySecondsMax is the most that ClientKeySeconds can be.
+// ClientKeySecondsMax is the maximum value of ClientKeySeconds.
 const ClientKeySecondsMax = 3600
 
-// Consistency is what a node goes by before it answers a use of a context. The zero value is the lease.
+// Consistency is the read consistency of authorization for a context. The zero value is Leased.
 type Consistency uint8
 
-// The consistencies: DESIGN.md of the engine, "The fence". The numbers are persisted.
+// Consistency levels; see engine/DESIGN.md. The values are persisted.
 const (
-	Leased Consistency = 0 // a lease of the cluster, which costs nothing and trusts the node's own clock to run evenly
-	Strict Consistency = 1 // the log of the cluster, asked each time, which costs a round through a majority and trusts no clock
+	Leased Consistency = 0 // uses the node's lease: no round trip, but assumes bounded clock drift
+	Strict Consistency = 1 // uses a barrier per request: a quorum round trip, but no clock assumption
 )
 
 func (c Consistency) String() string {
@@ -94,7 +94,7 @@ func (c Consistency) String() string {
 	}
 }
 
-// ParseConsistency returns the consistency of this name; empty means lease.
+// ParseConsistency parses a consistency name. An empty name means Leased.
 func ParseConsistency(name string) (Consistency, bool) {
 	switch name {
 	case "", "lease":
@@ -106,12 +106,12 @@ func ParseConsistency(name string) (Consistency, bool) {
 	}
 }
 
-// Enforcement says what becomes of an algorithm that a context's policy does not list. The zero value refuses it.
+// Enforcement selects how a policy violation is handled. The zero value rejects the request.
 type Enforcement uint8
 
-// The enforcements of an algorithm policy. The numbers are persisted.
+// Enforcement modes. The values are persisted.
 const (
-	EnforceAll  Enforcement = 0 // refused
+	EnforceAll  Enforcement = 0 // rejected
 	EnforceNone Enforcement = 1 // allowed
 	EnforceWarn Enforcement = 2 // allowed with a warning
 )
@@ -127,7 +127,7 @@ func (e Enforcement) String() string {
 	}
 }
 
-// ParseEnforcement returns the enforcement of this name; empty means enforce.
+// ParseEnforcement parses an enforcement name. An empty name means EnforceAll.
 func ParseEnforcement(name string) (Enforcement, bool) {
 	switch name {
 	case "", "enforce":
@@ -141,14 +141,14 @@ func ParseEnforcement(name string) (Enforcement, bool) {
 	}
 }
 
-// The longest name of a context, in bytes, and the longest descriptions of a context and of other things, in characters.
+// Maximum lengths of a context name, in bytes, and of context descriptions and other descriptions, in characters.
 const (
 	ContextNameMax        = 64
 	ContextDescriptionMax = 512
 	DescriptionMax        = 256
 )
 
-// TextBytesBefore3 is the longest description and message, in bytes, that programs take which know commands up to version 2.
+// TextBytesBefore3 is the maximum size in bytes of a description or message before protocol version 3.
 const TextBytesBefore3 = 256
 
 var (
@@ -156,15 +156,15 @@ var (
 	plainName   = regexp.MustCompile(`^[a-z][a-z0-9-]{0,63}$`)
 )
 
-// ValidContextName reports whether a name may be a context's: a letter or digit, then letters, digits, dots, hyphens and
-// underscores, 64 at most, as the public original takes them.
+// ValidContextName reports whether name is a valid context name. As in upstream CryptoServe, that is up to 64 letters,
+// digits, dots, hyphens and underscores, starting with a letter or digit.
 func ValidContextName(name string) bool { return contextName.MatchString(name) }
 
-// ValidPlainName reports whether a name is a lower-case letter followed by letters, digits and hyphens, 64 at most: that of a tenant,
-// and of a context before version 3 of the commands.
+// ValidPlainName reports whether name has up to 64 lowercase letters, digits and hyphens and starts with a letter. This
+// applies to tenant names, and to context names before protocol version 3.
 func ValidPlainName(name string) bool { return plainName.MatchString(name) }
 
-// Validate reports the first thing that makes the record impossible.
+// Validate returns an error for the first invalid field.
 func (c *Context) Validate() error {
 	switch {
 	case c.Tenant == "":

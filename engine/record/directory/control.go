@@ -2,22 +2,22 @@ package directory
 
 import "slices"
 
-// Control records that another user could have signed in as this one: they set the password, created the account or invited its
-// user, or could have acted as somebody who did.
+// Control records that another user could have signed in to this account: they set its password, created it or sent its
+// invitation, or they control an account that did.
 type Control struct {
 	User string `cbor:"1,keyasint"`
-	// Made is set when the other user only created the account, or gave it the right to approve, and never knew its password.
+	// Made is set if the other user only created the account or made it an approver, and never knew its password.
 	Made bool `cbor:"2,keyasint,omitempty"`
 }
 
 // anyUser stands for every user. It replaces a list that would be longer than maxControls.
 const anyUser = "*"
 
-// maxControls bounds what a record lists.
+// maxControls limits the length of User.Controls.
 const maxControls = 64
 
-// ControlBy returns the controls that an account gets when the user by creates it, appoints it (made) or sets its password: that
-// of by, and of everybody who could have acted as by.
+// ControlBy returns the controls that an account acquires when user by creates or appoints it (made is true) or sets
+// its password. They include by and every user who controls by.
 func ControlBy(by *User, made bool) []Control {
 	list := []Control{{User: by.ID, Made: made}}
 	for _, c := range by.Controls {
@@ -27,7 +27,7 @@ func ControlBy(by *User, made bool) []Control {
 	return list
 }
 
-// AddControls returns a list with more controls in it.
+// AddControls returns the union of two control lists.
 func AddControls(list, more []Control) []Control {
 	list = slices.Clone(list)
 	for _, c := range more {
@@ -51,17 +51,17 @@ func (u *User) controlOf(id string) (Control, bool) {
 	return u.Controls[i], true
 }
 
-// ControlledBy reports whether another user could have signed in as this one, or has made the account.
+// ControlledBy reports whether the user with this ID created u's account or could have signed in to it.
 func (u *User) ControlledBy(id string) bool {
 	_, ok := u.controlOf(id)
 	return ok || u.PasswordBy == id
 }
 
-// CommonController returns the id of a user who could have acted both as the requester and as the approver of an act. It is empty when
-// nobody could, so that the two are two people as far as records tell.
+// CommonController returns the ID of a user who could have acted as both requester and approver, or "" if the records
+// show the two to be independent.
 //
-// Somebody must say who the people of a tenant are, and that is its first user. So accounts that the first user only created
-// count as other people; accounts whose password the first user has set do not.
+// A tenant's first user is its root of trust. Accounts that the first user only created count as independent, but
+// accounts whose password the first user set do not.
 func CommonController(requester, approver *User, first string) string {
 	if requester.ID == approver.ID || approver.PasswordBy == requester.ID {
 		return requester.ID
@@ -74,7 +74,7 @@ func CommonController(requester, approver *User, first string) string {
 	}
 	for _, c := range requester.Controls {
 		if _, ok := c.isRecovery(); ok {
-			continue // who came back, and whom they let in, are told apart by time: see Recovered
+			continue // access recovery is handled by time; see Recovered
 		}
 		if o, ok := approver.controlOf(c.User); ok && (c.User != first || !c.Made && !o.Made) {
 			return c.User
@@ -83,7 +83,8 @@ func CommonController(requester, approver *User, first string) string {
 	return ""
 }
 
-// FirstUserID returns the id of a tenant's first user, who may be gone. Users are those that it has.
+// FirstUserID returns the ID of the tenant's first user, who may have been deleted. users must be the tenant's current
+// users.
 func (t *Tenant) FirstUserID(users []*User) string {
 	switch {
 	case t == nil || t.FirstUser == "" && len(users) == 0:

@@ -5,32 +5,34 @@ import (
 	"fmt"
 )
 
-// Custodians says for which recovery key the keys of the cluster are wrapped, and what its shares are verified by. Nothing in it is secret:
-// every backup has it in clear.
+// Custodians records a key ceremony: the recovery key for which the cluster's keys are wrapped, and the commitments
+// that verify its shares. It contains no plaintext secrets, and every backup includes it unencrypted.
 type Custodians struct {
-	ID     string `cbor:"1,keyasint"` // of the ceremony, 8 hexadecimal digits: the beginning of SHA-256 over PublicKey
+	ID     string `cbor:"1,keyasint"` // ceremony ID: first 8 hex digits of SHA-256(PublicKey)
 	MadeAt int64  `cbor:"2,keyasint"`
-	// Needed is how many of the Shares open the recovery key.
+	// Needed is the number of Shares required to decrypt the recovery key.
 	Needed uint8 `cbor:"3,keyasint"`
 	Shares uint8 `cbor:"4,keyasint"`
-	// PublicKey is an RSA-4096 SubjectPublicKeyInfo, DER, and PrivateKey its other half, sealed under what the shares give together.
+	// PublicKey is an RSA-4096 SubjectPublicKeyInfo in DER. PrivateKey is its private key, sealed under the secret that
+	// the shares reconstruct.
 	PublicKey  []byte `cbor:"5,keyasint"`
 	PrivateKey []byte `cbor:"6,keyasint"`
-	// Commitments are Feldman's, as many as shares are needed.
+	// Commitments are the Feldman commitments, one for each required share.
 	Commitments [][]byte `cbor:"7,keyasint"`
-	// Keys has the keys of each generation of the master key, wrapped for PublicKey.
+	// Keys holds each master key generation, wrapped for PublicKey.
 	Keys []CustodianKeys `cbor:"8,keyasint,omitempty"`
 }
 
-// CustodianKeys is one generation of the master key and the wrapping keys. Its check values tell which it is.
+// CustodianKeys is one generation of the master key and wrapping keys, identified by its key check values.
 type CustodianKeys struct {
 	Generation uint32      `cbor:"1,keyasint"`
 	Transfer   KeyTransfer `cbor:"2,keyasint"`
-	// Proof shows, for every generation but the first, that whoever wrapped the keys has the first master key, which people compare.
+	// Proof shows, for generations after the first, that the keys were wrapped by a holder of the first master key,
+	// which operators verify manually.
 	Proof []byte `cbor:"3,keyasint,omitempty"`
 }
 
-// MaxCustodians is how many custodians there can be.
+// MaxCustodians is the maximum number of shares.
 const MaxCustodians = 16
 
 const (
@@ -40,7 +42,7 @@ const (
 	maxCustodiansCommitment = 64
 )
 
-// Validate refuses what no ceremony makes.
+// Validate returns an error for the first invalid field.
 func (c *Custodians) Validate() error {
 	switch {
 	case len(c.ID) != custodiansIDLength || c.MadeAt <= 0:
@@ -60,13 +62,14 @@ func (c *Custodians) Validate() error {
 	return nil
 }
 
-// Has reports whether the keys of a generation are wrapped, and not others that had its number before.
+// Has reports whether the keys of m, and not earlier keys with the same generation number, are wrapped for the
+// custodians.
 func (c *Custodians) Has(m *MasterKey) bool {
 	t := c.Wrapped(m.Generation)
 	return t != nil && t.Check.Equal(&m.Check)
 }
 
-// Wrapped returns the wrapped keys of a generation; nil is none.
+// Wrapped returns the wrapped keys of a generation, or nil.
 func (c *Custodians) Wrapped(generation uint32) *KeyTransfer {
 	for i := range c.Keys {
 		if c.Keys[i].Generation == generation {

@@ -1,14 +1,14 @@
-// Package directory holds the records of who and what a cluster knows: the cluster itself, tenants, contexts,
-// applications, users and what they have been given. They are plain values; cluster stores them, engine decides by them.
+// Package directory defines the records for the cluster, tenants, contexts, applications, users and their credentials.
+// They are plain values: package cluster stores them and package engine makes decisions from them.
 //
-// Records are replaced, never changed in place, so goroutines share them freely. All times are Unix milliseconds. Names
-// of fields in storage are numbers: never change or reuse one.
+// Records are never modified in place and are safe for concurrent use. All times are Unix milliseconds. CBOR field
+// numbers are persisted and must never be changed or reused.
 package directory
 
-// Status reports whether a record may be used. The zero Status is unknown and counts as disabled.
+// Status indicates whether a record may be used. The zero value is unknown and is treated as disabled.
 type Status uint8
 
-// The statuses.
+// Statuses.
 const (
 	StatusUnknown Status = 0
 	Enabled       Status = 1
@@ -26,27 +26,29 @@ func (s Status) String() string {
 	}
 }
 
-// Cluster is the one record about the cluster.
+// Cluster is the singleton record of cluster-wide settings.
 type Cluster struct {
 	ID        string `cbor:"1,keyasint"`
 	CreatedAt int64  `cbor:"2,keyasint"`
 	MasterKCV []byte `cbor:"3,keyasint"` // key check value of the master key, 8 bytes
-	// CACertificate is the DER certificate of the cluster CA; CAKey is its private key, wrapped in the token under
+	// CACertificate is the DER certificate of the cluster CA. CAKey is its private key, wrapped by the HSM under
 	// cs-wrap-private (AES-KWP, RFC 5649).
 	CACertificate []byte `cbor:"4,keyasint"`
 	CAKey         []byte `cbor:"5,keyasint"`
-	// CommandVersion is the newest version of commands that may be written; 0 is 1.
+	// CommandVersion is the finalized cluster protocol version; 0 means 1.
 	CommandVersion uint32 `cbor:"6,keyasint,omitempty"`
-	// Credential is the SHA-256 of what allows a node to go on alone (force-new); empty is that nothing does.
+	// Credential is the SHA-256 of the credential that authorizes force-new; empty if there is none.
 	Credential []byte `cbor:"7,keyasint,omitempty"`
-	// Backups is when backups are made; nil is never.
+	// Backups is the backup schedule, or nil if there is none.
 	Backups *BackupSchedule `cbor:"8,keyasint,omitempty"`
-	// TwoPeople asks for two operators where an act opens the data of all tenants; OperatorEnded is when one last took another away.
+	// TwoPeople requires dual control for operations that expose every tenant's data. OperatorEnded is when an operator
+	// last removed one of their second approvers.
 	TwoPeople     bool  `cbor:"9,keyasint,omitempty"`
 	OperatorEnded int64 `cbor:"10,keyasint,omitempty"`
-	// LegacyUsesSince is since when uses of imported keys are counted; 0 is since the cluster was made.
+	// LegacyUsesSince is when usage tracking for imported keys began; 0 means at cluster creation.
 	LegacyUsesSince int64 `cbor:"11,keyasint,omitempty"`
-	// APIAuthority issues the certificates of the API since the first CA was replaced there; NextAuthority will, once programs trust it.
+	// APIAuthority issues API certificates after a CA rotation. NextAuthority is the prepared CA that takes over once
+	// clients trust it.
 	APIAuthority  *Authority `cbor:"12,keyasint,omitempty"`
 	NextAuthority *Authority `cbor:"13,keyasint,omitempty"`
 	// MountedTargets names the backup targets that have been used on a file system of their own. Since version 4.
@@ -59,23 +61,23 @@ type Cluster struct {
 	TimesForced uint32 `cbor:"22,keyasint,omitempty"`
 }
 
-// Authority is a CA: its certificate, DER, and its key as Cluster.CAKey has it.
+// Authority is a CA: a DER certificate and a private key protected like Cluster.CAKey.
 type Authority struct {
 	Certificate []byte `cbor:"1,keyasint"`
 	Key         []byte `cbor:"2,keyasint"`
 }
 
-// Tenant is one customer of the cluster. Everything but the cluster itself belongs to one.
+// Tenant is an isolated owner of contexts, keys, applications and users.
 type Tenant struct {
 	ID        string `cbor:"1,keyasint"`
 	Name      string `cbor:"2,keyasint"`
 	Status    Status `cbor:"3,keyasint"`
 	CreatedAt int64  `cbor:"4,keyasint"`
-	// DeleteAt is when the tenant and all that belongs to it are deleted; 0 means not scheduled. A tenant that waits for it
-	// is disabled.
+	// DeleteAt is the scheduled deletion time of the tenant and all its records, or 0. A tenant that is scheduled for
+	// deletion is disabled.
 	DeleteAt int64 `cbor:"5,keyasint,omitempty"`
-	// Settings are what its owner decides; nil means the defaults.
+	// Settings are controlled by the tenant's owners; nil means the defaults.
 	Settings *Settings `cbor:"6,keyasint,omitempty"`
-	// FirstUser is the tenant's first user, kept after they were deleted: see CommonController.
+	// FirstUser preserves the ID of the tenant's first user after that user is deleted; see CommonController.
 	FirstUser string `cbor:"7,keyasint,omitempty"`
 }

@@ -2,28 +2,29 @@ package directory
 
 import "slices"
 
-// dualControlGraceMillis is how long, in milliseconds, acts still need two operators after somebody has removed the last other one.
+// dualControlGraceMillis is how long dual control stays in force after an operator removes the last second approver.
 const dualControlGraceMillis = 24 * 60 * 60 * 1000
 
-// DualControl decides about acts that open the data of all tenants: a node that joins gets the keys, a restore may bring back any state. On an
-// appliance that asks for it they need two operators, as long as there are two who are different people.
+// DualControl evaluates dual control for operations that expose every tenant's data, such as a join, which transfers
+// the keys, or a restore, which can bring back any state. If enabled, it requires two operators whenever two
+// independent ones exist.
 type DualControl struct {
 	Cluster *Cluster
-	// Operators are the enabled ones of all tenants, First the first user of a tenant.
+	// Operators lists the enabled operators of all tenants. First returns a tenant's first user.
 	Operators []*User
 	First     func(tenant string) string
-	// At is when it is asked for.
+	// At is the time of the evaluation.
 	At int64
 }
 
-// independent reports whether b counts as a second person beside a. An account over which a has any control does not, even if a is
-// the first user of the tenant.
+// independent reports whether b qualifies as a second approver for a. An account over which a has any control does not,
+// even if a is the tenant's first user.
 func (p DualControl) independent(a, b *User) bool {
 	_, made := b.controlOf(a.ID)
 	return !made && CommonController(a, b, p.First(b.Tenant)) == ""
 }
 
-// SecondApprovers returns the operators whose word counts beside a user's.
+// SecondApprovers returns the operators who qualify as second approvers for u.
 func (p DualControl) SecondApprovers(u *User) []*User {
 	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return !p.independent(u, o) || o.Recovered(p.At) != 0 })
 }

@@ -17,18 +17,18 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// MaxJoinInvitationLifetime is how long an invitation to join lasts at most.
+// MaxJoinInvitationLifetime is the maximum validity of a join invitation.
 const MaxJoinInvitationLifetime = 24 * time.Hour
 
-// The longest id, name and address of a node, in bytes.
+// Maximum lengths of a node's ID, name and address, in bytes.
 const (
 	NodeIDMax      = 64
 	NodeNameMax    = 64
 	NodeAddressMax = 260
 )
 
-// ValidNodeID reports whether a text can be the id of a node: letters, digits, hyphens and underlines, a letter first. It stands in
-// certificates and file names.
+// ValidNodeID reports whether id consists of letters, digits, hyphens and underscores and starts with a letter. Node
+// IDs appear in certificates and file names.
 func ValidNodeID(id string) bool {
 	for i, r := range id {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
@@ -39,8 +39,7 @@ func ValidNodeID(id string) bool {
 	return id != "" && len(id) <= NodeIDMax
 }
 
-// ValidNodeName reports whether a text can be the name of a node, for people: letters, digits, dots, hyphens and underlines, as in
-// the names of hosts.
+// ValidNodeName reports whether name is a valid display name for a node: letters, digits, dots, hyphens and underscores.
 func ValidNodeName(name string) bool {
 	for _, r := range name {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
@@ -63,7 +62,7 @@ func (m *Member) ClusterAddress() string {
 	return m.Address
 }
 
-// ValidNodeAddress reports whether a text is host:port, with both.
+// ValidNodeAddress reports whether address has the form host:port with both parts present.
 func ValidNodeAddress(address string) bool {
 	if len(address) > NodeAddressMax || strings.ContainsFunc(address, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return false
@@ -76,7 +75,7 @@ func ValidNodeAddress(address string) bool {
 	return err == nil && n > 0 && port[0] != '0' && port[0] != '+'
 }
 
-// ProtocolVersion returns the newest version of commands that may be written.
+// ProtocolVersion returns the finalized cluster protocol version.
 func (c *Cluster) ProtocolVersion() uint32 {
 	if c == nil || c.CommandVersion == 0 {
 		return 1
@@ -84,15 +83,15 @@ func (c *Cluster) ProtocolVersion() uint32 {
 	return c.CommandVersion
 }
 
-// Since3 reports whether version 3 of the commands is finalised: then every node knows the rules and fields that came with it. Until then
-// all nodes must make of a command what the released program makes of it.
+// Since3 reports whether cluster protocol version 3 is finalized. Until then, every command must have the same result
+// as in the version 2 release.
 func (c *Cluster) Since3() bool { return c.ProtocolVersion() >= 3 }
 
 // Since4 reports whether cluster protocol version 4 is finalized. Until then a node of the version 3 release may be a
 // member, so no command may store a new field or produce a result that differs from that release's.
 func (c *Cluster) Since4() bool { return c.ProtocolVersion() >= 4 }
 
-// ParseNodeKey reads the public half of a node key: an ECDSA key on P-256, as SubjectPublicKeyInfo in DER.
+// ParseNodeKey parses a node's public key: an ECDSA P-256 SubjectPublicKeyInfo in DER.
 func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	public, err := x509.ParsePKIXPublicKey(spki)
 	if err != nil {
@@ -108,10 +107,10 @@ func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	return key, nil
 }
 
-// joinKeyBits is the length of a join key.
+// joinKeyBits is the RSA modulus size of a join key.
 const joinKeyBits = 4096
 
-// CheckJoinKey refuses what is no RSA-4096 key as SubjectPublicKeyInfo in DER. Its exponent is for the token to judge.
+// CheckJoinKey verifies that spki is an RSA-4096 SubjectPublicKeyInfo in DER. The HSM validates the exponent.
 func CheckJoinKey(spki []byte) error {
 	public, err := x509.ParsePKIXPublicKey(spki)
 	if err != nil {
@@ -127,8 +126,9 @@ func CheckJoinKey(spki []byte) error {
 	return nil
 }
 
-// RequestDigest is what the node key signs when a node asks to join: SHA-256 over lp("cryptoserve/join-request/1") and lp of each
-// thing that the node says, in the order of the fields, its invitation by the hash of the code. The rest is not the node's.
+// RequestDigest returns the digest that a joining node signs with its node key: SHA-256 over
+// lp("cryptoserve/join-request/1"), the invitation's hash and each field that the node supplies, all length-prefixed
+// and in field order.
 func (j *Join) RequestDigest() [32]byte {
 	var version [4]byte
 	binary.BigEndian.PutUint32(version[:], j.CommandVersion)
@@ -145,8 +145,8 @@ func (j *Join) RequestDigest() [32]byte {
 	return sha256.Sum256(b)
 }
 
-// JoinCompleteDigest is what the node key signs when the token of the joining node has the keys: SHA-256 over
-// lp("cryptoserve/join-complete/1") lp(id of the request) and lp of each key check value: master, wrap private, wrap secret.
+// JoinCompleteDigest returns the digest that a joining node signs once its HSM holds the keys: SHA-256 over
+// lp("cryptoserve/join-complete/1"), lp(request ID) and lp of each key check value (master, wrap private, wrap secret).
 func JoinCompleteDigest(id string, check *KeyCheckValues) [32]byte {
 	b := lp.Append(lp.Append(nil, "cryptoserve/join-complete/1"), id)
 	for _, value := range [][]byte{check.Master, check.WrapPrivate, check.WrapSecret} {
@@ -155,7 +155,7 @@ func JoinCompleteDigest(id string, check *KeyCheckValues) [32]byte {
 	return sha256.Sum256(b)
 }
 
-// Equal reports whether two tokens hold the same keys. Tokens that tell nothing do not.
+// Equal reports whether two HSMs hold the same keys. Empty check values never match.
 func (k *KeyCheckValues) Equal(o *KeyCheckValues) bool {
 	return len(k.Master) > 0 && len(k.WrapPrivate) > 0 && len(k.WrapSecret) > 0 &&
 		bytes.Equal(k.Master, o.Master) && bytes.Equal(k.WrapPrivate, o.WrapPrivate) && bytes.Equal(k.WrapSecret, o.WrapSecret)

@@ -9,28 +9,31 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// MasterKey is a generation of the keys that every node's token has, the master key and the wrapping keys, from the second on. The first has
-// no record: every token of the cluster came with it.
+// MasterKey is one generation of the master key and wrapping keys in every node's HSM. Generation 1 has no record,
+// because every HSM receives it when its node joins.
 type MasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
-	Maker      string `cbor:"2,keyasint"` // the node whose token makes it
+	Maker      string `cbor:"2,keyasint"` // node whose HSM generates the keys
 	BeganAt    int64  `cbor:"3,keyasint"`
-	// Check is of the keys; empty until they are made.
+	// Check holds the key check values; it is empty until the keys are generated.
 	Check KeyCheckValues `cbor:"4,keyasint"`
-	// ActiveAt is since when new keys are made under it; 0 is not yet.
+	// ActiveAt is when the generation became the one used for new keys, or 0.
 	ActiveAt int64 `cbor:"5,keyasint,omitempty"`
 	// RotateKeys gives every context and named key a new version once it is active.
 	RotateKeys bool `cbor:"6,keyasint,omitempty"`
-	// Holders are the nodes whose tokens have the keys, or ask for them, in order of id. Removed ones stay: they still have them.
+	// Holders lists the nodes that hold or have requested the keys, sorted by ID. Removed nodes stay listed, because
+	// their HSMs still hold the keys.
 	Holders []MasterHolder `cbor:"7,keyasint,omitempty"`
-	// RetiredAt is since when no token needs it: the nodes delete it. 0 is not yet.
+	// RetiredAt is when the generation was retired, or 0. Nodes delete a retired generation from their HSMs.
 	RetiredAt int64 `cbor:"8,keyasint,omitempty"`
-	// RetireBy is the operator who asked for that, at RetireAskedAt, while another one has to.
+	// RetireBy and RetireAskedAt record a retirement request that awaits a second approver.
 	RetireBy      string `cbor:"9,keyasint,omitempty"`
 	RetireAskedAt int64  `cbor:"10,keyasint,omitempty"`
-	// Tenant is whose keys alone are made under it; empty is the cluster's, for what belongs to no tenant and for tenants without one.
+	// Tenant is the tenant that uses the generation exclusively. If empty, the generation serves the cluster and all
+	// tenants without their own.
 	Tenant string `cbor:"11,keyasint,omitempty"`
-	// LeftAt is when the last stored key so far was taken from it and sealed under a later one: backups from before may have keys under it.
+	// LeftAt is when a stored key was last resealed from this generation to a newer one. Earlier backups may still
+	// depend on this generation.
 	LeftAt int64 `cbor:"12,keyasint,omitempty"`
 	// Abandon means that the retirement, requested or completed, deletes nothing. Since protocol version 4.
 	Abandon bool `cbor:"13,keyasint,omitempty"`
@@ -56,22 +59,23 @@ func (m *MasterKey) RetireRequester(at int64, abandon bool) string {
 	return ""
 }
 
-// RetireRequestLifetime is for how long, in milliseconds, a request to retire a master key waits for the second operator.
+// RetireRequestLifetime is how long a retirement request waits for a second approver, in milliseconds.
 const RetireRequestLifetime = 24 * 60 * 60 * 1000
 
-// MasterHolder is one node with the keys of a generation, or on the way to them.
+// MasterHolder is a node that holds or has requested the keys of a generation.
 type MasterHolder struct {
 	Node   string `cbor:"1,keyasint"`
-	HeldAt int64  `cbor:"2,keyasint,omitempty"` // since when its token has them; 0 is not yet
-	// Request is what the node asks with, and Transfer the keys, wrapped for it. Neither is left once the node has them.
+	HeldAt int64  `cbor:"2,keyasint,omitempty"` // when its HSM received the keys, or 0
+	// Request is the node's request, and Transfer holds the keys wrapped for it. Both are cleared once the node has the
+	// keys.
 	Request  *MasterRequest `cbor:"3,keyasint,omitempty"`
 	Transfer *KeyTransfer   `cbor:"4,keyasint,omitempty"`
-	// Covers says that nothing on the node's disk is sealed under an earlier generation alone.
+	// Covers means that nothing on the node's disk is protected only by an earlier generation.
 	Covers bool `cbor:"5,keyasint,omitempty"`
 }
 
-// MasterRequest is what a node asks for the keys of a generation with: a key that its token made for them, signed by the node key that was
-// compared when the node joined.
+// MasterRequest is a node's request for the keys of a generation. It contains a transfer key generated in the node's
+// HSM, signed with the node key that was verified when the node joined.
 type MasterRequest struct {
 	NodeKey   []byte `cbor:"1,keyasint"` // both SubjectPublicKeyInfo, DER
 	JoinKey   []byte `cbor:"2,keyasint"`
@@ -79,18 +83,18 @@ type MasterRequest struct {
 	Signature []byte `cbor:"4,keyasint"` // ASN.1 DER
 }
 
-// Digest is what the node key signs: SHA-256 over lp("cryptoserve/master-request/1") lp(cluster id) lp(node id) uint32(generation) lp(join
-// key) lp(hash).
+// Digest returns the digest that the node key signs: SHA-256 over lp("cryptoserve/master-request/1") lp(cluster ID)
+// lp(node ID) uint32(generation) lp(join key) lp(OAEP hash).
 func (r *MasterRequest) Digest(cluster, node string, generation uint32) [32]byte {
 	b := lp.Append(lp.Append(lp.Append(nil, "cryptoserve/master-request/1"), cluster), node)
 	b = binary.BigEndian.AppendUint32(b, generation)
 	return sha256.Sum256(lp.Append(lp.Append(b, string(r.JoinKey)), r.OAEP))
 }
 
-// Generated reports whether the keys are there, in one token at least.
+// Generated reports whether the keys exist in at least one HSM.
 func (m *MasterKey) Generated() bool { return len(m.Check.Master) > 0 }
 
-// Holder returns what is known of a node; nil is nothing.
+// Holder returns the entry for a node, or nil.
 func (m *MasterKey) Holder(node string) *MasterHolder {
 	if i := slices.IndexFunc(m.Holders, func(h MasterHolder) bool { return h.Node == node }); i >= 0 {
 		return &m.Holders[i]
@@ -98,7 +102,7 @@ func (m *MasterKey) Holder(node string) *MasterHolder {
 	return nil
 }
 
-// Held reports whether a node's token has the keys.
+// Held reports whether a node's HSM holds the keys.
 func (m *MasterKey) Held(node string) bool {
 	h := m.Holder(node)
 	return h != nil && h.HeldAt != 0
@@ -111,7 +115,7 @@ func (m *MasterKey) Without(node string) *MasterKey {
 	return &next
 }
 
-// With returns a copy of the record with another entry for a node.
+// With returns a copy of the record in which h replaces the entry for its node.
 func (m *MasterKey) With(h MasterHolder) *MasterKey {
 	next := m.Without(h.Node)
 	next.Holders = append(next.Holders, h)

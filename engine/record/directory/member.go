@@ -8,10 +8,10 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// MemberStatus is how far a node has come in the cluster.
+// MemberStatus is a node's membership status.
 type MemberStatus uint8
 
-// The statuses of a member. A removed one never comes back under its id.
+// Member statuses. A removed node cannot rejoin under the same ID.
 const (
 	MemberUnknown MemberStatus = 0
 	MemberActive  MemberStatus = 1
@@ -29,24 +29,24 @@ func (s MemberStatus) String() string {
 	}
 }
 
-// Member is a node of the cluster. Records of removed members stay: they say whose certificate is refused, and whose lease
-// must have run out.
+// Member is a node of the cluster. Records of removed members are kept so that their certificates stay rejected and
+// revocations wait for their leases to expire.
 type Member struct {
 	ID      string       `cbor:"1,keyasint"`
 	Name    string       `cbor:"2,keyasint"` // unique among active members
-	Address string       `cbor:"3,keyasint"` // of its cluster port, host:port
+	Address string       `cbor:"3,keyasint"` // cluster port, host:port
 	Key     [32]byte     `cbor:"4,keyasint"` // SHA-256 of the SubjectPublicKeyInfo of its node key
 	Status  MemberStatus `cbor:"5,keyasint"`
-	// API is the address of its API, host:port, for people.
+	// API is the node's API address, host:port, for display.
 	API       string `cbor:"6,keyasint,omitempty"`
 	JoinedAt  int64  `cbor:"7,keyasint"`
 	RemovedAt int64  `cbor:"8,keyasint,omitempty"`
-	// CommandVersion is the newest version of commands that its program knows, Program the version of the program.
+	// CommandVersion is the newest cluster protocol version that the node supports, and Program is its software version.
 	CommandVersion uint32 `cbor:"9,keyasint"`
 	Program        string `cbor:"10,keyasint,omitempty"`
 }
 
-// JoinInvitation lets one node ask to join, once.
+// JoinInvitation is a single-use authorization to request a join.
 type JoinInvitation struct {
 	ID        string   `cbor:"1,keyasint"`
 	Hash      [32]byte `cbor:"2,keyasint"` // SHA-256 of the code's secret
@@ -55,23 +55,23 @@ type JoinInvitation struct {
 	ExpiresAt int64    `cbor:"5,keyasint"`
 }
 
-// JoinMethod is how a joining node comes to the master key.
+// JoinMethod is how a joining node obtains the master key.
 type JoinMethod string
 
-// The methods by which a node gets the keys of its cluster: appliance/docs/internals/cluster.md.
+// Key transfer methods; see appliance/docs/internals/cluster.md.
 const (
-	JoinWrap      JoinMethod = "wrap"      // wrapped by a token of the cluster for the joiner's
+	JoinWrap      JoinMethod = "wrap"      // a member's HSM wraps the keys for the joining HSM
 	JoinShared    JoinMethod = "shared"    // all nodes use one partition of a network HSM
-	JoinPreloaded JoinMethod = "preloaded" // the vendor's cloning put it into the joiner's token
+	JoinPreloaded JoinMethod = "preloaded" // the keys were cloned with the vendor's tools
 )
 
-// JoinState is how far a request to join has come.
+// JoinState is the state of a join request.
 type JoinState uint8
 
-// The states of a request to join.
+// Join request states.
 const (
 	JoinUnknown  JoinState = 0
-	JoinWaiting  JoinState = 1 // for an operator
+	JoinWaiting  JoinState = 1 // awaiting an operator's decision
 	JoinApproved JoinState = 2
 	JoinDenied   JoinState = 3
 	JoinDone     JoinState = 4 // the node has the keys and is a member
@@ -92,38 +92,40 @@ func (s JoinState) String() string {
 	}
 }
 
-// KeyCheckValues tell which keys a token holds, 8 bytes each.
+// KeyCheckValues identifies the keys in an HSM. Each value has 8 bytes.
 type KeyCheckValues struct {
 	Master      []byte `cbor:"1,keyasint"`
 	WrapPrivate []byte `cbor:"2,keyasint"`
 	WrapSecret  []byte `cbor:"3,keyasint"`
 }
 
-// KeyTransfer is the keys of the cluster, wrapped by a token for a joiner's join key with RSA-OAEP: only its token opens them.
+// KeyTransfer holds the cluster's keys, wrapped with RSA-OAEP for a join key so that only the recipient's HSM can
+// unwrap them.
 type KeyTransfer struct {
 	Master      []byte         `cbor:"1,keyasint"`
 	WrapPrivate []byte         `cbor:"2,keyasint"`
 	WrapSecret  []byte         `cbor:"3,keyasint"`
 	Check       KeyCheckValues `cbor:"4,keyasint"`
-	// OAEP is the hash that the token wrapped with, which may be a weaker one than that of the join key.
+	// OAEP is the hash used for wrapping. It may be weaker than the one that the recipient requested.
 	OAEP string `cbor:"5,keyasint,omitempty"`
 }
 
-// Join is a node that asks to become a member.
+// Join is a node's request to become a member.
 type Join struct {
 	ID         string     `cbor:"1,keyasint"`
 	Invitation string     `cbor:"2,keyasint"`
-	Hash       [32]byte   `cbor:"3,keyasint"` // of the invitation: who asks after the request shows its secret
-	Node       string     `cbor:"4,keyasint"` // the id that the node will have
+	Hash       [32]byte   `cbor:"3,keyasint"` // hash of the invitation's secret, which authenticates status queries
+	Node       string     `cbor:"4,keyasint"` // ID of the joining node
 	Name       string     `cbor:"5,keyasint"`
 	Address    string     `cbor:"6,keyasint"`
 	API        string     `cbor:"7,keyasint,omitempty"`
 	Method     JoinMethod `cbor:"8,keyasint"`
-	// NodeKey and JoinKey are SubjectPublicKeyInfo, DER; JoinKey is empty but for the method wrap. OAEP is the hash of it.
+	// NodeKey and JoinKey are SubjectPublicKeyInfo in DER. JoinKey is set only for JoinWrap, and OAEP names the hash to
+	// use with it.
 	NodeKey []byte `cbor:"9,keyasint"`
 	JoinKey []byte `cbor:"10,keyasint,omitempty"`
 	OAEP    string `cbor:"11,keyasint,omitempty"`
-	// Check is of the keys that are in the joiner's token already; empty for the method wrap.
+	// Check identifies the keys already in the joining node's HSM. It is empty for JoinWrap.
 	Check          KeyCheckValues `cbor:"12,keyasint"`
 	CommandVersion uint32         `cbor:"13,keyasint"`
 	Program        string         `cbor:"14,keyasint,omitempty"`
@@ -132,23 +134,23 @@ type Join struct {
 	ExpiresAt      int64          `cbor:"17,keyasint"`
 	DecidedBy      string         `cbor:"18,keyasint,omitempty"`
 	DecidedAt      int64          `cbor:"19,keyasint,omitempty"`
-	// Transfer is there from the approval until the node has the keys.
+	// Transfer is set from approval until the node has the keys.
 	Transfer *KeyTransfer `cbor:"20,keyasint,omitempty"`
-	// InvitedBy is the user who wrote the invitation.
+	// InvitedBy is the user who created the invitation.
 	InvitedBy string `cbor:"21,keyasint,omitempty"`
 }
 
-// Fingerprint is what the operator compares with what the joining node shows: SHA-256 over lp("cryptoserve/join/1") lp(node id)
-// lp(node key) lp(join key).
+// Fingerprint returns the value that the operator compares with the joining node's output: SHA-256 over
+// lp("cryptoserve/join/1") lp(node ID) lp(node key) lp(join key).
 func (j *Join) Fingerprint() [32]byte { return JoinFingerprint(j.Node, j.NodeKey, j.JoinKey) }
 
-// JoinFingerprint is Join.Fingerprint, for the joining node.
+// JoinFingerprint computes Join.Fingerprint on the joining node.
 func JoinFingerprint(node string, nodeKey, joinKey []byte) [32]byte {
 	b := lp.Append(lp.Append(nil, "cryptoserve/join/1"), node)
 	return sha256.Sum256(lp.Append(lp.Append(b, string(nodeKey)), string(joinKey)))
 }
 
-// FormatFingerprint writes a fingerprint as people compare it: 64 hexadecimal digits in groups of four.
+// FormatFingerprint formats a fingerprint as 64 hexadecimal digits in groups of four.
 func FormatFingerprint(f [32]byte) string {
 	digits := hex.EncodeToString(f[:])
 	out := make([]byte, 0, 80)
@@ -161,51 +163,51 @@ func FormatFingerprint(f [32]byte) string {
 	return string(out)
 }
 
-// NodeStatus is how one node is now, as another one sees it. It is not replicated.
+// NodeStatus is the live status of a node as observed by a peer. It is not replicated.
 type NodeStatus struct {
 	ID        string `cbor:"1,keyasint"`
 	Reachable bool   `cbor:"2,keyasint,omitempty"`
-	Reason    string `cbor:"3,keyasint,omitempty"` // why it is not reachable, or not healthy
+	Reason    string `cbor:"3,keyasint,omitempty"` // why the node is unreachable or unhealthy
 	Leader    bool   `cbor:"4,keyasint,omitempty"`
 	Voter     bool   `cbor:"5,keyasint,omitempty"`
-	// Healthy says that it can vote, lead and serve.
+	// Healthy means that the node can vote, lead and serve requests.
 	Healthy   bool   `cbor:"6,keyasint,omitempty"`
-	Applied   uint64 `cbor:"7,keyasint,omitempty"` // index of the last entry in its state
-	LastIndex uint64 `cbor:"8,keyasint,omitempty"` // index of the last entry in its log
+	Applied   uint64 `cbor:"7,keyasint,omitempty"` // last applied log index
+	LastIndex uint64 `cbor:"8,keyasint,omitempty"` // last index in its log
 	Term      uint64 `cbor:"9,keyasint,omitempty"`
-	// Lease is how long the node may still serve from its state, in milliseconds; -1 is without end, for a cluster of one.
+	// Lease is the node's remaining lease in milliseconds, or -1 for the unlimited lease of a single-node cluster.
 	Lease   int64  `cbor:"10,keyasint,omitempty"`
-	Skew    int64  `cbor:"11,keyasint,omitempty"` // of its clock against that of the node that looks, in milliseconds
+	Skew    int64  `cbor:"11,keyasint,omitempty"` // clock offset from the observing node, in milliseconds
 	Program string `cbor:"12,keyasint,omitempty"`
-	// CommandVersion is the newest version of commands that its program knows.
+	// CommandVersion is the newest cluster protocol version that the node supports.
 	CommandVersion uint32 `cbor:"13,keyasint,omitempty"`
 	// LogWrite is its slowest recent write to the Raft log, in microseconds.
 	LogWrite int64 `cbor:"14,keyasint,omitempty"`
 }
 
-// NodeDigest is the state of a node at an index.
+// NodeDigest is a node's state digest at a log index.
 type NodeDigest struct {
 	ID      string   `cbor:"1,keyasint"`
 	Applied uint64   `cbor:"2,keyasint"`
 	Digest  [32]byte `cbor:"3,keyasint"`
-	Reason  string   `cbor:"4,keyasint,omitempty"` // why it is not known
+	Reason  string   `cbor:"4,keyasint,omitempty"` // why the digest is unavailable
 }
 
-// BackupSchedule is when backups are made by themselves, and which are kept.
+// BackupSchedule configures automatic backups and their retention.
 type BackupSchedule struct {
-	EveryMinutes    uint32 `cbor:"1,keyasint"` // 0 is never
-	Target          string `cbor:"2,keyasint"` // a name from the boot files
-	Keep            uint32 `cbor:"3,keyasint"` // the newest ones, at least 1
+	EveryMinutes    uint32 `cbor:"1,keyasint"` // 0 disables automatic backups
+	Target          string `cbor:"2,keyasint"` // target name from the configuration file
+	Keep            uint32 `cbor:"3,keyasint"` // number of latest backups to keep, at least 1
 	Days            uint32 `cbor:"4,keyasint,omitempty"`
 	Weeks           uint32 `cbor:"5,keyasint,omitempty"`
 	Months          uint32 `cbor:"6,keyasint,omitempty"`
-	RehearseMinutes uint32 `cbor:"7,keyasint,omitempty"` // how often the newest is rehearsed; 0 is never
+	RehearseMinutes uint32 `cbor:"7,keyasint,omitempty"` // rehearsal interval; 0 disables rehearsals
 	Revision        uint32 `cbor:"8,keyasint"`
 }
 
-// BackupRun is one backup or rehearsal that was made, or tried.
+// BackupRun records one attempted backup, rehearsal or restore.
 type BackupRun struct {
-	ID       string   `cbor:"1,keyasint"` // of the run
+	ID       string   `cbor:"1,keyasint"`
 	Backup   string   `cbor:"2,keyasint"` // name of the backup
 	Target   string   `cbor:"3,keyasint"`
 	Rehearse bool     `cbor:"4,keyasint,omitempty"`
@@ -213,15 +215,16 @@ type BackupRun struct {
 	At       int64    `cbor:"6,keyasint"`
 	Took     int64    `cbor:"7,keyasint,omitempty"` // milliseconds
 	Bytes    int64    `cbor:"8,keyasint,omitempty"`
-	Index    uint64   `cbor:"9,keyasint,omitempty"` // of the state in it
+	Index    uint64   `cbor:"9,keyasint,omitempty"` // log index of the backed-up state
 	Digest   [32]byte `cbor:"10,keyasint"`
-	Failed   string   `cbor:"11,keyasint,omitempty"` // why; empty when it succeeded
-	// Pending is set while the run goes on, Scheduled when nobody asked for it.
+	Failed   string   `cbor:"11,keyasint,omitempty"` // failure reason; empty on success
+	// Pending is set while the run is in progress, and Scheduled if the schedule started it.
 	Pending   bool `cbor:"12,keyasint,omitempty"`
 	Scheduled bool `cbor:"13,keyasint,omitempty"`
-	// Restore is set of a restore.
+	// Restore marks a restore.
 	Restore bool `cbor:"14,keyasint,omitempty"`
-	// AskedBy is the operator who wants a restore that another one must want too; Forced says that it would drop what is newer.
+	// AskedBy is the operator whose restore request awaits a second approver. Forced means that the restore would
+	// discard newer records.
 	AskedBy string `cbor:"15,keyasint,omitempty"`
 	Forced  bool   `cbor:"16,keyasint,omitempty"`
 	// Triggered marks an automatic backup outside the schedule, and Mounted one that was written to a directory on a file
@@ -230,20 +233,20 @@ type BackupRun struct {
 	Mounted   bool `cbor:"18,keyasint,omitempty"`
 }
 
-// Succeeded reports whether the run ended well.
+// Succeeded reports whether the run completed without error.
 func (r *BackupRun) Succeeded() bool { return !r.Pending && r.Failed == "" }
 
-// The limits of schedules and runs.
+// Limits on schedules and runs.
 const (
 	MaxBackupRuns    = 200
-	MaxTriggeredRuns = 50 // of MaxBackupRuns
+	MaxTriggeredRuns = 50 // counted within MaxBackupRuns
 	BackupMinutesMax = 366 * 24 * 60
-	BackupKeepMax    = 10000 // of each kind of retention
-	BackupTextMax    = 500   // bytes of why a run failed
-	BackupNameMax    = 64    // bytes of the name of a target
+	BackupKeepMax    = 10000 // per retention rule
+	BackupTextMax    = 500   // bytes in a failure reason
+	BackupNameMax    = 64    // bytes in a target name
 )
 
-// Validate reports what is wrong with a schedule.
+// Validate returns an error for the first invalid field.
 func (s *BackupSchedule) Validate() error {
 	switch {
 	case s.EveryMinutes > BackupMinutesMax || s.RehearseMinutes > BackupMinutesMax:

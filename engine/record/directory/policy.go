@@ -7,19 +7,18 @@ import (
 	"unicode/utf8"
 )
 
-// Policy is a rule in CEL that operations of a tenant must meet (package rules). Its name is unique in the tenant.
+// Policy is a CEL rule that a tenant's operations must satisfy; see package rules. Its name is unique in the tenant.
 type Policy struct {
 	Tenant      string `cbor:"1,keyasint"`
 	Name        string `cbor:"2,keyasint"`
 	Description string `cbor:"3,keyasint,omitempty"`
-	Expression  string `cbor:"4,keyasint"` // true lets the operation pass
-	// Message is what the caller reads when the rule is not met; empty means that its name is enough.
+	Expression  string `cbor:"4,keyasint"` // true allows the operation
+	// Message is returned to the caller on a violation. If it is empty, only the policy name is reported.
 	Message string `cbor:"5,keyasint,omitempty"`
-	// Enforcement says what becomes of an operation that does not meet the rule: refused, allowed with a warning, or
-	// allowed and only seen in the audit log.
+	// Enforcement selects whether a violation is rejected, allowed with a warning, or allowed and only audited.
 	Enforcement Enforcement `cbor:"6,keyasint,omitempty"`
-	// Contexts and Operations limit the rule to some; empty means all. Operations are actions such as crypto.encrypt, or
-	// protect and process for all of that class.
+	// Contexts and Operations limit the policy's scope; empty means all. An operation is an action such as
+	// crypto.encrypt, or one of the classes protect and process.
 	Contexts   []string `cbor:"7,keyasint,omitempty"`
 	Operations []string `cbor:"8,keyasint,omitempty"`
 	Status     Status   `cbor:"9,keyasint"`
@@ -27,7 +26,7 @@ type Policy struct {
 	UpdatedAt  int64    `cbor:"11,keyasint"`
 }
 
-// The bounds of a policy.
+// Policy size limits.
 const (
 	ExpressionMax  = 4 << 10
 	MessageMax     = 256
@@ -36,7 +35,7 @@ const (
 
 var policyName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,63}$`)
 
-// Validate reports the first thing that makes the record impossible. Whether the expression is a rule, it does not tell.
+// Validate returns an error for the first invalid field. It does not compile the expression.
 func (p *Policy) Validate() error {
 	switch {
 	case p.Tenant == "":
@@ -62,7 +61,8 @@ func (p *Policy) Validate() error {
 	return nil
 }
 
-// AppliesTo reports whether the policy is about an operation of a class (protect or process) in a context.
+// AppliesTo reports whether the policy is enabled and covers an action of the given class (protect or process) in a
+// context.
 func (p *Policy) AppliesTo(context, action, class string) bool {
 	return p.Status == Enabled && (len(p.Contexts) == 0 || slices.Contains(p.Contexts, context)) &&
 		(len(p.Operations) == 0 || slices.Contains(p.Operations, action) || slices.Contains(p.Operations, class))

@@ -5,20 +5,21 @@ import (
 	"strings"
 )
 
-// RecoveryNoticePeriod is for how long, in milliseconds, everybody who administers is told that access was recovered. Until then the word of
-// somebody who came in by it counts as that of no second person.
+// RecoveryNoticePeriod is how long administrators are notified of an access recovery, in milliseconds. During this
+// period, recovered accounts do not count toward dual control.
 const RecoveryNoticePeriod = 7 * 24 * 60 * 60 * 1000
 
-// recoveryPrefix begins what stands in Controls for whoever recovered access on the machine of a node. The time follows. No user has such an id.
+// recoveryPrefix, followed by a timestamp, forms the pseudo user ID in Controls for an access recovery on a host. It
+// cannot collide with a real user ID.
 const recoveryPrefix = "recovery_"
 
-// Recovery returns the control over an account that came into being when access was recovered at a time. Like every control it passes
-// to the accounts that this one makes or changes, where Made is set.
+// Recovery returns the control for an account created by an access recovery at the given time. Like any control, it
+// propagates, with Made set, to the accounts that this account creates or changes.
 func Recovery(at int64) Control {
 	return Control{User: recoveryPrefix + strconv.FormatInt(at, 10)}
 }
 
-// isRecovery returns when access was recovered, if a control says so.
+// isRecovery returns the time of the access recovery that c represents, if any.
 func (c Control) isRecovery() (at int64, ok bool) {
 	digits, ok := strings.CutPrefix(c.User, recoveryPrefix)
 	if !ok {
@@ -28,7 +29,8 @@ func (c Control) isRecovery() (at int64, ok bool) {
 	return at, err == nil
 }
 
-// Recoveries returns the control that comes from the latest recovery of access, if there is one. A new password does not end it.
+// Recoveries returns the control for the latest access recovery in list, if any. That control survives a password
+// change.
 func Recoveries(list []Control) []Control {
 	var latest []Control
 	last := int64(-1)
@@ -40,7 +42,8 @@ func Recoveries(list []Control) []Control {
 	return latest
 }
 
-// Recovered returns when the access was recovered that this account comes from, as long as people are told of it; otherwise 0.
+// Recovered returns the time of the access recovery that the account derives from, or 0 if there is none within
+// RecoveryNoticePeriod.
 func (u *User) Recovered(now int64) int64 {
 	latest := int64(0)
 	for _, c := range u.Controls {

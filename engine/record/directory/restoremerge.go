@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// StricterBound returns the smaller of two bounds, where 0 is none.
+// StricterBound returns the smaller of two limits, where 0 means unlimited.
 func StricterBound[N uint16 | uint32 | uint64](a, b N) N {
 	if a == 0 || b == 0 {
 		return max(a, b)
@@ -25,7 +25,7 @@ func (r Rate) stricter(o Rate) Rate {
 	return Rate{PerSecond: min(r.PerSecond, o.PerSecond), Burst: StricterBound(r.Burst, o.Burst)}
 }
 
-// Stricter returns what bounds more of two budgets; nil is none. Where their windows differ o counts.
+// Stricter returns the stricter of two budgets, where nil means unlimited. If their windows differ, it returns o.
 func (b *Budget) Stricter(o *Budget) *Budget {
 	if b == nil || o == nil || b.Seconds != o.Seconds {
 		return cmp.Or(o, b)
@@ -51,7 +51,7 @@ func (s *Settings) Stricter(o *Settings) *Settings {
 	return next
 }
 
-// StricterRules returns the acts of both lists, each with the larger number of approvers.
+// StricterRules returns the union of two rule lists, with the larger number of approvers for each action.
 func StricterRules(a, b []ApprovalRule) []ApprovalRule {
 	list := slices.Clone(a)
 	for _, r := range b {
@@ -64,18 +64,18 @@ func StricterRules(a, b []ApprovalRule) []ApprovalRule {
 	return list
 }
 
-// Equal reports whether two settings ask for the same.
+// Equal reports whether two settings are equivalent.
 func (s *Settings) Equal(o *Settings) bool {
 	sameBudget := (s.Budget == nil) == (o.Budget == nil) && (s.Budget == nil || *s.Budget == *o.Budget)
 	return sameBudget && s.AddressRate == o.AddressRate && s.SubjectRate == o.SubjectRate && s.ContextRate == o.ContextRate &&
 		s.DestructionDelay() == o.DestructionDelay() && s.Revision == o.Revision && slices.Equal(s.Approvals, o.Approvals) && slices.Equal(s.PasskeyRoles, o.PasskeyRoles)
 }
 
-// tenantRoles are those of a tenant, from the weakest to the strongest. Each allows what those before it do.
+// tenantRoles lists the tenant roles from least to most privileged. Each includes the permissions of those before it.
 var tenantRoles = []Role{Viewer, Developer, Admin, Owner}
 
-// WeakerRoles returns what two lists of roles have in common: the weaker of the roles of a tenant, and the roles of the appliance that stand
-// in both.
+// WeakerRoles returns the intersection of two role lists: the less privileged tenant role, and the appliance roles that
+// appear in both.
 func WeakerRoles(a, b []Role) []Role {
 	rank := func(roles []Role) int {
 		for i, r := range slices.Backward(tenantRoles) {
@@ -100,7 +100,7 @@ func WeakerRoles(a, b []Role) []Role {
 	return list
 }
 
-// Stricter returns the context with each safeguard of another state of it that is stricter.
+// Stricter returns a copy of c in which each safeguard is the stricter of its values in c and o.
 func (c *Context) Stricter(o *Context) *Context {
 	next := *c
 	if o.Status != Enabled {
@@ -128,8 +128,8 @@ func stricterEnforcement(a, b Enforcement) Enforcement {
 	return a
 }
 
-// intersectAllowed returns the intersection of two lists, where an empty list allows everything. If they have nothing in common it
-// returns b, the list of the present state.
+// intersectAllowed returns the intersection of two lists, where an empty list allows everything. If they are disjoint,
+// it returns b, the list from the current state.
 func intersectAllowed[T algs.Name | string](a, b []T) []T {
 	if len(a) == 0 || len(b) == 0 {
 		return slices.Concat(a, b)

@@ -5,69 +5,68 @@ import (
 	"slices"
 )
 
-// Rate bounds how often something may happen: PerSecond on average, Burst at once. A PerSecond of 0 is no bound.
+// Rate is a rate limit of PerSecond requests on average, with bursts of up to Burst. A PerSecond of 0 means unlimited.
 type Rate struct {
 	PerSecond uint32 `cbor:"1,keyasint"`
 	Burst     uint32 `cbor:"2,keyasint"`
 }
 
-// Budget bounds what is decrypted in any window of so many seconds: records and bytes of plaintext. 0 is no bound.
+// Budget limits the records and plaintext bytes decrypted in any window of Seconds. Zero means unlimited.
 type Budget struct {
 	Records uint64 `cbor:"1,keyasint,omitempty"`
 	Bytes   uint64 `cbor:"2,keyasint,omitempty"`
 	Seconds uint32 `cbor:"3,keyasint"`
 }
 
-// ApprovalAction is something that can need approval.
+// ApprovalAction is an operation that can require approval.
 type ApprovalAction string
 
-// The acts. Those of clusters come with their use cases.
+// Approval actions.
 const (
 	ActionDestroyKey     ApprovalAction = "key.destroy"
 	ActionDeleteTenant   ApprovalAction = "tenant.delete"
 	ActionChangeSettings ApprovalAction = "settings.change"
 )
 
-// ApprovalActions are all acts that can need approval.
+// ApprovalActions lists all operations that can require approval.
 var ApprovalActions = []ApprovalAction{ActionDestroyKey, ActionDeleteTenant, ActionChangeSettings}
 
-// ApprovalRule asks for the approval of so many users other than the one who wants the act.
+// ApprovalRule requires an action to be approved by a number of users other than the requester.
 type ApprovalRule struct {
 	Act       ApprovalAction `cbor:"1,keyasint"`
 	Approvers uint8          `cbor:"2,keyasint"` // 1 to MaxApprovers
 }
 
-// MaxApprovers is how many approvers an act can need.
+// MaxApprovers is the maximum number of approvers for an action.
 const MaxApprovers = 10
 
-// Settings are what a tenant's owner decides. The zero value is the default.
+// Settings holds a tenant's owner-controlled settings. The zero value is the default.
 type Settings struct {
-	AddressRate Rate `cbor:"1,keyasint"` // of each network address, together for all subjects of the tenant
-	SubjectRate Rate `cbor:"2,keyasint"` // of each application and user
-	ContextRate Rate `cbor:"3,keyasint"` // of each context
-	// Budget bounds what each application decrypts in each context, unless its grant says otherwise; nil is no bound.
+	AddressRate Rate `cbor:"1,keyasint"` // per source address, across all subjects of the tenant
+	SubjectRate Rate `cbor:"2,keyasint"` // per application or user
+	ContextRate Rate `cbor:"3,keyasint"` // per context
+	// Budget is the decryption budget per application and context, unless a grant overrides it; nil means unlimited.
 	Budget *Budget `cbor:"4,keyasint,omitempty"`
-	// Approvals lists the acts that need approval. Acts that it does not list need none.
+	// Approvals lists the actions that require approval.
 	Approvals []ApprovalRule `cbor:"5,keyasint,omitempty"`
-	// DestroyWait is how long a key version waits between the decision to destroy it and its end, in milliseconds; 0 means
-	// DefaultDestroyWait.
+	// DestroyWait is the waiting period before a scheduled destruction, in milliseconds; 0 means DefaultDestroyWait.
 	DestroyWait int64 `cbor:"6,keyasint,omitempty"`
 	// Revision counts the changes.
 	Revision uint32 `cbor:"7,keyasint,omitempty"`
-	// PasskeyRoles are the roles whose people need a passkey: with a session made without one they can only add one.
+	// PasskeyRoles lists the roles that require a passkey. A session created without one can only register a passkey.
 	PasskeyRoles []Role `cbor:"8,keyasint,omitempty"`
 }
 
-// DefaultDestroyWait is the waiting period of destructions: seven days, in milliseconds.
+// DefaultDestroyWait is the default destruction waiting period: seven days, in milliseconds.
 const DefaultDestroyWait = 7 * 24 * 60 * 60 * 1000
 
-// The bounds of a budget's window and of a waiting period.
+// Maximum budget window, in seconds, and maximum waiting period, in milliseconds.
 const (
 	maxWindow      = 366 * 24 * 60 * 60
 	maxDestroyWait = 366 * 24 * 60 * 60 * 1000
 )
 
-// Validate reports the first thing that makes the settings impossible.
+// Validate returns an error for the first invalid field.
 func (s *Settings) Validate() error {
 	for name, r := range map[string]Rate{"address_rate": s.AddressRate, "subject_rate": s.SubjectRate, "context_rate": s.ContextRate} {
 		if r.PerSecond > 0 && r.Burst == 0 {
@@ -98,7 +97,7 @@ func (s *Settings) Validate() error {
 	return nil
 }
 
-// Validate reports the first thing that makes the budget impossible.
+// Validate returns an error if the budget's window is out of range.
 func (b *Budget) Validate() error {
 	if b.Seconds == 0 || b.Seconds > maxWindow {
 		return fmt.Errorf("the window of a budget is 1 to %d seconds, not %d", maxWindow, b.Seconds)
@@ -114,7 +113,7 @@ func (t *Tenant) EffectiveSettings() *Settings {
 	return t.Settings
 }
 
-// DestructionDelay is the waiting period of destructions in milliseconds.
+// DestructionDelay returns the effective destruction waiting period in milliseconds.
 func (s *Settings) DestructionDelay() int64 {
 	if s.DestroyWait == 0 {
 		return DefaultDestroyWait
@@ -122,7 +121,7 @@ func (s *Settings) DestructionDelay() int64 {
 	return s.DestroyWait
 }
 
-// Approvers returns how many users other than the one who wants it must approve an act; 0 means none.
+// Approvers returns the number of approvals that an action requires, or 0.
 func (s *Settings) Approvers(a ApprovalAction) int {
 	for _, r := range s.Approvals {
 		if r.Act == a {

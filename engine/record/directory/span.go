@@ -1,6 +1,7 @@
 package directory
 
-// Span is a part of a list that is in order of a key: what comes after After, and begins with Prefix. The zero Span is all of it.
+// Span selects the part of a sorted list whose keys follow After and start with Prefix. The zero Span selects the whole
+// list.
 type Span struct {
 	After  string
 	Prefix string

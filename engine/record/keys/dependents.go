@@ -1,34 +1,34 @@
 package keys
 
-// What needs a generation of the master key. The names stand in the API.
+// Kinds of records that depend on a master key generation. The values appear in the API.
 const (
-	// NeedDataKey is a key version that is derived from the master key: what it encrypted opens with that one only.
+	// NeedDataKey is a key version derived from the master key. Its data cannot be decrypted without that generation.
 	NeedDataKey = "data-key"
-	// NeedHSMKey is a stored key that only a token opens, with the wrapping keys of the generation, and that no token gives away.
+	// NeedHSMKey is a non-exportable, HSM-protected key wrapped under the generation's wrapping keys.
 	NeedHSMKey = "token-key"
-	// NeedSealedKey is a stored key that a node opens. It is sealed anew under a new master key.
+	// NeedSealedKey is a stored key that nodes unseal in memory. It is resealed after a master key rotation.
 	NeedSealedKey = "sealed-key"
-	// NeedImport is a pair that waits for a wrapped key.
+	// NeedImport is the key pair of a pending import.
 	NeedImport = "import"
-	// NeedAuthority is the key of the CA that issues the certificates of the API, NeedNodeAuthority that of the CA by which nodes know each
-	// other.
+	// NeedAuthority is the key of the CA for API certificates, and NeedNodeAuthority the key of the CA for node
+	// certificates.
 	NeedAuthority     = "ca-key"
 	NeedNodeAuthority = "node-ca-key"
-	// NeedRefresh is a refresh token, by its family.
+	// NeedRefresh is a refresh token family.
 	NeedRefresh = "refresh-token"
-	// NeedStorage is a node whose log and snapshots are sealed under the first master key, as they go from node to node. NeedDisk is one that
-	// seals them under a later one too, for its disk.
+	// NeedStorage is a node's Raft log and snapshots, which are replicated under the first master key. NeedDisk is a
+	// node's additional on-disk encryption under a later generation.
 	NeedStorage = "log"
 	NeedDisk    = "disk"
 )
 
-// Need is one kind of record that needs a generation of the master key.
+// Need is one kind of record that depends on a master key generation.
 type Need struct {
 	What  string
-	State State // of a key version; unknown for anything else
+	State State // set only for key versions
 }
 
-// Remedy says what has to happen until such a record does not need the generation any more.
+// Remedy describes when this kind of record stops depending on the generation.
 func (n Need) Remedy() string {
 	switch n.What {
 	case NeedDataKey:

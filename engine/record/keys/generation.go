@@ -2,15 +2,16 @@ package keys
 
 import "encoding/binary"
 
-// What is sealed or wrapped under a later master key than the first begins with a mark: 0xFF || uint32(generation), big-endian. A sealed blob
-// without one begins with another byte (package seal), and a wrapped one is a multiple of 8 bytes long (RFC 5649).
+// A blob sealed or wrapped under generation 2 or later starts with the mark 0xFF || uint32(generation), big-endian. The
+// mark is unambiguous: an unmarked sealed blob starts with another byte (see package seal), and an unmarked wrapped
+// blob is a multiple of 8 bytes long (RFC 5649).
 const (
 	markFirst = 0xFF
 	markBytes = 1 + 4
 	wrapBlock = 8
 )
 
-// Mark returns the mark of a generation; the first has none.
+// Mark returns the blob prefix for a generation, or nil for generation 1.
 func Mark(generation uint32) []byte {
 	if generation <= 1 {
 		return nil
@@ -18,7 +19,7 @@ func Mark(generation uint32) []byte {
 	return binary.BigEndian.AppendUint32([]byte{markFirst}, generation)
 }
 
-// SealedUnder returns the generation of the master key that a sealed blob belongs to, and the blob without its mark.
+// SealedUnder returns the master key generation of a sealed blob, and the blob without its mark.
 func SealedUnder(blob []byte) (generation uint32, rest []byte) {
 	if len(blob) < markBytes || blob[0] != markFirst {
 		return 1, blob
@@ -34,7 +35,7 @@ func WrappedUnder(blob []byte) (generation uint32, rest []byte) {
 	return SealedUnder(blob)
 }
 
-// AuthorityUnder is SealedUnder for the key of a CA, which is wrapped or sealed.
+// AuthorityUnder is like SealedUnder for a CA key, which may be wrapped or sealed.
 func AuthorityUnder(blob []byte) (generation uint32) {
 	if len(blob)%wrapBlock == 0 {
 		return 1 // wrapped, without a mark
@@ -43,7 +44,7 @@ func AuthorityUnder(blob []byte) (generation uint32) {
 	return generation
 }
 
-// MasterKey returns the generation of the master key that the version's key needs.
+// MasterKey returns the master key generation that the version depends on.
 func (v *Version) MasterKey() (generation uint32) {
 	switch {
 	case len(v.Sealed) > 0:
@@ -56,7 +57,8 @@ func (v *Version) MasterKey() (generation uint32) {
 	return max(1, generation)
 }
 
-// Creator says which cluster created the HSM objects of a generation. For several objects, the highest value applies.
+// Creator identifies the cluster that created the HSM objects of a generation. For several objects, the highest value
+// applies.
 type Creator uint8
 
 const (

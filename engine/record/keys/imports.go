@@ -9,24 +9,24 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Import is a pair of keys that waits for a wrapped key: PKCS#11 v3.0 mechanism CKM_RSA_AES_KEY_WRAP. It serves once.
+// Import is a single-use RSA key pair for importing a key wrapped with CKM_RSA_AES_KEY_WRAP (PKCS#11 v3.0).
 type Import struct {
 	ID         string     `cbor:"1,keyasint"`
 	Tenant     string     `cbor:"2,keyasint"`
-	Protection Protection `cbor:"3,keyasint"`           // of the key to come
+	Protection Protection `cbor:"3,keyasint"`           // protection of the key to import
 	Public     []byte     `cbor:"4,keyasint"`           // SubjectPublicKeyInfo in DER
-	Sealed     []byte     `cbor:"5,keyasint,omitempty"` // the private half: PKCS#1 under the key-seal key, or
-	Wrapped    []byte     `cbor:"6,keyasint,omitempty"` // a blob of the token
-	Hash       algs.Name  `cbor:"7,keyasint"`           // of OAEP; the token decides it
+	Sealed     []byte     `cbor:"5,keyasint,omitempty"` // private key as PKCS#1 under the key-seal key, or
+	Wrapped    []byte     `cbor:"6,keyasint,omitempty"` // private key wrapped by the HSM
+	Hash       algs.Name  `cbor:"7,keyasint"`           // OAEP hash, determined by the HSM
 	CreatedAt  int64      `cbor:"8,keyasint"`
 	ExpiresAt  int64      `cbor:"9,keyasint"`
-	// CreatedBy is the user whose it is; empty in records from before version 3 of the commands.
+	// CreatedBy is the user who started the import; it is empty before protocol version 3.
 	CreatedBy string `cbor:"10,keyasint,omitempty"`
 }
 
 var importID = regexp.MustCompile(`^import_[0-9a-f]{16}$`)
 
-// Validate reports the first thing that makes the record impossible.
+// Validate returns an error for the first invalid field.
 func (i *Import) Validate() error {
 	switch {
 	case !importID.MatchString(i.ID) || i.Tenant == "":
@@ -43,14 +43,14 @@ func (i *Import) Validate() error {
 	return nil
 }
 
-// LegacyMaster is the master key of an imported deployment of the public original: HKDF-Extract of its master string and
-// salt, as a token object. It belongs to the tenant that imported it. Once it is destroyed the record has neither tenant nor
-// Wrapped, and keeps its number from being used again.
+// LegacyMaster is the master key of an imported upstream CryptoServe deployment: the HKDF-Extract of its master secret
+// and salt, stored as an HSM object. It belongs to the importing tenant. After destruction, the record remains without
+// Wrapped to reserve its number.
 type LegacyMaster struct {
-	Number    uint32 `cbor:"1,keyasint"` // n of the token object cs-legacy-<n>, from 1
-	Tenant    string `cbor:"2,keyasint"` // empty once it is deleted
+	Number    uint32 `cbor:"1,keyasint"` // n in the HSM label cs-legacy-<n>, from 1
+	Tenant    string `cbor:"2,keyasint"` // empty after the tenant is deleted
 	KCV       []byte `cbor:"3,keyasint"` // key check value, 8 bytes
-	Wrapped   []byte `cbor:"4,keyasint"` // for tokens that do not have the object
+	Wrapped   []byte `cbor:"4,keyasint"` // for HSMs that lack the object
 	CreatedAt int64  `cbor:"5,keyasint"`
 	// DestroyAt is when it will be destroyed; 0 means not scheduled. Since cluster protocol version 4.
 	DestroyAt int64 `cbor:"6,keyasint,omitempty"`
@@ -62,14 +62,14 @@ func (m *LegacyMaster) Scheduled() bool { return m != nil && m.DestroyAt != 0 }
 // Destroyed reports whether only the record of the master key is left.
 func (m *LegacyMaster) Destroyed() bool { return len(m.Wrapped) == 0 }
 
-// LegacyUse is the key of the Usage of an imported deployment in one context.
+// LegacyUse returns the Usage.Key for an imported master key in one context.
 func LegacyUse(master uint32, context string) string {
 	return fmt.Sprintf("%s%d/%s", legacyUse, master, context)
 }
 
 const legacyUse = "cs-legacy-"
 
-// ParseLegacyUse returns the number of the master key that such a key names.
+// ParseLegacyUse returns the master key number in a key from LegacyUse.
 func ParseLegacyUse(key string) (master uint32, ok bool) {
 	rest, ok := strings.CutPrefix(key, legacyUse)
 	if !ok {
@@ -80,36 +80,36 @@ func ParseLegacyUse(key string) (master uint32, ok bool) {
 	return uint32(n), err == nil
 }
 
-// LegacyKey is one key version of an imported deployment. What it opens is bound to tenant and context by this record;
-// it never protects.
+// LegacyKey is a decrypt-only key version from an imported deployment. The record binds its ciphertexts to a tenant and
+// context.
 type LegacyKey struct {
 	Tenant  string `cbor:"1,keyasint"`
-	KeyID   string `cbor:"2,keyasint"` // as the ciphertexts have it; unique in the tenant only
+	KeyID   string `cbor:"2,keyasint"` // as in the ciphertexts; unique only within the tenant
 	Context string `cbor:"3,keyasint"`
 	Master  uint32 `cbor:"4,keyasint"`
-	// OriginalTenant and Number are what the original derived the key with: "{context}:{tenant}:v{number}:sz{bytes}".
+	// OriginalTenant and Number are the inputs of upstream's key derivation: "{context}:{tenant}:v{number}:sz{bytes}".
 	OriginalTenant string `cbor:"5,keyasint"`
 	Number         uint32 `cbor:"6,keyasint"`
 	State          State  `cbor:"7,keyasint"`
 	CreatedAt      int64  `cbor:"8,keyasint"`
-	// Algorithm and Sealed belong to a key pair of hybrid ciphertexts: the private half, in the expanded form of FIPS
-	// 203, under the tenant's key-seal key.
+	// Algorithm and Sealed are set for the key pair of a hybrid ciphertext. Sealed is the private key, in the expanded
+	// form of FIPS 203, under the tenant's key-seal key.
 	Algorithm algs.Name `cbor:"9,keyasint,omitempty"`
 	Sealed    []byte    `cbor:"10,keyasint,omitempty"`
 }
 
-// LegacyCount is how many keys of one kind a tenant's imported deployments have.
+// LegacyCount is the number of a tenant's imported keys of one kind.
 type LegacyCount struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Context string `cbor:"2,keyasint"`
 	Master  uint32 `cbor:"3,keyasint"`
-	// Algorithm is that of key pairs, and SealedUnder the generation of the master key that seals them. Derived keys have neither.
+	// Algorithm and SealedUnder, the sealing master key generation, are set only for key pairs.
 	Algorithm   algs.Name `cbor:"4,keyasint,omitempty"`
 	SealedUnder uint32    `cbor:"5,keyasint,omitempty"`
 	Keys        int       `cbor:"6,keyasint"`
 }
 
-// Kind returns the count that a key belongs to, without a number.
+// Kind returns the LegacyCount that k is counted in, with Keys set to 0.
 func (k *LegacyKey) Kind() LegacyCount {
 	c := LegacyCount{Tenant: k.Tenant, Context: k.Context, Master: k.Master, Algorithm: k.Algorithm}
 	if len(k.Sealed) > 0 {
@@ -120,7 +120,7 @@ func (k *LegacyKey) Kind() LegacyCount {
 
 var legacyID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
 
-// Validate reports the first thing that makes the record impossible.
+// Validate returns an error for the first invalid field.
 func (k *LegacyKey) Validate() error {
 	switch {
 	case !legacyID.MatchString(k.KeyID) || k.Tenant == "" || k.Context == "":

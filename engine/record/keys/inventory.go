@@ -8,7 +8,7 @@ type Inventory map[string]InventoryEntry
 // InventoryEntry is one key, or a group of imported keys.
 type InventoryEntry struct {
 	Count      int
-	Generation uint32 // of the master key that it needs; 0 or 1 is the first, which is never retired
+	Generation uint32 // master key generation it needs; 0 or 1 is the first, which is never retired
 }
 
 // MasterKeyName is the name of a master key generation in an Inventory.

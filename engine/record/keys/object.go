@@ -8,10 +8,10 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Purpose is what a key object is for. A key has one: SP 800-57 part 1, section 5.2. The zero Purpose is unknown.
+// Purpose is the single use of a named key (SP 800-57 part 1, section 5.2). The zero value is unknown.
 type Purpose uint8
 
-// The purposes. The numbers are persisted: never change or reuse one.
+// Purposes. The values are persisted and must never be changed or reused.
 const (
 	PurposeUnknown Purpose = 0
 	PurposeSign    Purpose = 1
@@ -30,7 +30,7 @@ func (p Purpose) String() string {
 	return purposeNames[p]
 }
 
-// ParsePurpose returns the purpose of this name, PurposeUnknown when there is none.
+// ParsePurpose parses a purpose name. It returns PurposeUnknown for an invalid name.
 func ParsePurpose(name string) Purpose {
 	for i, n := range purposeNames {
 		if i > 0 && n == name {
@@ -40,18 +40,18 @@ func ParsePurpose(name string) Purpose {
 	return PurposeUnknown
 }
 
-// purposeOf is what each class of algorithm may be the key of.
+// purposeOf maps each algorithm class to the purpose of its keys.
 var purposeOf = map[algs.Class]Purpose{
 	algs.ClassSignature:        PurposeSign,
 	algs.ClassMAC:              PurposeMAC,
 	algs.ClassKEM:              PurposeKEM,
 	algs.ClassAgreement:        PurposeAgree,
 	algs.ClassPublicEncryption: PurposeEncrypt,
-	// Data is encrypted under contexts; a symmetric key object serves to do it inside the token.
+	// Data is normally encrypted in a context; a symmetric named key encrypts inside the HSM.
 	algs.ClassAEAD: PurposeEncrypt,
 }
 
-// PurposeOf returns the purpose that keys of an algorithm have, PurposeUnknown when there are no such keys.
+// PurposeOf returns the purpose of an algorithm's keys, or PurposeUnknown if named keys cannot use the algorithm.
 func PurposeOf(row algs.Row) Purpose {
 	if row.ReadOnly {
 		return PurposeUnknown
@@ -59,14 +59,14 @@ func PurposeOf(row algs.Row) Purpose {
 	return purposeOf[row.Class]
 }
 
-// Protection says where a key is used. The zero Protection is unknown.
+// Protection specifies where a key is used. The zero value is unknown.
 type Protection uint8
 
-// The protections: appliance/docs/security/keys.md. The numbers are persisted.
+// Protection levels; see appliance/docs/security/keys.md. The values are persisted.
 const (
 	ProtectionUnknown Protection = 0
-	Host              Protection = 1 // sealed at rest, opened in the node's memory for use
-	HSM               Protection = 2 // made in, used in and never in clear outside a token
+	Host              Protection = 1 // sealed at rest, unsealed in the node's memory for use
+	HSM               Protection = 2 // generated and used in the HSM, never in plaintext outside it
 )
 
 func (p Protection) String() string {
@@ -80,7 +80,7 @@ func (p Protection) String() string {
 	}
 }
 
-// ParseProtection returns the protection of this name, ProtectionUnknown when there is none.
+// ParseProtection parses a protection name. It returns ProtectionUnknown for an invalid name.
 func ParseProtection(name string) Protection {
 	switch name {
 	case "host":
@@ -92,16 +92,16 @@ func ParseProtection(name string) Protection {
 	}
 }
 
-// NameMax is the longest name of a key object.
+// NameMax is the maximum length of a named key's name.
 const NameMax = 64
 
 var objectName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,63}$`)
 
-// ValidName reports whether a name may be a key object's: a lower-case letter, then letters, digits and hyphens, 64 at most.
+// ValidName reports whether name has up to 64 lowercase letters, digits and hyphens and starts with a letter.
 func ValidName(name string) bool { return objectName.MatchString(name) }
 
-// Object is a key with a name of its own: it belongs to a context of a tenant, whose grants tell who may use it, and has
-// versions, of which one protects. Its name is unique in the tenant. Records are replaced, never changed in place.
+// Object is a named key. It belongs to a context, whose grants control access to it, and has versions, one of which is
+// active. Its name is unique in the tenant. Records are never modified in place.
 type Object struct {
 	Tenant      string     `cbor:"1,keyasint"`
 	Name        string     `cbor:"2,keyasint"`
@@ -110,20 +110,20 @@ type Object struct {
 	Algorithm   algs.Name  `cbor:"5,keyasint"`
 	Protection  Protection `cbor:"6,keyasint"`
 	Disabled    bool       `cbor:"7,keyasint,omitempty"`
-	ActiveKey   string     `cbor:"8,keyasint"` // id of the version that protects
+	ActiveKey   string     `cbor:"8,keyasint"` // ID of the active version
 	Versions    uint32     `cbor:"9,keyasint"` // number of the newest version
 	CreatedAt   int64      `cbor:"10,keyasint"`
 	Description string     `cbor:"11,keyasint,omitempty"`
-	// MinimumVersion closes the versions with lower numbers: they process nothing any more. RotationDays rotates the key by
-	// itself at that age; 0 means never.
+	// MinimumVersion blocks all use of versions with lower numbers. RotationDays is the age at which the key is rotated
+	// automatically; 0 disables that.
 	MinimumVersion uint32 `cbor:"12,keyasint,omitempty"`
 	RotationDays   uint16 `cbor:"13,keyasint,omitempty"`
 }
 
-// DescriptionMax is the longest description, in characters.
+// DescriptionMax is the maximum length of a description, in characters.
 const DescriptionMax = 256
 
-// Validate reports the first thing that makes the record impossible.
+// Validate returns an error for the first invalid field.
 func (o *Object) Validate() error {
 	row, ok := algs.Lookup(o.Algorithm)
 	switch {

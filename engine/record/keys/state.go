@@ -1,10 +1,10 @@
 package keys
 
-// State is where a key version stands in its life: SP 800-57 part 1 revision 5, section 7. The zero State is unknown and
-// allows nothing.
+// State is the lifecycle state of a key version (SP 800-57 part 1 revision 5, section 7). The zero value is unknown and
+// allows no use. The state names appear in rejection texts and must not change.
 type State uint8
 
-// The states. The numbers are persisted: never change or reuse one.
+// Key states. The values are persisted and must never be changed or reused.
 const (
 	StateUnknown  State = 0
 	PreActivation State = 1
@@ -24,19 +24,18 @@ func (s State) String() string {
 	return stateNames[s]
 }
 
-// Class is what an operation does with a key: apply protection, or process what is already protected (SP 800-57 part 1,
-// section 5.3.6). The zero Class is unknown and never allowed.
+// Class distinguishes applying protection from processing protected data (SP 800-57 part 1, section 5.3.6). The zero
+// value is unknown and never allowed.
 type Class uint8
 
-// The classes of use.
+// Classes of key use.
 const (
 	ClassUnknown Class = iota
 	Protect            // encrypt, sign, wrap
 	Process            // decrypt, verify, unwrap
 )
 
-// allowed is the table state x class. What is absent is refused. A compromised version processes only for subjects with the
-// permission for it: Version.Allows.
+// allowed lists the permitted classes for each state. Version.Allows adds an exception for compromised versions.
 var allowed = map[State]map[Class]bool{
 	Active:      {Protect: true, Process: true},
 	Deactivated: {Process: true},
@@ -45,7 +44,7 @@ var allowed = map[State]map[Class]bool{
 // Allows reports whether a version in state s may be used for class c.
 func (s State) Allows(c Class) bool { return allowed[s][c] }
 
-// transitions is the table of lawful changes of state (SP 800-57 part 1, section 7.2 and figure 5).
+// transitions lists the permitted state transitions (SP 800-57 part 1, section 7.2 and figure 5).
 var transitions = map[State][]State{
 	PreActivation: {Active, Compromised, Destroyed},
 	Active:        {Suspended, Deactivated, Compromised},

@@ -1,17 +1,17 @@
 package keys
 
-// Usage is how much a key version was used, as far as the nodes have told: each tells of its own use now and then, so the
-// counts lag behind by a minute or so, and what a node that died had not told is lost. In a command it holds what to add.
+// Usage holds the operation counts of a key version. Nodes report periodically, so the counts lag by about a minute and
+// a crashed node's unreported counts are lost. In a command, the counts are increments.
 type Usage struct {
 	Key         string `cbor:"1,keyasint"`
 	Tenant      string `cbor:"2,keyasint"`
 	Protected   uint64 `cbor:"3,keyasint,omitempty"` // operations
 	Processed   uint64 `cbor:"4,keyasint,omitempty"`
-	LastProtect int64  `cbor:"5,keyasint,omitempty"` // Unix milliseconds; 0 is never
+	LastProtect int64  `cbor:"5,keyasint,omitempty"` // Unix milliseconds; 0 if never used
 	LastProcess int64  `cbor:"6,keyasint,omitempty"`
 }
 
-// Add returns the sum of two usages of one version.
+// Add returns the sum of two usage records of the same version.
 func (u Usage) Add(more Usage) Usage {
 	u.Protected += more.Protected
 	u.Processed += more.Processed
@@ -20,7 +20,7 @@ func (u Usage) Add(more Usage) Usage {
 	return u
 }
 
-// Max returns the larger counts and the later times of two states of one usage.
+// Max returns the field-wise maximum of two usage records of the same version.
 func (u *Usage) Max(o *Usage) *Usage {
 	return &Usage{
 		Key: u.Key, Tenant: u.Tenant, Protected: max(u.Protected, o.Protected), Processed: max(u.Processed, o.Processed),

@@ -1,5 +1,5 @@
-// Package keys holds what the appliance knows about a key: the record of each key version, its states and the table of
-// what each state allows. It holds no key material.
+// Package keys defines the records for named keys, key versions and imported keys, and the key lifecycle states. The
+// records contain no plaintext secret keys.
 package keys
 
 import (
@@ -10,19 +10,19 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// DEKBits is the length of a data key that each message's key is derived from (format 4).
+// DEKBits is the size of a format 4 data key, from which each message key is derived.
 const DEKBits = 256
 
-// SaltBytes is the length of the salt that a version's data key is derived with.
+// SaltBytes is the size of the salt for deriving a version's data key.
 const SaltBytes = 32
 
 // GCMRandomNonceLimit is how many messages one key may encrypt with random 96-bit nonces: SP 800-38D section 8.3.
 const GCMRandomNonceLimit uint64 = 1 << 32
 
-// RotateAt is the number of leased messages at which a version that counts is rotated automatically: 80 % of the limit.
+// RotateAt is the number of leased messages at which a format 3 version is rotated automatically: 80% of the limit.
 const RotateAt = GCMRandomNonceLimit / 10 * 8
 
-// Version is the record of one key version. Records are replaced, never changed in place; goroutines share them freely.
+// Version is the record of one key version. Records are never modified in place and are safe for concurrent use.
 type Version struct {
 	ID        string    `cbor:"1,keyasint"` // key_<context>_<16 hex>, unique in the cluster
 	Tenant    string    `cbor:"2,keyasint"`
@@ -31,41 +31,42 @@ type Version struct {
 	State     State     `cbor:"5,keyasint"`
 	Algorithm algs.Name `cbor:"6,keyasint"`
 	Bits      uint16    `cbor:"7,keyasint"`
-	// Salt is SaltBytes random bytes, or empty when the context derives deterministically: then the key can be made
-	// again from the master key alone and destroying the version cannot shred it.
+	// Salt is SaltBytes random bytes. It is empty with deterministic derivation, where the master key alone reproduces
+	// the key and destroying the version does not shred it.
 	Salt          []byte `cbor:"8,keyasint,omitempty"`
 	CreatedAt     int64  `cbor:"9,keyasint"` // Unix milliseconds, as all times in records
 	DeactivatedAt int64  `cbor:"10,keyasint,omitempty"`
-	// Leased counts the messages that nodes have drawn from this version's budget (format 3 only); it never passes
+	// Leased counts the messages that nodes have drawn from this version's budget (format 3 only). It never exceeds
 	// GCMRandomNonceLimit.
 	Leased uint64 `cbor:"11,keyasint,omitempty"`
-	// Object is the name of the key that this is a version of; empty for a version of a context's own key.
+	// Object is the named key that the version belongs to, or empty for a context's own key.
 	Object string `cbor:"12,keyasint,omitempty"`
-	// Public is the public half of a pair, in the encoding of its algorithm (packages signature and kem). Sealed is the
-	// secret half, or the secret key, under the tenant's key-seal key; Wrapped is it as a blob that only a token opens.
-	// A version whose key is derived has none of them; any other has exactly one of Sealed and Wrapped.
+	// Public is the public key in its algorithm's encoding (see packages signature and kem). Sealed is the private or
+	// secret key under the tenant's key-seal key, and Wrapped is that key wrapped by the HSM. A derived version has
+	// none of these fields; any other has exactly one of Sealed and Wrapped.
 	Public  []byte `cbor:"13,keyasint,omitempty"`
 	Sealed  []byte `cbor:"14,keyasint,omitempty"`
 	Wrapped []byte `cbor:"15,keyasint,omitempty"`
-	// Imported means that the key was made elsewhere.
+	// Imported means that the key was generated outside the appliance.
 	Imported bool `cbor:"16,keyasint,omitempty"`
-	// DestroyAt is when the version will be destroyed; 0 means not scheduled. A version that waits for it is not used any
-	// more, so that whoever still needs it notices before it is gone. DestroyedAt is when it was destroyed: then nothing of
-	// its secret is left in the record.
+	// DestroyAt is the scheduled destruction time, or 0. A scheduled version cannot be used, so that remaining users
+	// notice before it is destroyed. DestroyedAt is when its secret material was erased from the record.
 	DestroyAt   int64 `cbor:"17,keyasint,omitempty"`
 	DestroyedAt int64 `cbor:"18,keyasint,omitempty"`
-	// Reason is why the version is in its state, in the words of who put it there.
+	// Reason is the user-supplied reason for the current state.
 	Reason string `cbor:"19,keyasint,omitempty"`
-	// Hash is the only hash function that the key signs with, empty when it has a choice: a key that was imported can say so.
+	// Hash, if set, is the only hash function that the key may sign with. An imported key can carry this restriction.
 	Hash algs.Name `cbor:"20,keyasint,omitempty"`
-	// Generation is that of the master key which a derived key comes from; 0 is the first. What is sealed or wrapped says so itself.
+	// Generation is the master key generation of a derived key; 0 means 1. Sealed and wrapped keys carry their
+	// generation in the blob.
 	Generation uint32 `cbor:"21,keyasint,omitempty"`
 	// Origin is the generation of the master key that a stored key was first sealed under. It is set when the key is
 	// resealed, since cluster protocol version 4.
 	Origin uint32 `cbor:"22,keyasint,omitempty"`
 }
 
-// The longest material of a version, in bytes, with room over the largest: a sealed SLH-DSA or RSA-4096 private key.
+// Size limits for key material, in bytes, with headroom above the largest case: a sealed SLH-DSA or RSA-4096 private
+// key.
 const (
 	maxPublic = 4096
 	maxSecret = 8192
@@ -76,12 +77,12 @@ func (v *Version) Derived() bool { return len(v.Sealed) == 0 && len(v.Wrapped) =
 
 var idPattern = regexp.MustCompile(`^key_[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}_[0-9a-f]{16}$`)
 
-// NewID returns the id of a version of a context, from 8 random bytes.
+// NewID returns a key version ID built from a context name and 8 random bytes.
 func NewID(context string, random [8]byte) string {
 	return "key_" + context + "_" + hex.EncodeToString(random[:])
 }
 
-// Validate reports the first thing that makes the record impossible.
+// Validate returns an error for the first invalid field.
 func (v *Version) Validate() error {
 	switch {
 	case !idPattern.MatchString(v.ID):
@@ -110,8 +111,8 @@ func (v *Version) Validate() error {
 	return v.validateContext(row)
 }
 
-// Allows reports whether the version may be used for a class of operations. Compromised tells that the subject may process
-// with compromised versions (permission key:process-compromised).
+// Allows reports whether the version may be used for a class of operations. compromised is whether the subject has the
+// key:process-compromised permission.
 func (v *Version) Allows(c Class, compromised bool) bool {
 	if v.DestroyAt != 0 {
 		return false
@@ -119,7 +120,7 @@ func (v *Version) Allows(c Class, compromised bool) bool {
 	return v.State.Allows(c) || compromised && v.State == Compromised && c == Process
 }
 
-// Destroy returns the record without its secret.
+// Destroy returns a destroyed copy of the record, without secret material.
 func (v *Version) Destroy(at int64) *Version {
 	gone := *v
 	gone.State, gone.DestroyAt, gone.DestroyedAt = Destroyed, 0, at
@@ -127,7 +128,6 @@ func (v *Version) Destroy(at int64) *Version {
 	return &gone
 }
 
-// validateDestroyed holds what is true of a version that was destroyed.
 func (v *Version) validateDestroyed() error {
 	if len(v.Salt) != 0 || !v.Derived() || v.DestroyAt != 0 || v.DestroyedAt == 0 {
 		return fmt.Errorf("key version %s is destroyed and has key material left", v.ID)
@@ -135,9 +135,9 @@ func (v *Version) validateDestroyed() error {
 	return v.validateSizes()
 }
 
-// validateContext holds what is true of a version of a context's own key.
+// validateContext validates a version of a context's own key.
 func (v *Version) validateContext(row algs.Row) error {
-	// Format 3 takes the derived key itself, format 4 derives each message's from one of 256 bits.
+	// Format 3 uses the derived key directly; format 4 derives each message key from a 256-bit key.
 	if v.Bits != row.KeyBits && v.Bits != DEKBits {
 		return fmt.Errorf("key version %s has algorithm %q with %d bits", v.ID, v.Algorithm, v.Bits)
 	}
@@ -156,7 +156,7 @@ func (v *Version) validateContext(row algs.Row) error {
 	return v.validateSizes()
 }
 
-// validateObject holds what is true of a version of a key object.
+// validateObject validates a version of a named key.
 func (v *Version) validateObject() error {
 	switch {
 	case !ValidName(v.Object):
