@@ -19,14 +19,14 @@ const DefaultName = "default"
 func Defaults() []Default {
 	return []Default{
 		{
-			Name: DefaultName, Description: "Data that nobody has classified. It counts as high until somebody does.",
+			Name: DefaultName, Description: "Unclassified data. Treated as high sensitivity.",
 			Layers: Layers{
 				DataIdentity: DataIdentity{Category: GeneralData, Sensitivity: SensitivityHigh, UsageContext: AtRest},
 				ThreatModel:  threat(5, OpportunisticAttacker),
 			},
 		},
 		{
-			Name: "user-pii", Description: "Data that identifies a person.", Tags: []string{"GDPR", "CCPA"},
+			Name: "user-pii", Description: "Personally identifiable information (PII).", Tags: []string{"GDPR", "CCPA"},
 			Layers: Layers{
 				DataIdentity: DataIdentity{
 					Category: PersonalIdentifier, Sensitivity: SensitivityCritical, UsageContext: AtRest,
@@ -39,7 +39,7 @@ func Defaults() []Default {
 			},
 		},
 		{
-			Name: "payment-data", Description: "Card and account data.", Tags: []string{"PCI-DSS"},
+			Name: "payment-data", Description: "Payment card and bank account data.", Tags: []string{"PCI-DSS"},
 			Layers: Layers{
 				DataIdentity: DataIdentity{
 					Category: Financial, Subcategory: "payment", Sensitivity: SensitivityCritical, UsageContext: AtRest,
@@ -52,7 +52,7 @@ func Defaults() []Default {
 			},
 		},
 		{
-			Name: "session-tokens", Description: "Tokens of sessions that live for days.", Tags: []string{"OWASP"},
+			Name: "session-tokens", Description: "Short-lived session tokens.", Tags: []string{"OWASP"},
 			Layers: Layers{
 				DataIdentity: DataIdentity{
 					Category: Authentication, Subcategory: "session", Sensitivity: SensitivityMedium, UsageContext: AtRest,
@@ -64,7 +64,7 @@ func Defaults() []Default {
 			},
 		},
 		{
-			Name: "health-records", Description: "Health data of persons.", Tags: []string{"HIPAA"},
+			Name: "health-records", Description: "Protected health information (PHI).", Tags: []string{"HIPAA"},
 			Layers: Layers{
 				DataIdentity: DataIdentity{
 					Category: Health, Sensitivity: SensitivityCritical, UsageContext: AtRest,
@@ -85,7 +85,7 @@ func Defaults() []Default {
 			},
 		},
 		{
-			Name: "internal-logs", Description: "Logs of programs and systems.", Tags: []string{"SOC2"},
+			Name: "internal-logs", Description: "Application and system logs.", Tags: []string{"SOC2"},
 			Layers: Layers{
 				DataIdentity: DataIdentity{
 					Category: GeneralData, Subcategory: "logs", Sensitivity: SensitivityMedium, UsageContext: AtRest,
@@ -97,7 +97,7 @@ func Defaults() []Default {
 			},
 		},
 		{
-			Name: "api-secrets", Description: "Secrets that programs authenticate with.", Tags: []string{"SOC2", "OWASP"},
+			Name: "api-secrets", Description: "API keys and other application credentials.", Tags: []string{"SOC2", "OWASP"},
 			Layers: Layers{
 				DataIdentity: DataIdentity{
 					Category: Authentication, Subcategory: "secrets", Sensitivity: SensitivityCritical, UsageContext: AtRest,
@@ -121,7 +121,7 @@ func Defaults() []Default {
 			},
 		},
 		{
-			Name: "backup-data", Description: "Backups, with whatever they hold.", Tags: []string{"GDPR", "HIPAA", "PCI-DSS", "SOC2"},
+			Name: "backup-data", Description: "Backups and archives of any kind of data.", Tags: []string{"GDPR", "HIPAA", "PCI-DSS", "SOC2"},
 			Layers: Layers{
 				DataIdentity: DataIdentity{
 					Category: BusinessConfidential, Subcategory: "backup", Sensitivity: SensitivityHigh, UsageContext: AtRest,
@@ -133,7 +133,7 @@ func Defaults() []Default {
 			},
 		},
 		{
-			Name: "quantum-ready", Description: "Data that must stay secret when quantum computers come.", Tags: []string{"SOX", "NIST"},
+			Name: "quantum-ready", Description: "Long-lived secrets that need post-quantum protection.", Tags: []string{"SOX", "NIST"},
 			Layers: Layers{
 				DataIdentity: DataIdentity{
 					Category: BusinessConfidential, Subcategory: "long-term", Sensitivity: SensitivityCritical, UsageContext: AtRest,

@@ -10,10 +10,11 @@ import (
 // summary describes the recommendation and its inputs in one sentence.
 func summary(l *Layers, d *Derived) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s with new keys every %d days and %s audit protects %s data (%s) %s",
+	fmt.Fprintf(&b, "%s with key rotation every %d days and %s auditing is recommended for %s-sensitivity data "+
+		"(%s) %s",
 		d.Algorithm, d.KeyRotationDays, d.AuditLevel, l.DataIdentity.Sensitivity, humanize(l.DataIdentity.Category), humanize(l.usage()))
 	if days := l.ThreatModel.ProtectionLifetimeDays; days > 0 {
-		b.WriteString(", for " + formatDays(days))
+		b.WriteString(", to protect it for " + formatDays(days))
 	}
 	for i, a := range l.ThreatModel.Adversaries {
 		switch {
@@ -27,16 +28,17 @@ func summary(l *Layers, d *Derived) string {
 		b.WriteString(describeAdversary(a))
 	}
 	if d.QuantumResistant {
-		b.WriteString("; it is quantum-resistant")
+		b.WriteString("; this choice is quantum-resistant")
 	}
 	return b.String() + "."
 }
 
 // Reasons for not recommending an algorithm that do not depend on the recommended one.
 const (
-	reasonNoQuantumNeed = "nothing here asks for quantum resistance, and each message would be 1120 bytes longer"
-	reasonNoSIVNeed     = "it reads each message twice to forgive a repeated nonce, which only the usage in_use has to fear"
-	reasonNotApproved   = "not FIPS-approved, and slower where the processor has AES instructions"
+	reasonNoQuantumNeed = "quantum resistance is not required, and it would add 1120 bytes to each message"
+	reasonNoSIVNeed     = "needs two passes over each message to tolerate nonce reuse, which only the in_use " +
+		"usage requires"
+	reasonNotApproved = "not FIPS-approved, and slower on CPUs with AES instructions"
 )
 
 // alternatives returns the three closest algorithms and why each was not recommended.
@@ -44,21 +46,23 @@ func alternatives(l *Layers, d *Derived) []Alternative {
 	switch d.Algorithm {
 	case algs.AES128GCM:
 		return []Alternative{
-			{algs.AES256GCM, fmt.Sprintf("%d bits are enough; take it where the sensitivity may rise", d.MinimumSecurityBits)},
+			{algs.AES256GCM, fmt.Sprintf("%d bits are sufficient; choose it if the sensitivity may increase", d.MinimumSecurityBits)},
 			{algs.AES256GCMSIV, reasonNoSIVNeed},
 			{algs.X25519MLKEM768AES256GCM, reasonNoQuantumNeed},
 		}
 	case algs.AES256GCMSIV:
 		return []Alternative{
-			{algs.AES256GCM, "a nonce used twice under one key would give away its authentication key"},
-			{algs.AES256CCM, "as sensitive to nonces as GCM, and takes 64 KiB at most"},
+			{algs.AES256GCM, "reusing a nonce under the same key would reveal the authentication key"},
+			{algs.AES256CCM, "as vulnerable to nonce reuse as GCM, and limited to 64 KiB per message"},
 			{algs.X25519MLKEM768AES256GCM, reasonNoQuantumNeed},
 		}
 	case algs.X25519MLKEM768AES256GCM:
 		return []Alternative{
-			{algs.AES256GCM, "holds against quantum computers, but the key that protects also opens; here a public key protects"},
-			{algs.AES256GCMMLKEM1024, "256 bits, but one break of ML-KEM opens everything; here X25519 would have to break too"},
-			{algs.P256MLKEM768AES256GCM, "of equal strength; it takes the place of this one in FIPS mode"},
+			{algs.AES256GCM, "quantum-resistant, but the same key encrypts and decrypts, whereas the hybrid " +
+				"encrypts with a public key"},
+			{algs.AES256GCMMLKEM1024, "256-bit strength, but relies on ML-KEM alone, whereas the hybrid stays " +
+				"secure unless X25519 is also broken"},
+			{algs.P256MLKEM768AES256GCM, "equally strong; replaces the recommended algorithm in FIPS mode"},
 		}
 	default:
 		return []Alternative{aes128Alternative(l, d), hybridAlternative(l, d), {algs.ChaCha20Poly1305, reasonNotApproved}}
@@ -67,13 +71,13 @@ func alternatives(l *Layers, d *Derived) []Alternative {
 
 // aes128Alternative explains why AES-256-GCM was recommended over AES-128-GCM.
 func aes128Alternative(l *Layers, d *Derived) Alternative {
-	why := fmt.Sprintf("128 bits, where at least %d are asked for", d.MinimumSecurityBits)
+	why := fmt.Sprintf("128-bit key, but at least %d bits are required", d.MinimumSecurityBits)
 	switch {
 	case d.MinimumSecurityBits > 128:
 	case l.usage() == Streaming:
-		why = "streams are encrypted with 256 bits"
+		why = "streaming always uses a 256-bit key"
 	default:
-		why = "enough for the sensitivity, but what travels may be recorded and kept"
+		why = "sufficient for the sensitivity, but data in transit may be recorded for later attack"
 	}
 	return Alternative{algs.AES128GCM, why}
 }
@@ -82,7 +86,7 @@ func aes128Alternative(l *Layers, d *Derived) Alternative {
 func hybridAlternative(l *Layers, d *Derived) Alternative {
 	why := reasonNoQuantumNeed
 	if d.QuantumResistant && l.usage() == Streaming {
-		why = "streams need a context whose key is derived; take it in a second context for what is not streamed"
+		why = "streaming requires a context with a derived key; use a second context for data that is not streamed"
 	}
 	return Alternative{algs.X25519MLKEM768AES256GCM, why}
 }

@@ -123,7 +123,7 @@ func (r *resolver) sensitivity() {
 	g := r.profile
 	r.out.MinimumSecurityBits, r.out.KeyRotationDays, r.out.AuditLevel = g.bits, g.rotation, g.audit
 	r.addFactor("data_identity.sensitivity", "Sensitivity "+string(r.l.DataIdentity.Sensitivity),
-		"at least %d bits, new keys every %d days, audit level %s", g.bits, g.rotation, g.audit)
+		"at least %d bits, key rotation every %d days, audit level %s", g.bits, g.rotation, g.audit)
 }
 
 // threats decides whether quantum resistance is required and raises the minimum strength.
@@ -134,32 +134,33 @@ func (r *resolver) threats() {
 		r.addFactor(adversaries, "Adversary "+string(NationState), "%s 256 bits", r.raiseBits())
 	}
 	if quantum {
-		r.addFactor(adversaries, "Adversary "+string(QuantumComputer), "quantum resistance")
+		r.addFactor(adversaries, "Adversary "+string(QuantumComputer), "requires quantum resistance")
 	}
 	if others := r.otherAdversaries(); len(others) > 0 {
-		r.addFactor(adversaries, listWithNoun("Adversary", "Adversaries", others), "no more than the sensitivity asks for")
+		r.addFactor(adversaries, listWithNoun("Adversary", "Adversaries", others), "no additional requirements")
 	}
 	span := "Protection lifetime " + formatDays(days)
 	switch {
 	case days > quantumHorizonDays:
 		r.out.QuantumResistant = true
-		r.addFactor(lifetime, span, "more than 10 years, within which a quantum computer may come, so quantum resistance")
+		r.addFactor(lifetime, span, "more than 10 years, so quantum resistance is required")
 	case state && days > nationStateHorizonDays:
 		r.out.QuantumResistant = true
-		r.addFactor(lifetime, span, "more than 5 years against a nation state, which records today what it opens later, "+
-			"so quantum resistance")
+		r.addFactor(lifetime, span, "more than 5 years against a nation state, which can record data now and "+
+			"decrypt it later, so quantum resistance is required")
 	case days == 0:
-		r.addFactor(lifetime, "Protection lifetime not stated", "no quantum resistance on its account")
+		r.addFactor(lifetime, "Protection lifetime not specified", "does not require quantum resistance")
 	case state:
-		r.addFactor(lifetime, span, "not more than 5 years, so no quantum resistance on its account, even against a nation state")
+		r.addFactor(lifetime, span, "at most 5 years, which does not require quantum resistance even against a "+
+			"nation state")
 	default:
-		r.addFactor(lifetime, span, "not more than 10 years, so no quantum resistance on its account")
+		r.addFactor(lifetime, span, "at most 10 years, which does not require quantum resistance")
 	}
 	if quantum {
 		r.out.QuantumResistant = true
 	}
 	if r.out.QuantumResistant {
-		r.addFactor("", "Quantum resistance", "%s 256 bits, of which a quantum search leaves enough", r.raiseBits())
+		r.addFactor("", "Quantum resistance", "%s 256 bits, to withstand a quantum key search", r.raiseBits())
 	}
 }
 
@@ -177,7 +178,7 @@ func (r *resolver) otherAdversaries() []string {
 // raiseBits raises the minimum strength to 256 bits and returns a verb phrase that reflects whether it changed.
 func (r *resolver) raiseBits() string {
 	if r.out.MinimumSecurityBits >= 256 {
-		return "also asks for"
+		return "also requires"
 	}
 	r.out.MinimumSecurityBits = 256
 	return "raises the minimum to"
@@ -198,22 +199,22 @@ func (r *resolver) frameworks() {
 		r.capRotation(field, listWithNoun("Framework", "Frameworks", capped))
 	}
 	if len(others) > 0 {
-		r.addFactor(field, listWithNoun("Framework", "Frameworks", others), "no limit on rotation that this model knows")
+		r.addFactor(field, listWithNoun("Framework", "Frameworks", others), "no known key rotation requirement")
 	}
 	if r.l.DataIdentity.PCI {
-		r.capRotation("data_identity.pci", "Card data (pci)")
+		r.capRotation("data_identity.pci", "Payment card data (pci)")
 	}
 	if r.l.DataIdentity.PHI {
-		r.capRotation("data_identity.phi", "Health data of persons (phi)")
+		r.capRotation("data_identity.phi", "Protected health information (phi)")
 	}
 }
 
 func (r *resolver) capRotation(field, input string) {
 	if r.out.KeyRotationDays <= frameworkDays {
-		r.addFactor(field, input, "new keys at least every %d days, which %d days already keep", frameworkDays, r.out.KeyRotationDays)
+		r.addFactor(field, input, "requires key rotation at least every %d days, which %d days already satisfies", frameworkDays, r.out.KeyRotationDays)
 		return
 	}
-	r.addFactor(field, input, "new keys at least every %d days, not every %d", frameworkDays, r.out.KeyRotationDays)
+	r.addFactor(field, input, "requires key rotation every %d days instead of every %d", frameworkDays, r.out.KeyRotationDays)
 	r.out.KeyRotationDays = frameworkDays
 }
 
@@ -236,21 +237,21 @@ func (r *resolver) algorithm() {
 	switch {
 	case r.out.QuantumResistant && usage == Streaming:
 		r.out.Algorithm = algs.AES256GCM
-		r.addFactor(field, input+" with quantum resistance", "%s, since streams need a context that is not hybrid; 256 bits under a "+
-			"derived key hold against quantum computers, but the key that protects also opens", r.out.Algorithm)
+		r.addFactor(field, input+" with quantum resistance", "%s, because streaming does not support hybrid "+
+			"algorithms; a 256-bit derived key is quantum-resistant, but the same key encrypts and decrypts", r.out.Algorithm)
 	case r.out.QuantumResistant:
 		r.out.Algorithm = algs.X25519MLKEM768AES256GCM
-		r.addFactor(field, input+" with quantum resistance", "%s, which gives each message a key of its own, secret as "+
-			"long as X25519 or ML-KEM-768 holds", r.out.Algorithm)
+		r.addFactor(field, input+" with quantum resistance", "%s, which encrypts each message under its own key "+
+			"and stays secure unless both X25519 and ML-KEM-768 are broken", r.out.Algorithm)
 	case usage == InUse:
 		r.out.Algorithm = algs.AES256GCMSIV
-		r.addFactor(field, input, "%s, with which a nonce used twice shows only whether two messages are equal", r.out.Algorithm)
+		r.addFactor(field, input, "%s, with which nonce reuse reveals only whether two messages are equal", r.out.Algorithm)
 	case usage == Streaming:
 		r.out.Algorithm = algs.AES256GCM
-		r.addFactor(field, input, "%s, which streams are encrypted with", r.out.Algorithm)
+		r.addFactor(field, input, "%s, the algorithm used for streaming", r.out.Algorithm)
 	case usage == InTransit:
 		r.out.Algorithm = algs.AES256GCM
-		r.addFactor(field, input, "%s, whatever the sensitivity, since others may record it", r.out.Algorithm)
+		r.addFactor(field, input, "%s at any sensitivity, because traffic may be recorded", r.out.Algorithm)
 	default:
 		r.out.Algorithm = algs.AES128GCM
 		if bits > 128 {
@@ -264,7 +265,7 @@ func (r *resolver) algorithm() {
 			"NIST category 3)", row.KeyBits, row.SecurityBits)
 	}
 	if row.Approval != algs.Approved {
-		r.addFactor("", string(row.Name)+" is not FIPS-approved", "in FIPS mode %s takes its place", row.Instead)
+		r.addFactor("", string(row.Name)+" is not FIPS-approved", "FIPS mode uses %s instead", row.Instead)
 	}
 }
 
@@ -280,7 +281,7 @@ func (r *resolver) suite() {
 	}
 	r.out.Suite = s
 	row, _ := algs.Lookup(s.Signing)
-	r.addFactor("data_identity.sensitivity", input, "other keys of the context should be %s (%d bits), %s, %s and %s",
+	r.addFactor("data_identity.sensitivity", input, "named keys in this context should use %s (%d bits), %s, %s and %s",
 		s.Signing, row.SecurityBits, s.MAC, s.KDF, s.Hash)
 }
 
@@ -290,27 +291,27 @@ func (r *resolver) access() {
 	case a.Frequency == FrequencyHigh:
 		r.hardware("access_patterns.frequency", "Frequency high")
 	case a.Frequency != "":
-		r.addFactor("access_patterns.frequency", "Frequency "+string(a.Frequency), "no hardware acceleration needed on its account")
+		r.addFactor("access_patterns.frequency", "Frequency "+string(a.Frequency), "does not require hardware acceleration")
 	}
 	switch ms := a.LatencyRequirementMS; {
 	case ms >= lowLatencyMS:
 		r.addFactor("access_patterns.latency_requirement_ms", fmt.Sprintf("Latency of %d ms", ms),
-			"not below %d ms, so no hardware acceleration needed on its account", lowLatencyMS)
+			"at least %d ms, which does not require hardware acceleration", lowLatencyMS)
 	case ms > 0:
 		r.hardware("access_patterns.latency_requirement_ms", fmt.Sprintf("Latency of %d ms", ms))
 	}
 	switch n := a.OperationsPerSecond; {
 	case n > highOperationRate:
-		r.hardware("access_patterns.operations_per_second", fmt.Sprintf("%d operations a second", n))
+		r.hardware("access_patterns.operations_per_second", fmt.Sprintf("%d operations per second", n))
 	case n > 0:
-		r.addFactor("access_patterns.operations_per_second", fmt.Sprintf("%d operations a second", n),
-			"not more than %d, so no hardware acceleration needed on its account", highOperationRate)
+		r.addFactor("access_patterns.operations_per_second", fmt.Sprintf("%d operations per second", n),
+			"at most %d, which does not require hardware acceleration", highOperationRate)
 	}
 }
 
 func (r *resolver) hardware(field, input string) {
 	r.out.HardwareAcceleration = true
-	r.addFactor(field, input, "processors with AES instructions are preferred")
+	r.addFactor(field, input, "CPUs with AES instructions are recommended")
 }
 
 // handling adds factors for requirements that the application or operator must meet.
@@ -318,19 +319,21 @@ func (r *resolver) handling() {
 	g, a := &r.l.Regulatory, &r.l.AccessPatterns
 	if a.SearchRequired {
 		r.addFactor("access_patterns.search_required", "Search required",
-			"equal values encrypt differently, so an application that searches stores a MAC of the value beside it")
+			"encryption is randomized, so the application must store a MAC of each value to search by")
 	}
 	if len(g.DataResidency.AllowedRegions)+len(g.DataResidency.ProhibitedRegions) > 0 {
 		r.addFactor("regulatory.data_residency", "Data residency",
-			"no algorithm keeps data in a region, so the operator places nodes and backups by it")
+			"encryption cannot enforce residency, so the operator must place nodes and backups in permitted regions")
 	}
 	if g.Retention.DeletionMethod == DeletionCryptoShred {
 		r.addFactor("regulatory.retention.deletion_method", "Deletion method "+string(DeletionCryptoShred),
-			"destroying the keys must destroy the data, so their derivation must be salted and not deterministic")
+			"destroying the keys must make the data unrecoverable, so use salted instead of deterministic key "+
+				"derivation")
 	}
 	if d := r.l.ThreatModel.ProtectionLifetimeDays; d > 0 && g.Retention.MinimumDays > d {
 		r.addFactor("regulatory.retention.minimum_days", "Retention of at least "+formatDays(g.Retention.MinimumDays),
-			"longer than the protection lifetime, which alone counted: raise it if the data stays secret as long as it is kept")
+			"exceeds the protection lifetime used for this recommendation; increase the lifetime if the data must "+
+				"stay secret while it is retained")
 	}
 }
 

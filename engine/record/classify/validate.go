@@ -39,13 +39,13 @@ func (l *Layers) Validate() error {
 	c.texts("regulatory.data_residency.prohibited_regions", r.DataResidency.ProhibitedRegions, TextMax)
 	for i, region := range r.DataResidency.ProhibitedRegions {
 		if slices.Contains(r.DataResidency.AllowedRegions, region) {
-			c.reject(itemPath("regulatory.data_residency.prohibited_regions", i), "this region is also allowed")
+			c.reject(itemPath("regulatory.data_residency.prohibited_regions", i), "must not also be listed in allowed_regions")
 		}
 	}
 	c.days("regulatory.retention.minimum_days", r.Retention.MinimumDays)
 	c.days("regulatory.retention.maximum_days", r.Retention.MaximumDays)
 	if r.Retention.MaximumDays != 0 && r.Retention.MaximumDays < r.Retention.MinimumDays {
-		c.reject("regulatory.retention.maximum_days", "less than the minimum")
+		c.reject("regulatory.retention.maximum_days", "must not be less than minimum_days")
 	}
 	oneOf(&c, "regulatory.retention.deletion_method", r.Retention.DeletionMethod, deletions, false)
 
@@ -69,7 +69,7 @@ type validator struct{ first *fault.Error }
 func (c *validator) reject(path, detail string) {
 	if c.first == nil {
 		c.first = &fault.Error{
-			Kind: fault.Malformed, Op: "classify.validate", Detail: "the layers of the context are not valid",
+			Kind: fault.Malformed, Op: "classify.validate", Detail: "the context's classification layers are invalid",
 			Fields: []fault.Field{{Name: path, Detail: detail}},
 		}
 	}
@@ -79,16 +79,16 @@ func (c *validator) reject(path, detail string) {
 func (c *validator) text(path, s string, limit int) {
 	switch {
 	case len(s) > limit:
-		c.reject(path, fmt.Sprintf("more than %d bytes", limit))
+		c.reject(path, fmt.Sprintf("must be at most %d bytes", limit))
 	case !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }):
-		c.reject(path, "a character that cannot be printed")
+		c.reject(path, "must contain only printable characters")
 	}
 }
 
 func (c *validator) texts(path string, items []string, limit int) {
 	validateList(c, path, items, func(path, s string) {
 		if s == "" {
-			c.reject(path, "empty")
+			c.reject(path, "must not be empty")
 		}
 		c.text(path, s, limit)
 	})
@@ -96,19 +96,19 @@ func (c *validator) texts(path string, items []string, limit int) {
 
 func (c *validator) days(path string, n uint32) {
 	if n > DaysMax {
-		c.reject(path, fmt.Sprintf("more than %d years", DaysMax/DaysPerYear))
+		c.reject(path, fmt.Sprintf("must be at most %d years", DaysMax/DaysPerYear))
 	}
 }
 
 func validateList[T comparable](c *validator, path string, items []T, check func(path string, t T)) {
 	if len(items) > ListMax {
-		c.reject(path, fmt.Sprintf("more than %d items", ListMax))
+		c.reject(path, fmt.Sprintf("must have at most %d items", ListMax))
 		return
 	}
 	for i, t := range items {
 		check(itemPath(path, i), t)
 		if slices.Contains(items[:i], t) {
-			c.reject(itemPath(path, i), "in the list twice")
+			c.reject(itemPath(path, i), "must not be listed twice")
 		}
 	}
 }
@@ -121,7 +121,7 @@ func oneOf[E ~string](c *validator, path string, word E, known []E, required boo
 	for i, k := range known {
 		words[i] = string(k)
 	}
-	c.reject(path, "none of "+strings.Join(words, ", "))
+	c.reject(path, "must be one of "+strings.Join(words, ", "))
 }
 
 func itemPath(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }

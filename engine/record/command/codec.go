@@ -35,7 +35,7 @@ type envelope struct {
 func Encode(c Command) ([]byte, error) {
 	number := kindNumbers[reflect.TypeOf(c)]
 	if number == 0 {
-		return nil, fmt.Errorf("%w: a %T is none", ErrUnknown, c)
+		return nil, fmt.Errorf("%w: %T is not a command type", ErrUnknown, c)
 	}
 	body, err := Marshal(c)
 	if err != nil {
@@ -55,12 +55,12 @@ func decodeNested(outer Command, data []byte) (Command, error) {
 		return nil, err
 	}
 	if e.Version != Version || e.Type == 0 || e.Type >= uint64(len(kinds)) || kinds[e.Type].since > latestVersion {
-		return nil, fmt.Errorf("%w of version %d and type %d: this program knows version %d and types 1 to %d, up to command version %d; "+
-			"the node needs a newer program", ErrUnknown, e.Version, e.Type, Version, len(kinds)-1, latestVersion)
+		return nil, fmt.Errorf("%w of version %d and type %d: this node supports version %d and types 1 to %d, up "+
+			"to cluster protocol version %d; upgrade the node", ErrUnknown, e.Version, e.Type, Version, len(kinds)-1, latestVersion)
 	}
 	k := kinds[e.Type]
 	if outer != nil && k.level >= nestingLevel(outer) {
-		return nil, fmt.Errorf("%w: a command of type %d in one of type %d", ErrMalformed, e.Type, kindNumbers[reflect.TypeOf(outer)])
+		return nil, fmt.Errorf("%w: command type %d cannot be nested in type %d", ErrMalformed, e.Type, kindNumbers[reflect.TypeOf(outer)])
 	}
 	c, err := k.decode(e.Body)
 	if n, ok := c.(wrapper); ok && err == nil {
@@ -106,7 +106,7 @@ var encoding, decoding = modes()
 func modes() (cbor.EncMode, cbor.DecMode) {
 	enc, err := cbor.CoreDetEncOptions().EncMode()
 	if err != nil {
-		panic(fmt.Sprintf("command: options of the encoder: %v", err)) // constant options
+		panic(fmt.Sprintf("command: invalid encoder options: %v", err)) // constant options
 	}
 	dec, err := cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
@@ -116,7 +116,7 @@ func modes() (cbor.EncMode, cbor.DecMode) {
 		MaxNestedLevels:   8,
 	}.DecMode()
 	if err != nil {
-		panic(fmt.Sprintf("command: options of the decoder: %v", err)) // constant options
+		panic(fmt.Sprintf("command: invalid decoder options: %v", err)) // constant options
 	}
 	return enc, dec
 }
@@ -137,7 +137,7 @@ func Unmarshal(data []byte, v any) error {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	if !bytes.Equal(again, data) {
-		return fmt.Errorf("%w: not in the deterministic encoding", ErrMalformed)
+		return fmt.Errorf("%w: encoding is not deterministic CBOR", ErrMalformed)
 	}
 	return nil
 }

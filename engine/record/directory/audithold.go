@@ -26,13 +26,14 @@ const AuditHoldsMax = 100
 func (h *AuditHold) Validate() error {
 	switch {
 	case h.ID == "" || h.Tenant == "" || h.By == "" || h.At <= 0:
-		return fmt.Errorf("the hold %q has no id, tenant, author or time", h.Name)
+		return fmt.Errorf("legal hold %q requires an ID, tenant, author and timestamp", h.Name)
 	case !policyName.MatchString(h.Name): // same syntax as policy names
-		return fmt.Errorf("the name %q of a hold is not a lower-case letter followed by letters, digits and hyphens, 64 at most", h.Name)
+		return fmt.Errorf("legal hold name %q must start with a lowercase letter and contain at most 64 lowercase "+
+			"letters, digits and hyphens", h.Name)
 	case h.Reason == "" || utf8.RuneCountInString(h.Reason) > ReasonMax:
-		return fmt.Errorf("the hold %s has no reason, or one of more than %d characters", h.Name, ReasonMax)
+		return fmt.Errorf("legal hold %s requires a reason of at most %d characters", h.Name, ReasonMax)
 	case h.From < 0 || h.To < 0 || h.To != 0 && h.To <= h.From:
-		return fmt.Errorf("the hold %s ends before it begins, or begins before 1970", h.Name)
+		return fmt.Errorf("legal hold %s must start in 1970 or later and end after it starts", h.Name)
 	}
 	return nil
 }

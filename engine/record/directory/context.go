@@ -168,36 +168,40 @@ func ValidPlainName(name string) bool { return plainName.MatchString(name) }
 func (c *Context) Validate() error {
 	switch {
 	case c.Tenant == "":
-		return fmt.Errorf("context %q names no tenant", c.Name)
+		return fmt.Errorf("context %q has no tenant", c.Name)
 	case !ValidContextName(c.Name):
-		return fmt.Errorf("context name %q is not a letter or digit followed by letters, digits, dots, hyphens and underscores, 64 at most", c.Name)
+		return fmt.Errorf("context name %q must start with a letter or digit and contain at most 64 letters, "+
+			"digits, dots, hyphens and underscores", c.Name)
 	case utf8.RuneCountInString(c.Description) > ContextDescriptionMax:
-		return fmt.Errorf("context %s has a description of more than %d characters", c.Name, ContextDescriptionMax)
+		return fmt.Errorf("the description of context %s must be at most %d characters", c.Name, ContextDescriptionMax)
 	case c.Format != 3 && c.Format != 4:
-		return fmt.Errorf("context %s has format %d, not 3 or 4", c.Name, c.Format)
+		return fmt.Errorf("context %s has unsupported format %d; use 3 or 4", c.Name, c.Format)
 	case c.Derivation != Salted && c.Derivation != Deterministic:
-		return fmt.Errorf("context %s has an unknown derivation", c.Name)
+		return fmt.Errorf("context %s has an unknown derivation; use salted or deterministic", c.Name)
 	case c.Status != Enabled && c.Status != Disabled:
 		return fmt.Errorf("context %s has an unknown status", c.Name)
 	}
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	switch {
 	case !ok || row.ReadOnly:
-		return fmt.Errorf("context %s has the algorithm %q, which no context can have", c.Name, c.Algorithm)
+		return fmt.Errorf("context %s cannot use algorithm %q; choose an AEAD or hybrid algorithm that supports "+
+			"encryption", c.Name, c.Algorithm)
 	case row.Class == algs.ClassHybrid && (c.Format != 4 || c.Derivation != Salted):
-		return fmt.Errorf("context %s has %s, which needs format 4 and has keys that cannot be derived again", c.Name, c.Algorithm)
+		return fmt.Errorf("context %s uses %s, which requires format 4 and salted derivation", c.Name, c.Algorithm)
 	case c.Format == 3 && c.Algorithm == algs.AES256GCMSIV:
-		return fmt.Errorf("context %s has %s in format 3, where the name stands for something else", c.Name, c.Algorithm)
+		return fmt.Errorf("context %s cannot use %s in format 3, where that name denotes a different algorithm; "+
+			"use format 4", c.Name, c.Algorithm)
 	case c.Enforcement > EnforceWarn:
-		return fmt.Errorf("context %s has an unknown enforcement", c.Name)
+		return fmt.Errorf("context %s has an unknown enforcement; use enforce, warn or none", c.Name)
 	case c.Consistency > Strict:
-		return fmt.Errorf("context %s has an unknown consistency", c.Name)
+		return fmt.Errorf("context %s has an unknown consistency; use lease or strict", c.Name)
 	case c.ClientKeySeconds > ClientKeySecondsMax:
-		return fmt.Errorf("context %s gives out message keys for longer than %d seconds", c.Name, ClientKeySecondsMax)
+		return fmt.Errorf("the client key lifetime of context %s must be at most %d seconds", c.Name, ClientKeySecondsMax)
 	}
 	for _, name := range c.Allowed {
 		if row, ok := algs.Of(name, algs.ClassAEAD); !ok || row.ReadOnly {
-			return fmt.Errorf("context %s allows the algorithm %q, which no request can name", c.Name, name)
+			return fmt.Errorf("context %s cannot allow algorithm %q; list only AEAD algorithms that support "+
+				"encryption", c.Name, name)
 		}
 	}
 	return nil

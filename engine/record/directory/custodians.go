@@ -46,17 +46,18 @@ const (
 func (c *Custodians) Validate() error {
 	switch {
 	case len(c.ID) != custodiansIDLength || c.MadeAt <= 0:
-		return errors.New("the ceremony has no id or no time")
+		return errors.New("the key ceremony has no valid ID or timestamp")
 	case c.Needed < 2 || c.Needed > c.Shares || c.Shares > MaxCustodians:
-		return fmt.Errorf("%d of %d shares: there must be 2 to %d, and at least 2 needed", c.Needed, c.Shares, MaxCustodians)
+		return fmt.Errorf("invalid threshold of %d of %d shares; use 2 to %d shares and a threshold between 2 and "+
+			"the number of shares", c.Needed, c.Shares, MaxCustodians)
 	case len(c.PublicKey) == 0 || len(c.PublicKey) > maxCustodiansPublicKey || len(c.PrivateKey) == 0 || len(c.PrivateKey) > maxCustodiansPrivateKey:
-		return errors.New("the ceremony has no recovery key")
+		return errors.New("the key ceremony has no valid recovery key")
 	case len(c.Commitments) != int(c.Needed):
-		return errors.New("the ceremony has not as many commitments as shares are needed")
+		return errors.New("the key ceremony must have one commitment for each required share")
 	}
 	for _, b := range c.Commitments {
 		if len(b) == 0 || len(b) > maxCustodiansCommitment {
-			return errors.New("a commitment of the ceremony is none")
+			return errors.New("the key ceremony has an invalid commitment")
 		}
 	}
 	return nil

@@ -95,14 +95,14 @@ func (c *Cluster) Since4() bool { return c.ProtocolVersion() >= 4 }
 func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	public, err := x509.ParsePKIXPublicKey(spki)
 	if err != nil {
-		return nil, errors.New("it is no SubjectPublicKeyInfo")
+		return nil, errors.New("not a valid SubjectPublicKeyInfo")
 	}
 	key, ok := public.(*ecdsa.PublicKey)
 	if !ok || key.Curve != elliptic.P256() {
-		return nil, errors.New("it is no ECDSA key on P-256")
+		return nil, errors.New("not an ECDSA P-256 key")
 	}
 	if again, err := x509.MarshalPKIXPublicKey(key); err != nil || !bytes.Equal(again, spki) {
-		return nil, errors.New("it is not DER")
+		return nil, errors.New("not DER-encoded")
 	}
 	return key, nil
 }
@@ -114,14 +114,14 @@ const joinKeyBits = 4096
 func CheckJoinKey(spki []byte) error {
 	public, err := x509.ParsePKIXPublicKey(spki)
 	if err != nil {
-		return errors.New("it is no SubjectPublicKeyInfo")
+		return errors.New("not a valid SubjectPublicKeyInfo")
 	}
 	key, ok := public.(*rsa.PublicKey)
 	if !ok || key.N.BitLen() != joinKeyBits {
-		return errors.New("it is no RSA key of 4096 bits")
+		return errors.New("not an RSA-4096 key")
 	}
 	if again, err := x509.MarshalPKIXPublicKey(key); err != nil || !bytes.Equal(again, spki) {
-		return errors.New("it is not DER")
+		return errors.New("not DER-encoded")
 	}
 	return nil
 }

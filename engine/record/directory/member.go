@@ -250,11 +250,11 @@ const (
 func (s *BackupSchedule) Validate() error {
 	switch {
 	case s.EveryMinutes > BackupMinutesMax || s.RehearseMinutes > BackupMinutesMax:
-		return errors.New("the time between two backups or rehearsals is at most a year")
+		return errors.New("the backup and rehearsal intervals must be at most one year")
 	case len(s.Target) > BackupNameMax || s.Target == "" && (s.EveryMinutes > 0 || s.RehearseMinutes > 0):
-		return errors.New("a schedule needs the name of a target")
+		return errors.New("the backup schedule requires a valid target name")
 	case s.Keep == 0 || max(s.Keep, s.Days, s.Weeks, s.Months) > BackupKeepMax:
-		return errors.New("at least the newest backup is kept, and at most 10000 of each kind")
+		return errors.New("the backup schedule must keep at least 1 backup, and at most 10000 per retention rule")
 	}
 	return nil
 }

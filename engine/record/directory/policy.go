@@ -39,23 +39,24 @@ var policyName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,63}$`)
 func (p *Policy) Validate() error {
 	switch {
 	case p.Tenant == "":
-		return fmt.Errorf("policy %q names no tenant", p.Name)
+		return fmt.Errorf("policy %q has no tenant", p.Name)
 	case !policyName.MatchString(p.Name):
-		return fmt.Errorf("policy name %q is not a lower-case letter followed by letters, digits and hyphens, 64 at most", p.Name)
+		return fmt.Errorf("policy name %q must start with a lowercase letter and contain at most 64 lowercase "+
+			"letters, digits and hyphens", p.Name)
 	case p.Expression == "" || len(p.Expression) > ExpressionMax:
-		return fmt.Errorf("policy %s has no expression, or one of more than %d bytes", p.Name, ExpressionMax)
+		return fmt.Errorf("policy %s requires an expression of at most %d bytes", p.Name, ExpressionMax)
 	case utf8.RuneCountInString(p.Message) > MessageMax || utf8.RuneCountInString(p.Description) > DescriptionMax:
-		return fmt.Errorf("policy %s has a message or description of more than %d characters", p.Name, MessageMax)
+		return fmt.Errorf("the message and description of policy %s must each be at most %d characters", p.Name, MessageMax)
 	case p.Enforcement > EnforceWarn:
-		return fmt.Errorf("policy %s has an unknown enforcement", p.Name)
+		return fmt.Errorf("policy %s has an unknown enforcement; use enforce, warn or none", p.Name)
 	case len(p.Contexts) > policyScopeMax || len(p.Operations) > policyScopeMax:
-		return fmt.Errorf("policy %s names more than %d contexts or operations", p.Name, policyScopeMax)
+		return fmt.Errorf("policy %s must list at most %d contexts and as many operations", p.Name, policyScopeMax)
 	case p.Status != Enabled && p.Status != Disabled:
 		return fmt.Errorf("policy %s has an unknown status", p.Name)
 	}
 	for _, name := range p.Contexts {
 		if !ValidContextName(name) {
-			return fmt.Errorf("policy %s names a context that cannot be", p.Name)
+			return fmt.Errorf("policy %s lists an invalid context name", p.Name)
 		}
 	}
 	return nil

@@ -70,7 +70,7 @@ const (
 func (s *Settings) Validate() error {
 	for name, r := range map[string]Rate{"address_rate": s.AddressRate, "subject_rate": s.SubjectRate, "context_rate": s.ContextRate} {
 		if r.PerSecond > 0 && r.Burst == 0 {
-			return fmt.Errorf("%s has a burst of 0, which lets nothing pass", name)
+			return fmt.Errorf("%s has a burst of 0, which would reject every request; set it to at least 1", name)
 		}
 	}
 	if s.Budget != nil {
@@ -81,18 +81,18 @@ func (s *Settings) Validate() error {
 	for i, r := range s.Approvals {
 		switch {
 		case !slices.Contains(ApprovalActions, r.Act):
-			return fmt.Errorf("the act %q is not one that can need approval", r.Act)
+			return fmt.Errorf("action %q does not support approval; use key.destroy, tenant.delete or settings.change", r.Act)
 		case r.Approvers == 0 || r.Approvers > MaxApprovers:
-			return fmt.Errorf("the act %s needs 1 to %d approvers, not %d", r.Act, MaxApprovers, r.Approvers)
+			return fmt.Errorf("action %s must have 1 to %d approvers, not %d", r.Act, MaxApprovers, r.Approvers)
 		case slices.ContainsFunc(s.Approvals[:i], func(b ApprovalRule) bool { return b.Act == r.Act }):
-			return fmt.Errorf("the act %s stands twice in the list", r.Act)
+			return fmt.Errorf("action %s is listed twice; remove the duplicate", r.Act)
 		}
 	}
 	if len(s.PasskeyRoles) > 0 && !ValidRoles(s.PasskeyRoles) {
-		return fmt.Errorf("the roles that need a passkey are not known roles, each once")
+		return fmt.Errorf("the roles that require a passkey must be known roles without duplicates")
 	}
 	if s.DestroyWait < 0 || s.DestroyWait > maxDestroyWait {
-		return fmt.Errorf("the waiting period of destructions is not between 0 and 366 days")
+		return fmt.Errorf("the destruction waiting period must be between 0 and 366 days")
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (s *Settings) Validate() error {
 // Validate returns an error if the budget's window is out of range.
 func (b *Budget) Validate() error {
 	if b.Seconds == 0 || b.Seconds > maxWindow {
-		return fmt.Errorf("the window of a budget is 1 to %d seconds, not %d", maxWindow, b.Seconds)
+		return fmt.Errorf("the budget window must be 1 to %d seconds, not %d", maxWindow, b.Seconds)
 	}
 	return nil
 }

@@ -32,18 +32,18 @@ type Need struct {
 func (n Need) Remedy() string {
 	switch n.What {
 	case NeedDataKey:
-		return "when the key version is destroyed: rewrap what it encrypted first"
+		return "when the key version is destroyed; rewrap its data first"
 	case NeedHSMKey:
-		return "when the key version is destroyed, because no token gives the key away"
+		return "when the key version is destroyed, because the HSM cannot export the key"
 	case NeedSealedKey:
-		return "by itself, within minutes: the key is sealed under the newest master key"
+		return "automatically within minutes, when the key is resealed under the newest master key"
 	case NeedDisk:
-		return "by itself, within minutes: the node seals its disk under the newest master key"
+		return "automatically within minutes, when the node re-encrypts its disk under the newest master key"
 	case NeedImport:
-		return "when the key has come, or the import expires"
+		return "when the import completes or expires"
 	case NeedAuthority:
-		return "when programs trust a new CA: run 'cryptoserve cluster rotate-ca'"
+		return "when clients trust a new CA; run 'cryptoserve cluster rotate-ca'"
 	default:
-		return "never: only the first master key does this"
+		return "never: this always uses the first master key"
 	}
 }

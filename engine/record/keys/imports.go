@@ -30,15 +30,15 @@ var importID = regexp.MustCompile(`^import_[0-9a-f]{16}$`)
 func (i *Import) Validate() error {
 	switch {
 	case !importID.MatchString(i.ID) || i.Tenant == "":
-		return fmt.Errorf("import %q has no valid id or names no tenant", i.ID)
+		return fmt.Errorf("import %q has an invalid ID or no tenant", i.ID)
 	case i.Protection == Host && (len(i.Sealed) == 0 || len(i.Wrapped) != 0),
 		i.Protection == HSM && (len(i.Wrapped) == 0 || len(i.Sealed) != 0),
 		i.Protection != Host && i.Protection != HSM:
-		return fmt.Errorf("import %s has no private half that fits its protection", i.ID)
+		return fmt.Errorf("import %s has no private key that matches its protection", i.ID)
 	case len(i.Public) == 0 || len(i.Public) > maxPublic || len(i.Sealed) > maxSecret || len(i.Wrapped) > maxSecret:
-		return fmt.Errorf("import %s has an impossible pair", i.ID)
+		return fmt.Errorf("import %s has an invalid key pair", i.ID)
 	case i.ExpiresAt <= i.CreatedAt:
-		return fmt.Errorf("import %s ends before it begins", i.ID)
+		return fmt.Errorf("import %s must expire after it is created", i.ID)
 	}
 	return nil
 }
@@ -124,16 +124,16 @@ var legacyID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
 func (k *LegacyKey) Validate() error {
 	switch {
 	case !legacyID.MatchString(k.KeyID) || k.Tenant == "" || k.Context == "":
-		return fmt.Errorf("imported key version %q has no valid id, or names no tenant or no context", k.KeyID)
+		return fmt.Errorf("imported key version %q has an invalid ID, or no tenant or context", k.KeyID)
 	case len(k.OriginalTenant) > 128 || k.Number == 0:
-		return fmt.Errorf("imported key version %s has an impossible tenant or number", k.KeyID)
+		return fmt.Errorf("imported key version %s has an invalid upstream tenant or version number", k.KeyID)
 	case k.State != Deactivated:
-		return fmt.Errorf("imported key version %s is not deactivated: it only processes", k.KeyID)
+		return fmt.Errorf("imported key version %s must be deactivated, because imported keys are decrypt-only", k.KeyID)
 	case (k.Algorithm == "") != (len(k.Sealed) == 0) || len(k.Sealed) > maxSecret:
-		return fmt.Errorf("imported key version %s has half a key pair", k.KeyID)
+		return fmt.Errorf("imported key version %s has an incomplete key pair", k.KeyID)
 	}
 	if _, ok := algs.Of(k.Algorithm, algs.ClassHybrid); k.Algorithm != "" && !ok {
-		return fmt.Errorf("imported key version %s has the algorithm %q", k.KeyID, k.Algorithm)
+		return fmt.Errorf("imported key version %s has unsupported algorithm %q", k.KeyID, k.Algorithm)
 	}
 	return nil
 }

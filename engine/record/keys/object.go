@@ -128,19 +128,21 @@ func (o *Object) Validate() error {
 	row, ok := algs.Lookup(o.Algorithm)
 	switch {
 	case o.Tenant == "" || o.Context == "":
-		return fmt.Errorf("key %q names no tenant or no context", o.Name)
+		return fmt.Errorf("key %q has no tenant or context", o.Name)
 	case !ValidName(o.Name):
-		return fmt.Errorf("key name %q is not a lower-case letter followed by letters, digits and hyphens, 64 at most", o.Name)
+		return fmt.Errorf("key name %q must start with a lowercase letter and contain at most 64 lowercase "+
+			"letters, digits and hyphens", o.Name)
 	case !ok || PurposeOf(row) == PurposeUnknown:
-		return fmt.Errorf("key %s has the algorithm %q, which no key is made for", o.Name, o.Algorithm)
+		return fmt.Errorf("key %s cannot use algorithm %q; choose an algorithm that supports named keys", o.Name, o.Algorithm)
 	case o.Purpose != PurposeOf(row):
-		return fmt.Errorf("key %s has the purpose %s, and %s is for %s: leave the purpose out, or name another algorithm", o.Name, o.Purpose, o.Algorithm, PurposeOf(row))
+		return fmt.Errorf("key %s has purpose %s, but %s is for %s; omit the purpose or choose another algorithm", o.Name, o.Purpose, o.Algorithm, PurposeOf(row))
 	case o.Protection != Host && o.Protection != HSM:
-		return fmt.Errorf("key %s has an unknown protection", o.Name)
+		return fmt.Errorf("key %s has an unknown protection; use host or hsm", o.Name)
 	case row.Class == algs.ClassAEAD && o.Protection != HSM:
-		return fmt.Errorf("key %s encrypts data on the node, which contexts are for: choose protection hsm, or encrypt in a context", o.Name)
+		return fmt.Errorf("key %s is a symmetric encryption key, which must be HSM-protected; choose protection "+
+			"hsm, or encrypt with a context instead", o.Name)
 	case utf8.RuneCountInString(o.Description) > DescriptionMax:
-		return fmt.Errorf("key %s has a description of more than %d characters", o.Name, DescriptionMax)
+		return fmt.Errorf("the description of key %s must be at most %d characters", o.Name, DescriptionMax)
 	}
 	return nil
 }

@@ -86,21 +86,21 @@ func NewID(context string, random [8]byte) string {
 func (v *Version) Validate() error {
 	switch {
 	case !idPattern.MatchString(v.ID):
-		return fmt.Errorf("key version id %q has not the form key_<context>_<16 hex>", v.ID)
+		return fmt.Errorf("key version ID %q must have the form key_<context>_<16 hex>", v.ID)
 	case v.Tenant == "" || v.Context == "":
-		return fmt.Errorf("key version %s names no tenant or no context", v.ID)
+		return fmt.Errorf("key version %s has no tenant or context", v.ID)
 	case v.Number == 0:
 		return fmt.Errorf("key version %s has number 0", v.ID)
 	case v.State == StateUnknown || v.State > Destroyed:
 		return fmt.Errorf("key version %s has an unknown state", v.ID)
 	case len(v.Salt) != 0 && len(v.Salt) != SaltBytes:
-		return fmt.Errorf("key version %s has a salt of %d bytes", v.ID, len(v.Salt))
+		return fmt.Errorf("key version %s has an invalid salt length of %d bytes", v.ID, len(v.Salt))
 	case v.Leased > GCMRandomNonceLimit:
-		return fmt.Errorf("key version %s has leased more than its limit", v.ID)
+		return fmt.Errorf("key version %s has exceeded its message limit", v.ID)
 	}
 	row, ok := algs.Lookup(v.Algorithm)
 	if !ok || row.ReadOnly {
-		return fmt.Errorf("key version %s has algorithm %q, which no key is made for", v.ID, v.Algorithm)
+		return fmt.Errorf("key version %s has unsupported algorithm %q", v.ID, v.Algorithm)
 	}
 	if v.State == Destroyed {
 		return v.validateDestroyed()
@@ -130,7 +130,7 @@ func (v *Version) Destroy(at int64) *Version {
 
 func (v *Version) validateDestroyed() error {
 	if len(v.Salt) != 0 || !v.Derived() || v.DestroyAt != 0 || v.DestroyedAt == 0 {
-		return fmt.Errorf("key version %s is destroyed and has key material left", v.ID)
+		return fmt.Errorf("key version %s is destroyed but still has key material", v.ID)
 	}
 	return v.validateSizes()
 }
@@ -139,19 +139,19 @@ func (v *Version) validateDestroyed() error {
 func (v *Version) validateContext(row algs.Row) error {
 	// Format 3 uses the derived key directly; format 4 derives each message key from a 256-bit key.
 	if v.Bits != row.KeyBits && v.Bits != DEKBits {
-		return fmt.Errorf("key version %s has algorithm %q with %d bits", v.ID, v.Algorithm, v.Bits)
+		return fmt.Errorf("key version %s has algorithm %q with an invalid key size of %d bits", v.ID, v.Algorithm, v.Bits)
 	}
 	switch row.Class {
 	case algs.ClassAEAD:
 		if !v.Derived() || len(v.Public) != 0 {
-			return fmt.Errorf("key version %s has a derived key and stored material", v.ID)
+			return fmt.Errorf("key version %s is derived and must not have stored key material", v.ID)
 		}
 	case algs.ClassHybrid:
 		if len(v.Sealed) == 0 || len(v.Wrapped) != 0 || len(v.Public) == 0 || len(v.Salt) != 0 {
-			return fmt.Errorf("key version %s lacks its key pair", v.ID)
+			return fmt.Errorf("key version %s has no valid key pair", v.ID)
 		}
 	default:
-		return fmt.Errorf("key version %s has algorithm %q, which encrypts no data", v.ID, v.Algorithm)
+		return fmt.Errorf("key version %s has algorithm %q, which cannot encrypt data", v.ID, v.Algorithm)
 	}
 	return v.validateSizes()
 }
@@ -160,18 +160,18 @@ func (v *Version) validateContext(row algs.Row) error {
 func (v *Version) validateObject() error {
 	switch {
 	case !ValidName(v.Object):
-		return fmt.Errorf("key version %s belongs to a key of the impossible name %q", v.ID, v.Object)
+		return fmt.Errorf("key version %s belongs to a key with the invalid name %q", v.ID, v.Object)
 	case (len(v.Sealed) == 0) == (len(v.Wrapped) == 0):
-		return fmt.Errorf("key version %s has not exactly one of a sealed and a wrapped key", v.ID)
+		return fmt.Errorf("key version %s must have either a sealed or a wrapped key", v.ID)
 	case len(v.Salt) != 0:
-		return fmt.Errorf("key version %s has a salt and a stored key", v.ID)
+		return fmt.Errorf("key version %s has a stored key and must not have a salt", v.ID)
 	}
 	return v.validateSizes()
 }
 
 func (v *Version) validateSizes() error {
 	if len(v.Public) > maxPublic || len(v.Sealed) > maxSecret || len(v.Wrapped) > maxSecret {
-		return fmt.Errorf("key version %s has more material than any key", v.ID)
+		return fmt.Errorf("key version %s exceeds the size limit for key material", v.ID)
 	}
 	return nil
 }
