@@ -10,20 +10,21 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// ErrPINKept is in the chain of an error of ChangePIN after which the token certainly has the PIN that it had.
+// ErrPINKept is wrapped by a ChangePIN error when the PIN is known to be unchanged.
 var ErrPINKept = errors.New("the token has its former PIN")
 
-// CheckPIN logs the user in to the token with the PIN of the configuration, once, and out again. ErrPIN is in the chain of a refusal.
+// CheckPIN makes one login attempt with the configured user PIN and then logs out. If the HSM rejects the PIN, the
+// error wraps ErrPIN.
 func CheckPIN(c Config) error {
 	return c.withLogin("hsm.CheckPIN", func(p11.Module, *connection) error { return nil })
 }
 
-// ChangePIN gives the user of a token another PIN. Between the login with the PIN of the configuration and the change it calls ready, whose
-// error ends it. The token must be open in no other process.
+// ChangePIN changes the user PIN of the PKCS#11 token to next. It logs in with the configured PIN and then calls ready;
+// if ready fails, the PIN is not changed. No other process may have the token open.
 func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
 	const op = "hsm.ChangePIN"
 	begun := false
-	c.soPIN = next // so that no line of the log has it
+	c.soPIN = next // redacts the new PIN from the log
 	err := c.withLogin(op, func(m p11.Module, conn *connection) error {
 		if err := ready(); err != nil {
 			return err
@@ -45,19 +46,19 @@ func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
 	return err
 }
 
-// pinChangeRejected reports whether an error of C_SetPIN says that the token has looked at the call and changed nothing. After any other one it may
-// have the new PIN: a device on the network can lose its connection before it answers.
+// pinChangeRejected reports whether a C_SetPIN error proves that the PIN is unchanged. After any other error the new
+// PIN may be in effect, because a network HSM can lose its connection before it responds.
 func pinChangeRejected(err error) bool {
 	code, row, _ := lookUpCKR(err)
 	switch code {
-	case pkcs11.CKR_CANCEL, pkcs11.CKR_FUNCTION_CANCELED: // at some point of its work
+	case pkcs11.CKR_CANCEL, pkcs11.CKR_FUNCTION_CANCELED: // may be canceled after the change
 		return false
 	default:
 		return row.class == classPIN || row.class == classRequest
 	}
 }
 
-// withLogin calls f with a session of the user.
+// withLogin calls f with a logged-in user session.
 func (c Config) withLogin(op string, f func(p11.Module, *connection) error) error {
 	c, err := c.withDefaults()
 	if err != nil {

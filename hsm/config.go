@@ -16,66 +16,69 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// Config says which token to use and how.
+// Config selects an HSM and configures the connection to it.
 type Config struct {
 	// Module is the path of the PKCS#11 library.
 	Module string
 	// Env holds additional environment variables, as KEY=value, for the PKCS#11 helper process. They override those
 	// of this process. InProcess ignores them.
 	Env []string
-	// TokenLabel is the label of the token, at most 32 bytes. Slot numbers change, so there is no way to give one.
+	// TokenLabel is the label of the PKCS#11 token, at most 32 bytes. Tokens cannot be selected by slot number, because
+	// slot numbers are not stable.
 	TokenLabel string
-	// NodeLabel is the label of the node key. Empty means cs-node. Nodes that share a token need cs-node-<suffix> with a suffix
-	// of their own: lower-case letters, digits and hyphens, at most 64 bytes in all.
+	// NodeLabel is the label of the node key. The default is cs-node. Nodes that share an HSM must each use
+	// cs-node-<suffix> with a unique suffix of lowercase letters, digits and hyphens. The label is at most 64 bytes.
 	NodeLabel string
-	// PIN is the user PIN. The Token keeps a copy of its own.
+	// PIN is the user PIN. Open makes its own copy.
 	PIN secret.Bytes
-	// Profile says how the module differs from the standard. If nil, it is chosen by the maker of the module.
+	// Profile describes how the module deviates from the PKCS#11 standard. If nil, a profile is selected by the
+	// module's manufacturer ID.
 	Profile *Profile
-	// Parameters is what the module gets in pReserved of C_Initialize. Empty means those of Profile; most modules want none.
+	// Parameters is passed to C_Initialize in pReserved. If empty, Profile.Parameters is used. Most modules need none.
 	Parameters string
-	// Sessions is how many calls to the token may run at once, at most 1024. Zero means as the profile says, or fewer where the token
-	// allows fewer.
+	// Sessions is the maximum number of concurrent HSM calls, at most 1024. Zero selects the profile's default, capped
+	// by the HSM's session limit.
 	Sessions int
-	// UnwrappedKeys is how many keys stay unwrapped in the token for their next use. Zero means 256; the most is 65536.
+	// UnwrappedKeys is the number of unwrapped keys cached in the HSM, at most 65536. Zero means 256.
 	UnwrappedKeys int
-	// Wait bounds how long an operation waits for a session, and how long a health check may take. Zero means 2 s.
+	// Wait is the timeout for acquiring a session and for a health check. Zero means 2 s.
 	Wait time.Duration
-	// ProbeInterval is the time between two health checks of Run. Zero means 1 s.
+	// ProbeInterval is the interval between health checks in Run. Zero means 1 s.
 	ProbeInterval time.Duration
-	// AfterLogin, if set, runs after each login, the ones of recovery too, and after keys were made, brought in or deleted. Some
-	// tokens are files of this host that a login or a new object rewrites: this is where they are made durable. Its error
-	// fails the login or what was done with the keys.
+	// AfterLogin, if set, runs after every login, including those during recovery, and after keys are generated,
+	// imported or deleted. File-backed tokens such as SoftHSM2 rewrite their files at these points, and the hook syncs
+	// them to disk. An error fails the login or key operation.
 	AfterLogin func() error
-	// Generation, if set, returns the generation of the master key and the wrapping keys under which new keys of a tenant are made, or of the
-	// cluster if that is empty. If nil, it is the first.
+	// Generation, if set, returns the generation of the master and wrapping keys that protects a tenant's new keys. An
+	// empty tenant means the cluster. If nil, generation 1 is used.
 	Generation func(tenant string) uint32
 	// CheckValue, if set, returns the check value that the cluster recorded for the master key of a generation, or nil
 	// if it has none. A key with another check value is neither used nor deleted.
 	CheckValue func(generation uint32) []byte
 	// Cluster, if set, identifies the cluster that uses the HSM. If nil, new objects carry no cluster ID.
 	Cluster func() Cluster
-	// Log receives one record for each change of the token's health. If nil, slog.Default() is used.
+	// Log receives a record for each change in HSM health. If nil, slog.Default() is used.
 	Log *slog.Logger
 
-	// InProcess loads the library into this process instead of one of its own, where a fault of it ends this process.
+	// InProcess loads the library into this process instead of a PKCS#11 helper process. A crash in the library then
+	// terminates this process.
 	InProcess bool
-	// Limit bounds each call to a module in a process of its own; to start it, to log in and to make a key pair may take twelve times as
-	// long. A call that takes longer fails, and the process is replaced. Zero means 10 s.
+	// Limit is the timeout for each call to the PKCS#11 helper process. Startup, login and key pair generation may take
+	// twelve times as long. When a call times out, it fails and the helper process is restarted. Zero means 10 s.
 	Limit time.Duration
 
-	// soPIN is what InitToken gives the module beside PIN.
+	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitToken.
 	soPIN secret.Bytes
 	// noKeyCheck keeps the health check from consuming the faults that a test injects for another call.
 	noKeyCheck bool
-	// wrapModule lets tests put a fault injector between the Token and its module.
+	// wrapModule lets tests insert a fault injector between the Token and its module.
 	wrapModule func(p11.Module) p11.Module
 }
 
-// DefaultSessions is how many calls to the token run at once unless Config or the profile says otherwise.
+// DefaultSessions is the number of concurrent HSM calls if neither Config nor the profile sets one.
 const DefaultSessions = 8
 
-// defaultCallTimeout bounds a call to the module unless Config says otherwise.
+// defaultCallTimeout is the default for Config.Limit.
 const defaultCallTimeout = 10 * time.Second
 
 const (
@@ -86,8 +89,8 @@ const (
 
 var nodeLabelPattern = regexp.MustCompile(`^` + LabelNode + `(-[a-z0-9-]+)?$`)
 
-// specs returns the keys of a token of this profile, with the label of this node's key. Without transfers the master key stays in
-// its token for good.
+// specs returns the keys that an HSM with profile p holds, using this node's key label. If the profile does not support
+// key transfer, the shared keys are non-extractable.
 func (c *Config) specs(p *Profile) []keySpec {
 	own := slices.Clone(keySpecs)
 	if !p.Wraps() {
@@ -113,7 +116,7 @@ func notExtractable(rows []attribute) []attribute {
 	return rows
 }
 
-// withDefaults returns the configuration with every default filled in, or every problem in it.
+// withDefaults returns the configuration with defaults applied, or an error that lists every invalid setting.
 func (c Config) withDefaults() (Config, error) {
 	if c.NodeLabel == "" {
 		c.NodeLabel = LabelNode

@@ -18,7 +18,8 @@ import (
 
 const sessionFlags = pkcs11.CKF_SERIAL_SESSION | pkcs11.CKF_RW_SESSION
 
-// connection is an initialised module with a login and its sessions. It belongs to whoever holds every session.
+// connection is an initialized, logged-in module and its sessions. Only the goroutine that holds every session may use
+// it.
 type connection struct {
 	slot       uint
 	profile    *Profile
@@ -26,8 +27,8 @@ type connection struct {
 	sessions   []pkcs11.SessionHandle
 }
 
-// loadModule returns the PKCS#11 module, behind the fault injector of a test if there is one, and its process, nil if that is this one.
-// lost is called when the process ends by itself.
+// loadModule returns the PKCS#11 module, wrapped in a test's fault injector if one is set, and its helper process,
+// which is nil with InProcess. lost is called if the helper process exits unexpectedly.
 func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess.Client, err error) {
 	if c.InProcess {
 		library, err := p11.Load(c.Module, c.parameters())
@@ -61,9 +62,11 @@ func initialize(m p11.Module, op string) error {
 	return toFault(op, err)
 }
 
-// connect initialises the module, finds the token, opens n sessions and logs in; zero is as many as the configuration and the profile
-// say. When it fails, the module is finalised again. The PIN is tried at most once, and not at all when the token has refused it before
-// or says that the next wrong one would lock it.
+// connect initializes the module, finds the PKCS#11 token, opens n sessions and logs in. If n is zero, the
+// configuration and profile determine the number of sessions. On failure, connect finalizes the module.
+//
+// connect makes at most one login attempt, and none if the PIN was rejected before or another wrong PIN would lock the
+// token.
 func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	const op = "hsm.connect"
 	if err := c.checkPINAttempt(op, 0); err != nil {
@@ -113,7 +116,7 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	return conn, login(m, c, op, conn.sessions[0], info)
 }
 
-// finalizeQuietly finalises a module and ignores errors, since its token may already be gone.
+// finalizeQuietly finalizes a module, ignoring errors that mean the HSM is already unavailable.
 func finalizeQuietly(m p11.Module) error {
 	if err := m.Finalize(); classOf(err) != classUnavailable {
 		return err
@@ -121,7 +124,7 @@ func finalizeQuietly(m p11.Module) error {
 	return nil
 }
 
-// findToken returns the one token with the label.
+// findToken returns the PKCS#11 token with the given label. It fails unless exactly one token matches.
 func findToken(m p11.Module, op, label string) (slot uint, info pkcs11.TokenInfo, err error) {
 	slots, err := m.GetSlotList(true)
 	if err != nil {
@@ -175,7 +178,7 @@ func checkLoginFlags(op string, flags uint) error {
 	}
 }
 
-// selectProfile returns the configured profile, or that of the module's maker.
+// selectProfile returns the configured profile, or else the built-in profile for the module's manufacturer.
 func (c *Config) selectProfile(m p11.Module, token pkcs11.TokenInfo) (*Profile, error) {
 	if c.Profile != nil {
 		return c.Profile, nil
@@ -187,7 +190,7 @@ func (c *Config) selectProfile(m p11.Module, token pkcs11.TokenInfo) (*Profile, 
 	return profile.ForManufacturer(info.ManufacturerID, token.ManufacturerID), nil
 }
 
-// sessionCount is how many calls may run at once.
+// sessionCount returns the maximum number of concurrent calls.
 func (c *Config) sessionCount(p *Profile, token pkcs11.TokenInfo) int {
 	if c.Sessions > 0 {
 		return c.Sessions
@@ -199,7 +202,7 @@ func (c *Config) sessionCount(p *Profile, token pkcs11.TokenInfo) int {
 	return want
 }
 
-// parameters is what C_Initialize gets in pReserved.
+// parameters returns the pReserved argument of C_Initialize.
 func (c *Config) parameters() string {
 	if c.Parameters == "" && c.Profile != nil {
 		return c.Profile.Parameters
@@ -207,7 +210,7 @@ func (c *Config) parameters() string {
 	return c.Parameters
 }
 
-// sessionLimit returns the session limit of a token. Many report zero or all ones, which means unknown.
+// sessionLimit returns the token's session limit. Many HSMs report zero or all ones, which both mean unknown.
 func sessionLimit(token pkcs11.TokenInfo) (limit int, known bool) {
 	for _, n := range []uint{token.MaxSessionCount, token.MaxRwSessionCount} {
 		if n == pkcs11.CK_EFFECTIVELY_INFINITE || n > 1<<31 || known && int(n) >= limit { // #nosec G115 -- bounded before
@@ -218,7 +221,7 @@ func sessionLimit(token pkcs11.TokenInfo) (limit int, known bool) {
 	return limit, known
 }
 
-// checkSessions refuses a token whose session limit is too low.
+// checkSessions fails if the token allows fewer than want sessions.
 func checkSessions(op string, token pkcs11.TokenInfo, want int) error {
 	if limit, known := sessionLimit(token); known && limit < want {
 		return fault.New(fault.Malformed, op, fmt.Sprintf("the token allows %d sessions and %d are wanted; configure fewer", limit, want))

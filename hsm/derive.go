@@ -9,20 +9,21 @@ import (
 	"cryptoserve/hsm/internal/hkdf"
 )
 
-// MaxExpand is the most bytes that Expand can give: 255 blocks of 32 bytes.
+// MaxExpand is the maximum output length of Expand: 255 blocks of 32 bytes.
 const MaxExpand = 255 * sha256.Size
 
-// Expand returns n bytes, 1 to MaxExpand, of HKDF-Expand-SHA256 (RFC 5869 section 2.3) with the master key as PRK and
-// info as context. Each 32 bytes are one C_Sign with CKM_SHA256_HMAC; the master key stays in the token. The master key
-// is uniformly random, so the extract step may be left out (RFC 5869 section 3.3).
+// Expand returns n bytes, 1 to MaxExpand, of HKDF-Expand-SHA256 (RFC 5869 section 2.3) with the master key as PRK. Each
+// 32-byte block takes one C_Sign call with CKM_SHA256_HMAC, so the master key never leaves the HSM. The extract step is
+// skipped because the master key is uniformly random (RFC 5869 section 3.3).
 //
-// fault.Malformed when n is out of range, fault.HSMUnavailable when the token cannot be used now, fault.Unavailable when
-// no keys are loaded or the context has ended.
+// It returns fault.Malformed if n is out of range, fault.HSMUnavailable if the HSM is unavailable, and
+// fault.Unavailable if no keys are loaded or ctx is canceled.
 func (t *Token) Expand(ctx context.Context, info []byte, n int) (secret.Bytes, error) {
 	return t.ExpandWith(ctx, 1, info, n)
 }
 
-// ExpandWith is Expand with the master key of a generation; 0 is the first. fault.HSMUnavailable with ErrNoGeneration when the token lacks it.
+// ExpandWith is like Expand but uses the master key of the given generation; 0 means generation 1. If the HSM lacks
+// that generation, it returns fault.HSMUnavailable wrapping ErrNoGeneration.
 func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
 	const op = "hsm.Expand"
 	if n < 1 || n > MaxExpand {

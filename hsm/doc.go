@@ -1,35 +1,37 @@
-// Package hsm is the PKCS#11 token of a node: the only folder of the appliance that knows PKCS#11.
+// Package hsm connects a node to its HSM. No code outside this directory tree calls PKCS#11.
 //
-// Open finds a token by its label and logs in; Provision makes the keys of a first run; Load finds
-// and proves them later; Run watches the token and brings it back after an outage. Then Expand derives keys from the
-// master key, Random gives the token's randomness and NodeSigner signs as the node.
+// Open finds a PKCS#11 token by label and logs in. Provision generates the keys during initial setup, and Load finds
+// and verifies them on later starts. Run monitors the HSM and reconnects after an outage. Expand derives keys from the
+// master key, Random reads the HSM's random number generator, and NodeSigner signs with the node key.
 //
-// # Keys that leave the token wrapped
+// # Wrapped keys
 //
-// GenerateKey makes a key in the token and returns it as a blob that only tokens with the same wrapping keys open.
-// SignDigest, Agree, DecryptOAEP, EncryptGCM, DecryptGCM and MAC unwrap such a blob, or find it unwrapped, and do their
-// work in the token. ImportPair, ImportWrapped and ImportLegacy bring keys in from elsewhere, wrapped as by
-// CKM_RSA_AES_KEY_WRAP; LegacyExpand derives from the master key of an imported deployment. GenerateWrapped and
-// WrappedSigner do the same for the appliance's own pairs.
+// GenerateKey generates a key in the HSM and returns it wrapped, as a blob that only an HSM with the same wrapping keys
+// can unwrap. SignDigest, Agree, DecryptOAEP, EncryptGCM, DecryptGCM and MAC unwrap a blob, or find it in a cache of
+// unwrapped keys, and run the operation in the HSM. ImportPair, ImportWrapped and UnwrapLegacy import external keys in
+// the CKM_RSA_AES_KEY_WRAP format. LegacyExpand derives keys from the master key of an imported deployment.
+// GenerateWrapped and WrappedSigner manage the appliance's own key pairs.
 //
 // # Joining a cluster
 //
-// PrepareJoin makes a token ready, TransferKeys wraps the keys of another token for it, ReceiveKeys unwraps them; AdoptKeys takes
-// keys that are there already. No host sees a key. Trust is the security officer's part, in a process of its own.
+// PrepareJoin prepares the new node's HSM, TransferKeys wraps the cluster keys for it on an existing node, and
+// ReceiveKeys unwraps them. No host sees a plaintext key. Trust performs the security officer's step of a transfer and
+// must run in a separate process. AdoptKeys uses cluster keys that the HSM already holds.
 //
 // # Sessions and concurrency
 //
-// All methods may be called by many goroutines. Each call to the token borrows a session for its whole length and waits
-// for one no longer than Config.Wait. A PKCS#11 call cannot be stopped once it runs: a context is looked at before,
-// never during. The module is initialised and finalised only by who holds every session.
+// All methods are safe for concurrent use. Each operation holds one session until it completes and waits at most
+// Config.Wait to acquire it. A running PKCS#11 call cannot be interrupted, so the context is checked only before the
+// call. The module is initialized or finalized only by a goroutine that holds every session.
 //
-// # The module's process
+// # PKCS#11 helper process
 //
-// Each Token, and each of the functions that open none, has its module in a process of its own (internal/subprocess), which is this
-// same program, started again. So any program that imports this package can be that process: see the arguments there.
+// Each Token, and each function that accesses the HSM without a Token, loads the module in a helper process. The helper
+// is the current executable started again with special arguments (see internal/subprocess), so any binary that imports
+// this package can act as the helper.
 //
 // # Errors
 //
-// errors.go has the one table from CKR codes to fault kinds. While the token is down every operation fails at once with
-// fault.HSMUnavailable. DESIGN.md beside this file tells about sessions, login, recovery and what modules really do.
+// The table in errors.go maps CKR codes to fault kinds. While the HSM is down, every operation fails immediately with
+// fault.HSMUnavailable. DESIGN.md describes sessions, login, recovery and observed module behavior.
 package hsm

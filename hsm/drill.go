@@ -12,16 +12,16 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Outage is how the Token bore one fault.
+// Outage is the result of one injected fault.
 type Outage struct {
 	Fault string
-	// Noticed is how long it took until the Token refused operations; zero when it mended the fault without that.
+	// Noticed is the time until the HSM was marked down. It is zero if the Token recovered without an outage.
 	Noticed time.Duration
-	// Back is how long it took, from the fault on, until the token worked again.
+	// Back is the time from the fault until operations succeeded again.
 	Back time.Duration
 }
 
-// drills are the faults that can be caused from here.
+// drills lists the faults that can be injected without access to the device.
 var drills = []struct {
 	name  string
 	cause func(*Token, context.Context) error
@@ -55,8 +55,8 @@ func signalHelper(s syscall.Signal) func(*Token, context.Context) error {
 	}
 }
 
-// Drill causes each fault that can be caused from here, one after the other, and tells how long the token was away. Run must be running,
-// and nobody else should use the Token. Other processes that use the same token notice the logins at most.
+// Drill injects each fault in turn and measures the resulting outage. Run must be running, and the Token should be
+// otherwise idle. Other processes that use the same HSM are affected only by the extra logins.
 func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 	const op = "hsm.Drill"
 	if t.process == nil {
@@ -66,7 +66,7 @@ func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 		health, begin := t.health.Load(), time.Now()
 		noticed := make(chan time.Duration, 1)
 		go func() {
-			<-health.changed // by Close at the latest
+			<-health.changed // closed by Close at the latest
 			noticed <- time.Since(begin)
 		}()
 		if err := d.cause(t, ctx); err != nil {
@@ -94,7 +94,7 @@ func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 	return outages, nil
 }
 
-// checkOperational uses the master key, or the random generator of a token without one.
+// checkOperational derives a key from the master key, or reads a random byte if no keys are loaded.
 func (t *Token) checkOperational(ctx context.Context) error {
 	if t.keys.Load() == nil {
 		_, err := t.Random(ctx, 1)
@@ -105,7 +105,7 @@ func (t *Token) checkOperational(ctx context.Context) error {
 	return err
 }
 
-// WriteOutages writes the outcome of a drill for a person to read.
+// WriteOutages writes the results of a drill as a table.
 func WriteOutages(w io.Writer, outages []Outage) error {
 	tw := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	_, _ = fmt.Fprintln(tw, "fault\tnoticed after\tback after") // Flush returns the error

@@ -11,11 +11,11 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Agree returns the shared secret of ECDH with the key of a blob and a peer's public key, an uncompressed point (SEC 1
-// section 2.3.3): the x-coordinate, 32 bytes for P-256 and 48 for P-384 (SP 800-56A section 5.7.1.2). It is for an ECDH or
-// ECIES algorithm, and no key yet: a KDF must follow.
+// Agree performs ECDH between the wrapped ECDH or ECIES key in blob and the peer's public key, an uncompressed point
+// (SEC 1 section 2.3.3). It returns the x-coordinate: 32 bytes for P-256 and 48 for P-384 (SP 800-56A section 5.7.1.2).
+// The caller must pass the result through a KDF before using it as a key.
 //
-// fault.Malformed with the field peer_public_key when that is no point on the curve. The token is not asked before.
+// If peer is not on the curve, Agree returns fault.Malformed for the field peer_public_key without calling the HSM.
 func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (secret.Bytes, error) {
 	const op = "hsm.Agree"
 	k, err := kindOf(op, name, pkcs11.CKM_ECDH1_DERIVE)
@@ -41,7 +41,7 @@ func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (s
 	return secret.New(out), nil
 }
 
-// agree is C_DeriveKey with CKM_ECDH1_DERIVE and no KDF. The result is a session object that can be read, and is deleted.
+// agree calls C_DeriveKey with CKM_ECDH1_DERIVE and no KDF, reads the resulting session object and destroys it.
 func (t *Token) agree(s *session, c *curve, h pkcs11.ObjectHandle, peer []byte) (out []byte, err error) {
 	mechanism := p11.Mechanism{Type: pkcs11.CKM_ECDH1_DERIVE, ECDH: pkcs11.NewECDH1DeriveParams(pkcs11.CKD_NULL, nil, peer)}
 	derived, err := t.module.DeriveKey(s.handle, mechanism, h, append(encodeAttributes(usages(secretUsages)),

@@ -10,20 +10,20 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// errorClass is what a CKR code means for the next step.
+// errorClass groups CKR codes by the recovery that they require.
 type errorClass uint8
 
 const (
-	classNone        errorClass = iota // no CKR code at all
-	classRequest                       // this call was wrong or not allowed; the token is well
-	classSession                       // this session is lost or in a bad state: replace it and try once more
-	classObject                        // a handle names nothing: ask whether the token is well
-	classUnspecific                    // could be anything: ask whether the token is well
-	classUnavailable                   // the token, the module or the login is gone: recover
-	classPIN                           // the PIN was refused: never try it again
+	classNone        errorClass = iota // not a PKCS#11 error
+	classRequest                       // invalid or forbidden call; the HSM is healthy
+	classSession                       // session lost or unusable: replace it and retry once
+	classObject                        // invalid object handle: run a health check
+	classUnspecific                    // unknown cause: run a health check
+	classUnavailable                   // HSM, module or login lost: reconnect
+	classPIN                           // PIN rejected: never retry it
 )
 
-// ckrInfo is a row of the table of CKR codes: the code, its class, and the public detail.
+// ckrInfo holds the name, error class and fault kind of a CKR code.
 type ckrInfo struct {
 	name  string
 	class errorClass
@@ -35,7 +35,7 @@ const (
 	internal    = fault.Internal
 )
 
-// ckrTable has a row for each code of PKCS#11 v2.40 but CKR_OK. Codes outside it (vendor-defined ones) count as unspecific.
+// ckrTable covers every PKCS#11 v2.40 code except CKR_OK. Vendor-defined codes are treated as classUnspecific.
 var ckrTable = map[pkcs11.Error]ckrInfo{
 	pkcs11.CKR_CANCEL:                           {"CKR_CANCEL", classRequest, unavailable},
 	pkcs11.CKR_HOST_MEMORY:                      {"CKR_HOST_MEMORY", classUnspecific, unavailable},
@@ -132,7 +132,7 @@ var ckrTable = map[pkcs11.Error]ckrInfo{
 	pkcs11.CKR_FUNCTION_REJECTED:                {"CKR_FUNCTION_REJECTED", classRequest, fault.Forbidden},
 }
 
-// lookUpCKR finds the row of the CKR code in err's chain.
+// lookUpCKR returns the CKR code in err's chain and its table entry.
 func lookUpCKR(err error) (code pkcs11.Error, row ckrInfo, ok bool) {
 	if !errors.As(err, &code) {
 		return 0, ckrInfo{class: classNone, kind: internal}, false
@@ -149,7 +149,7 @@ func classOf(err error) errorClass {
 	return row.class
 }
 
-// publicDetails is what a caller may learn of a CKR code: its kind and nothing more.
+// publicDetails holds the messages shown to API callers. They reveal the fault kind but not the CKR code.
 var publicDetails = map[fault.Kind]string{
 	fault.HSMUnavailable: "the token cannot be used now; try again",
 	fault.Forbidden:      "the token does not allow this with this key",
@@ -158,8 +158,8 @@ var publicDetails = map[fault.Kind]string{
 	fault.Internal:       "the token refused the call",
 }
 
-// toFault turns a PKCS#11 error into a fault whose cause has the code's name. Errors that carry a fault or no CKR code pass
-// unchanged.
+// toFault converts a PKCS#11 error to a fault whose cause names the CKR code. Faults are returned unchanged, and errors
+// without a CKR code become fault.Internal.
 func toFault(op string, err error) error {
 	var f *fault.Error
 	if err == nil || errors.As(err, &f) {
@@ -172,8 +172,8 @@ func toFault(op string, err error) error {
 	return fault.Wrap(row.kind, op, publicDetails[row.kind], &ckrError{row.name, code, err})
 }
 
-// operatorError returns err as a fault whose detail names the failed step and its cause, including the CKR code. It is for
-// steps that only operators start; other callers learn no more than describe tells them.
+// operatorError returns err as a fault whose detail names the failed step and its cause, including the CKR code. Use it
+// only for operations that an operator starts; other callers must see only publicDetails.
 func operatorError(op, step string, err error) *fault.Error {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Detail != "" && f.Detail != publicDetails[f.Kind] {
 		return fault.Wrap(f.Kind, op, step+": "+f.Detail, err)
@@ -184,7 +184,7 @@ func operatorError(op, step string, err error) *fault.Error {
 	return fault.Wrap(fault.Of(err), op, step, err)
 }
 
-// Explain adds the CKR code to the detail of an error that names no more than its kind. Only operators may see it.
+// Explain appends the CKR code to an error's detail if it is missing. The result must be shown only to operators.
 func Explain(err error) error {
 	f, isFault := errors.AsType[*fault.Error](err)
 	if _, row, ok := lookUpCKR(err); ok && isFault && !strings.Contains(f.Detail, row.name) {
@@ -193,7 +193,7 @@ func Explain(err error) error {
 	return err
 }
 
-// ckrError is a module error under the name of its CKR code, because the library knows only some of the names.
+// ckrError adds the name of the CKR code to a module error, because miekg/pkcs11 knows only some of the names.
 type ckrError struct {
 	name string
 	code pkcs11.Error
@@ -201,23 +201,23 @@ type ckrError struct {
 }
 
 func (c *ckrError) Error() string {
-	if c.err.Error() == c.code.Error() { // nothing was added on the way
+	if c.err.Error() == c.code.Error() { // err is the bare code
 		return c.name
 	}
 	return c.name + ": " + c.err.Error()
 }
 func (c *ckrError) Unwrap() error { return c.err }
 
-// Sentinels for what an operator has to act on. They come inside a fault.Error.
+// Sentinel errors for conditions that require operator action. They are returned wrapped in a fault.Error.
 var (
-	// ErrPIN: the token refused the PIN, or is close to locking it, so that it was not tried.
+	// ErrPIN means that the HSM rejected the PIN, or that login was skipped to avoid locking the PIN.
 	ErrPIN = errors.New("the PIN cannot be used")
-	// ErrNoToken: no token has the configured label.
+	// ErrNoToken means that no PKCS#11 token has the configured label.
 	ErrNoToken = errors.New("no such token")
-	// ErrNotProvisioned: the token lacks the keys of an appliance.
+	// ErrNotProvisioned means that the HSM lacks the appliance's keys.
 	ErrNotProvisioned = errors.New("the token is not provisioned")
-	// ErrOtherMaster: the token holds another master key than before.
+	// ErrOtherMaster means that the HSM's keys differ from the expected or previously loaded keys.
 	ErrOtherMaster = errors.New("the token holds other keys than before")
-	// ErrClosed: the Token was closed.
+	// ErrClosed means that the Token was closed.
 	ErrClosed = errors.New("the token is closed")
 )

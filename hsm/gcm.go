@@ -14,12 +14,13 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// ErrTag means that a ciphertext was changed, or does not belong to this key and associated data. It is in a fault.Error of
-// kind fault.DecryptFailed, as its fault.Cause.
+// ErrTag means that a ciphertext was modified or does not match the key and associated data. It is the fault.Cause of a
+// fault.DecryptFailed error.
 var ErrTag error = fault.Cause("tag")
 
 const (
-	// MaxMessage is the most bytes of a message, and of associated data, that a token is given at once: 16 MiB. Some take fewer.
+	// MaxMessage is the maximum size of a message, and of associated data, in one HSM call: 16 MiB. A profile may set a
+	// lower limit.
 	MaxMessage = profile.MaxMessage
 
 	gcmNonce = 12
@@ -36,12 +37,12 @@ func (t *Token) checkMessage(op string, parts ...[]byte) error {
 	return nil
 }
 
-// EncryptGCM encrypts with AES-256-GCM (SP 800-38D) and the key of a blob. It returns
+// EncryptGCM encrypts with AES-256-GCM (SP 800-38D) under the wrapped key in blob. It returns
 //
-//	nonce (12) || ciphertext (as long as plaintext) || tag (16)
+//	nonce (12) || ciphertext (same length as plaintext) || tag (16)
 //
-// The nonce is from the token's random generator, so one key may encrypt 2^32 messages (SP 800-38D section 8.3): the caller
-// counts. fault.TooLarge when plaintext or aad is longer than the token takes.
+// The HSM generates a random nonce, so the caller must limit each key to 2^32 messages (SP 800-38D section 8.3).
+// EncryptGCM returns fault.TooLarge if plaintext or aad exceeds the HSM's limit.
 func (t *Token) EncryptGCM(ctx context.Context, blob, plaintext, aad []byte) (sealed []byte, err error) {
 	const op = "hsm.EncryptGCM"
 	if err := t.checkMessage(op, plaintext, aad); err != nil {
@@ -57,7 +58,7 @@ func (t *Token) EncryptGCM(ctx context.Context, blob, plaintext, aad []byte) (se
 	return sealed, nil
 }
 
-// DecryptGCM opens what EncryptGCM made, or anything of that form. ErrTag when it does not open, whatever the reason.
+// DecryptGCM decrypts a ciphertext in the format of EncryptGCM. It returns ErrTag for every invalid ciphertext.
 func (t *Token) DecryptGCM(ctx context.Context, blob, sealed, aad []byte) (plaintext []byte, err error) {
 	const op = "hsm.DecryptGCM"
 	if err := t.checkMessage(op, sealed[min(len(sealed), gcmNonce+gcmTag):], aad); err != nil {
@@ -104,7 +105,7 @@ func (t *Token) sealGCM(s *session, h pkcs11.ObjectHandle, plaintext, aad []byte
 	if err != nil {
 		return nil, err
 	}
-	// Some modules take a nonce of their own and write it back.
+	// Some modules generate their own nonce and write it back to the parameters.
 	if used := mechanism.GCM.Nonce; len(used) == gcmNonce {
 		nonce = used
 	}
@@ -117,7 +118,7 @@ func (t *Token) sealGCM(s *session, h pkcs11.ObjectHandle, plaintext, aad []byte
 	return append(nonce, body...), nil
 }
 
-// openGCM returns ErrTag if the ciphertext is at fault.
+// openGCM decrypts sealed. It returns ErrTag if the ciphertext, rather than the HSM, caused the failure.
 func (t *Token) openGCM(s *session, h pkcs11.ObjectHandle, sealed, aad []byte) ([]byte, error) {
 	var plaintext []byte
 	var err error

@@ -24,14 +24,14 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// GenerateKey makes a key in the token. It leaves it only as the returned blob: its value, or its PKCS#8 form, wrapped by
-// cs-wrap-secret-1 or cs-wrap-private-1 with AES-KWP (RFC 5649). Any token with the same wrapping keys can use the blob; no
-// token gives the key out of it. public is the SubjectPublicKeyInfo of a pair, DER, and nil for a secret key. Before it
-// returns, the unwrapped blob has done the work of its algorithm once.
+// GenerateKey generates a key in the HSM and returns it as a blob: the key value or its PKCS#8 encoding, wrapped with
+// AES-KWP (RFC 5649) under cs-wrap-secret-N or cs-wrap-private-N. Any HSM with the same wrapping keys can use the blob,
+// but none can export the plaintext key. public is the DER SubjectPublicKeyInfo of a key pair, or nil for a secret key.
+// GenerateKey unwraps and tests the blob before returning it.
 //
 // The wrapping keys are those of the tenant's active generation, or of the cluster's if tenant is empty.
 //
-// fault.AlgorithmDisallowed when keys of this algorithm cannot be kept in a token, or not in this one, and why.
+// It returns fault.AlgorithmDisallowed, with the reason, if the HSM does not support the algorithm.
 func (t *Token) GenerateKey(ctx context.Context, tenant string, name algs.Name) (public, blob []byte, err error) {
 	const op = "hsm.GenerateKey"
 	k, err := kindOf(op, name)
@@ -49,7 +49,8 @@ func (t *Token) GenerateKey(ctx context.Context, tenant string, name algs.Name) 
 	return public, blob, nil
 }
 
-// Lacks returns the algorithms of keys in tokens that this one cannot keep, as far as it is known: it makes no call to the token.
+// Lacks returns the algorithms that are offered for HSM-protected keys but that this HSM is known not to support. It
+// does not call the HSM.
 func (t *Token) Lacks() []algs.Name {
 	const op = "hsm.Lacks"
 	var list []algs.Name
@@ -65,8 +66,8 @@ func (t *Token) Lacks() []algs.Name {
 	return list
 }
 
-// Supports returns nil when keys of this algorithm can be made and used in the token, else what GenerateKey would say. It
-// makes no call to the token, but for the first question about RSA-OAEP.
+// Supports returns nil if the HSM can generate and use keys of the algorithm, and otherwise the error that GenerateKey
+// would return. It calls the HSM only for the first query about RSA-OAEP.
 func (t *Token) Supports(name algs.Name) error {
 	const op = "hsm.Supports"
 	k, err := kindOf(op, name)
@@ -88,7 +89,8 @@ func (t *Token) Supports(name algs.Name) error {
 }
 
 func (t *Token) generateKind(ctx context.Context, op, tenant string, k *keyKind) (pub crypto.PublicKey, blob []byte, err error) {
-	// One at a time: modules lose sessions and worse when keys are generated side by side.
+	// Key generation is serialized, because concurrent generation makes some modules lose sessions or fail in worse
+	// ways.
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return nil, nil, err
 	}
@@ -109,7 +111,7 @@ func (t *Token) generateKind(ctx context.Context, op, tenant string, k *keyKind)
 	return pub, blob, nil
 }
 
-// keygenWait is how long an operation waits for another one that makes a key: a pair of RSA-4096 takes seconds.
+// keygenWait is the timeout for acquiring the key generation lock. Generating an RSA-4096 key pair takes seconds.
 const keygenWait = 15 * time.Second
 
 func (t *Token) lockKeygen(ctx context.Context, op string) error {
@@ -127,8 +129,8 @@ func (t *Token) lockKeygen(ctx context.Context, op string) error {
 
 func (t *Token) unlockKeygen() { t.keygen <- struct{}{} }
 
-// doSearch is do for work that lists objects. It waits for running key generation, because a SoftHSM search corrupts an
-// object that another session is creating.
+// doSearch is like do, for operations that search for objects. It waits for any running key generation, because a
+// SoftHSM search corrupts an object that another session is creating.
 func (t *Token) doSearch(ctx context.Context, op string, f func(*session) error) error {
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return err
@@ -137,7 +139,7 @@ func (t *Token) doSearch(ctx context.Context, op string, f func(*session) error)
 	return t.do(ctx, op, f)
 }
 
-// generateAndWrap makes, wraps and proves a key. The one that was made is deleted in every case.
+// generateAndWrap generates, wraps and verifies a key. It always destroys the generated object.
 func (t *Token) generateAndWrap(ctx context.Context, op string, s *session, tenant string, k *keyKind) (
 	pub crypto.PublicKey, blob []byte, err error) {
 	keys, err := t.loadedKeys(op)
@@ -164,7 +166,7 @@ func (t *Token) generateAndWrap(ctx context.Context, op string, s *session, tena
 	return pub, blob, nil
 }
 
-// generateSessionKey generates a key as session objects. public is the public half of a pair.
+// generateSessionKey generates a key as session objects. For a key pair, made is the private key.
 func (t *Token) generateSessionKey(s *session, k *keyKind) (made, public pkcs11.ObjectHandle, err error) {
 	mechanism := p11.Mechanism{Type: k.generate}
 	template := k.extractableTemplate(k.usages, k.mechanism)
@@ -184,10 +186,11 @@ func (t *Token) generateSessionKey(s *session, k *keyKind) (made, public pkcs11.
 	return made, public, err
 }
 
-// rsaExponent is the public exponent of the keys that are made here. FIPS 186-5 section 5.1 wants an odd one above 2^16.
+// rsaExponent is the public exponent of generated RSA keys. FIPS 186-5 section 5.1 requires an odd exponent above 2^16.
 const rsaExponent = 65537
 
-// destroy deletes a session object. A session that cannot do so is given up, which deletes its objects.
+// destroy destroys a session object. If that fails, it replaces the session, which destroys all of the session's
+// objects.
 func (t *Token) destroy(s *session, h pkcs11.ObjectHandle) error {
 	if err := t.module.DestroyObject(s.handle, h); err != nil {
 		return t.replaceSession(s)
@@ -195,7 +198,7 @@ func (t *Token) destroy(s *session, h pkcs11.ObjectHandle) error {
 	return nil
 }
 
-// readPublic reads the public key of a pair from its public half.
+// readPublic reads the public key from a public key object.
 func (t *Token) readPublic(s *session, k *keyKind, h pkcs11.ObjectHandle) (crypto.PublicKey, error) {
 	if k.curve == nil {
 		return t.readRSA(s, k, h)
@@ -207,8 +210,8 @@ func (t *Token) readPublic(s *session, k *keyKind, h pkcs11.ObjectHandle) (crypt
 	return k.curve.parsePoint(point)
 }
 
-// parsePoint reads CKA_EC_POINT: the uncompressed point in a DER OCTET STRING (PKCS#11 v2.40 mechanisms, section 2.3.3), or
-// bare, as some modules return it.
+// parsePoint parses CKA_EC_POINT, an uncompressed point in a DER OCTET STRING (PKCS#11 v2.40 mechanisms, section
+// 2.3.3). It also accepts the raw point, which some modules return.
 func (c *curve) parsePoint(b []byte) (*ecdsa.PublicKey, error) {
 	point := b
 	if len(b) != 1+2*c.bytes {
@@ -223,7 +226,7 @@ func (c *curve) parsePoint(b []byte) (*ecdsa.PublicKey, error) {
 	return pub, nil
 }
 
-// readRSA reads the public key of an RSA pair from either half, and refuses one of another size.
+// readRSA reads the public key from an RSA public or private key object. It rejects a key of the wrong size.
 func (t *Token) readRSA(s *session, k *keyKind, h pkcs11.ObjectHandle) (*rsa.PublicKey, error) {
 	return readRSAKey(t.module, s, k.bits, h)
 }
@@ -245,8 +248,8 @@ func readRSAKey(m p11.Module, s *session, bits int, h pkcs11.ObjectHandle) (*rsa
 	return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
 }
 
-// verifyWrapped unwraps a blob and does with it what its kind is for: once, with a result that shows that it is the key that
-// was wrapped. made is that key before it was wrapped.
+// verifyWrapped unwraps blob and performs one operation to check that it holds the same key as made, the object that
+// was wrapped.
 func (t *Token) verifyWrapped(ctx context.Context, op string, s *session, k *keyKind, pub crypto.PublicKey, blob []byte,
 	made pkcs11.ObjectHandle) error {
 	return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
@@ -265,7 +268,7 @@ func (t *Token) verifyWrapped(ctx context.Context, op string, s *session, k *key
 	})
 }
 
-// errKeyMismatch: the wrapped key and its origin, or the halves of a pair, do not belong together.
+// errKeyMismatch means that an unwrapped key differs from the original or does not match its public key.
 var errKeyMismatch = errors.New("what was unwrapped is not what was wrapped")
 
 func (t *Token) verifySigner(s *session, k *keyKind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {

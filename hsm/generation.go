@@ -18,22 +18,22 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// ErrNoGeneration means that the token lacks a generation of the keys of a cluster.
+// ErrNoGeneration means that the HSM lacks the requested generation of the cluster keys.
 var ErrNoGeneration = errors.New("the token has no master key of this generation")
 
-// masterKeys are the keys of one generation as they are found in the token now: those that every node of a cluster has.
+// masterKeys holds the current handles of one generation of the keys that all nodes share.
 type masterKeys struct {
 	master      pkcs11.ObjectHandle
-	wrapPrivate pkcs11.ObjectHandle // 0, as the next, in a derive-only token
+	wrapPrivate pkcs11.ObjectHandle // both wrapping keys are 0 in a derive-only HSM
 	wrapSecret  pkcs11.ObjectHandle
 }
 
-// LabelOf returns the label of a shared key, one of the constants for the first generation, in another generation.
+// LabelOf converts a generation 1 label, such as LabelMaster, to the label of the same key in the given generation.
 func LabelOf(label string, generation uint32) string {
 	return strings.TrimSuffix(label, "1") + strconv.FormatUint(uint64(generation), 10)
 }
 
-// generationSpecs returns the rows of the keys of one generation.
+// generationSpecs returns the specs of the shared keys of one generation.
 func (t *Token) generationSpecs(generation uint32) []keySpec {
 	var list []keySpec
 	for _, sp := range t.specs {
@@ -45,7 +45,7 @@ func (t *Token) generationSpecs(generation uint32) []keySpec {
 	return list
 }
 
-// generation returns the keys of a generation; 0 is the first, as in records that are older than the second.
+// generation returns the keys of a generation. Zero means generation 1, because older records store no generation.
 func (t *Token) generation(op string, k *keySet, generation uint32) (*masterKeys, error) {
 	if generation <= 1 {
 		return &k.masterKeys, nil
@@ -66,7 +66,7 @@ func (t *Token) hasExpectedKCV(generation uint32, kcv []byte) bool {
 	return len(want) == 0 || bytes.Equal(want, kcv)
 }
 
-// Generation returns the generation under which new keys of a tenant are made, or of the cluster if that is empty.
+// Generation returns the generation that protects a tenant's new keys. An empty tenant means the cluster.
 func (t *Token) Generation(tenant string) uint32 {
 	if t.cfg.Generation == nil {
 		return 1
@@ -88,14 +88,14 @@ func (t *Token) Generations() map[uint32]KCVs {
 	return list
 }
 
-// Held returns the generations that are loaded and usable, the newest first.
+// Held returns the generations that are loaded and usable, newest first.
 func (t *Token) Held() []uint32 {
 	loaded := t.Generations()
 	maps.DeleteFunc(loaded, func(generation uint32, kcvs KCVs) bool { return !t.hasExpectedKCV(generation, kcvs.Master) })
 	return slices.SortedFunc(maps.Keys(loaded), func(a, b uint32) int { return cmp.Compare(b, a) })
 }
 
-// wrapKey wraps a key of a kind under a tenant's active generation, whose mark stands before the blob.
+// wrapKey wraps a key under the tenant's active generation and prefixes the result with the generation marker.
 func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *keyKind, made pkcs11.ObjectHandle) ([]byte, error) {
 	generation := t.Generation(tenant)
 	of, err := t.generation(op, held, generation)
@@ -109,7 +109,7 @@ func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *k
 	return append(keys.Mark(generation), blob...), nil
 }
 
-// unwrapKind unwraps a blob that wrapKey made.
+// unwrapKind unwraps a blob created by wrapKey.
 func (t *Token) unwrapKind(op string, s *session, held *keySet, k *keyKind, blob []byte) (pkcs11.ObjectHandle, error) {
 	generation, blob := keys.WrappedUnder(blob)
 	of, err := t.generation(op, held, generation)
@@ -119,8 +119,8 @@ func (t *Token) unwrapKind(op string, s *session, held *keySet, k *keyKind, blob
 	return t.module.UnwrapKey(s.handle, keyWrap(), k.wrappingKey(of), blob, k.unwrapTemplate())
 }
 
-// findLaterGenerations finds and proves the keys of the later generations. One that is not whole, or not right, is left out: the node goes on with
-// the others, and refuses only what needs it.
+// findLaterGenerations finds and verifies the keys of generation 2 and later. It skips an incomplete or invalid
+// generation, so that only requests that need that generation fail.
 func (t *Token) findLaterGenerations(s *session) (further map[uint32]*masterKeys, identities map[uint32]KCVs, err error) {
 	there, err := t.laterGenerations(s)
 	if err != nil {
@@ -143,8 +143,8 @@ func (t *Token) findLaterGenerations(s *session) (further map[uint32]*masterKeys
 	return further, identities, nil
 }
 
-// laterGenerations returns the generations from the second on whose master key the token has, in order. Some may have been retired, so the
-// labels are read: to look for each would take a call for every number.
+// laterGenerations returns, in ascending order, the generations after the first whose master key is in the HSM. Retired
+// generations leave gaps, so it reads all labels instead of searching for each number.
 func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	found, err := t.module.Find(s.handle, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY)})
 	if err != nil {
@@ -164,7 +164,7 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	return slices.Compact(list), nil
 }
 
-// unloadGeneration goes on without the keys of a generation, so that a token without them is the same one.
+// unloadGeneration removes a generation from the loaded keys, so that its absence does not count as a key change.
 func (t *Token) unloadGeneration(generation uint32) {
 	for {
 		before := t.keys.Load()
@@ -182,7 +182,7 @@ func (t *Token) unloadGeneration(generation uint32) {
 	}
 }
 
-// findGeneration finds and proves the keys of one generation.
+// findGeneration finds and verifies the keys of one generation.
 func (t *Token) findGeneration(s *session, generation uint32) (*masterKeys, KCVs, error) {
 	var keys masterKeys
 	rows := t.generationSpecs(generation)
@@ -206,9 +206,9 @@ func (t *Token) findGeneration(s *session, generation uint32) (*masterKeys, KCVs
 
 // MakeGeneration generates the keys of a later generation and returns their check values. It adopts existing keys that
 // a vendor utility or an interrupted call created, but not those of another cluster. Incomplete or invalid keys are
-// replaced only if this cluster created them. Operations wait while the HSM is reopened, as they do for a busy one.
+// replaced only if this cluster created them. Other operations wait while the HSM connection is reopened.
 //
-// It must not be called for a generation under which anything may be encrypted already.
+// It must not be called for a generation that may already protect data.
 func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, error) {
 	const op = "hsm.MakeGeneration"
 	return t.addGeneration(ctx, op, generation, nil, func(s *session) error {
@@ -238,9 +238,9 @@ func (t *Token) CanMakeGeneration(ctx context.Context, generation uint32) error 
 	})
 }
 
-// labelsToCreate returns the labels of the keys that must be created for a generation that is not usable yet, in
-// deletion order. It fails if an object that this cluster did not create is in the way. generating is false if the keys
-// come from another HSM.
+// labelsToCreate returns, in deletion order, the labels of the keys that must be created for a generation that is not
+// yet usable. It fails if one of the labels belongs to an object that this cluster did not create. generating is false
+// if the keys come from another HSM.
 func (t *Token) labelsToCreate(op string, s *session, generation uint32, generating bool) (list []string, err error) {
 	rows := t.generationSpecs(generation)
 	if err := t.rejectForeign(op, s, labels(rows)...); err != nil {
@@ -276,8 +276,9 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 	return list, nil
 }
 
-// addGeneration has make put the keys of a generation into the token, unless they are there, and loads them once they were read back from
-// where the token keeps them. want are their check values; nil is any. When it fails, what was made is deleted.
+// addGeneration calls make to create the keys of a generation unless they already exist, then reads them back from the
+// HSM's persistent storage and loads them. want holds the expected check values; nil accepts any. On failure, the new
+// keys are deleted.
 func (t *Token) addGeneration(ctx context.Context, op string, generation uint32, want *KCVs, make func(*session) error) (kcvs KCVs, err error) {
 	if generation < 2 {
 		return KCVs{}, fault.New(fault.Malformed, op, "the first generation comes with Provision or ReceiveKeys")
@@ -290,12 +291,12 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		if _, err := t.loadedKeys(op); err != nil {
 			return err
 		}
-		if err := t.load(all[0]); err != nil { // another node may have made them, if they share the token
+		if err := t.load(all[0]); err != nil { // a node that shares the HSM may have created the keys
 			return err
 		}
 		if there, ok := t.Generations()[generation]; ok {
 			kcvs = there
-			if want == nil { // no check value proves that they are this cluster's
+			if want == nil { // no check value ties the keys to this cluster
 				err = t.rejectForeign(op, all[0], labels(t.generationSpecs(generation))...)
 			}
 			return errors.Join(err, checkKCVs(op, generation, want, there), t.syncFiles(op))
@@ -310,12 +311,12 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		if err := t.fillGeneration(op, all[0], generation, want, make); err != nil {
 			return errors.Join(err, t.deleteLabels(op, all[0], created...))
 		}
-		// As in Provision: from where the token keeps them.
+		// Reconnect so that the keys are read from persistent storage, as in Provision.
 		if err := t.reconnect(all); err != nil {
 			return err
 		}
 		if err := t.load(all[0]); err != nil {
-			return errors.Join(err, t.detach()) // recovery loads the keys that were there
+			return errors.Join(err, t.detach()) // recovery reloads the previous keys
 		}
 		there, ok := t.Generations()[generation]
 		if !ok {
@@ -331,7 +332,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 	return kcvs, nil
 }
 
-// fillGeneration has make put the keys into the HSM, and verifies them.
+// fillGeneration calls make to create the keys in the HSM and then verifies them.
 func (t *Token) fillGeneration(op string, s *session, generation uint32, want *KCVs, make func(*session) error) error {
 	if err := make(s); err != nil {
 		return err
@@ -343,7 +344,7 @@ func (t *Token) fillGeneration(op string, s *session, generation uint32, want *K
 	return checkKCVs(op, generation, want, made)
 }
 
-// kcvs returns the key check values of a generation that is there.
+// kcvs returns the key check values of a loaded generation.
 func (k *keySet) kcvs(generation uint32) KCVs {
 	if generation <= 1 {
 		return k.identity.kcvs()
@@ -351,7 +352,7 @@ func (k *keySet) kcvs(generation uint32) KCVs {
 	return k.identity.later[generation]
 }
 
-// checkKCVs refuses keys that do not have the check values that were announced.
+// checkKCVs fails if got differs from the expected check values. A nil want accepts any.
 func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 	if want == nil {
 		return nil
@@ -364,8 +365,8 @@ func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 		"another one. It is not used; delete the keys of this generation with the vendor's tool, and they are brought again", ErrOtherMaster)
 }
 
-// replaced names a key of a later generation that has been replaced by a different key. A generation that is merely
-// gone does not make the HSM unusable: the other generations still work, and another node may be able to supply it.
+// replaced returns the label of a later-generation key that was replaced by a different key. A missing generation does
+// not make the HSM unusable: the other generations still work, and another node may be able to supply it.
 func (id *keyIdentity) replaced(other *keyIdentity) (label string, replaced bool) {
 	for generation, now := range other.later {
 		before, known := id.later[generation]
@@ -376,18 +377,19 @@ func (id *keyIdentity) replaced(other *keyIdentity) (label string, replaced bool
 	return "", false
 }
 
-// LabelReceive is the label of the pair for which the keys of a later generation are wrapped.
+// LabelReceive is the label of the key pair that unwraps the keys of a later generation during a transfer.
 const LabelReceive = "cs-receive"
 
-// receiveSpec is that pair: it is made like cs-join, and stands beside keys that are in use.
+// receiveSpec returns the spec of the LabelReceive key pair. It has the attributes of cs-join, but may coexist with
+// keys that are in use.
 func receiveSpec() *keySpec {
 	sp := joinSpec
 	sp.label = LabelReceive
 	return &sp
 }
 
-// PrepareGeneration makes the pair for which another token wraps the keys of a later generation, instead of one of an earlier try. Keys in
-// use serve meanwhile.
+// PrepareGeneration generates the key pair that receives a later generation from another HSM, replacing any pair left
+// by an earlier attempt. The loaded keys remain usable.
 func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 	const op = "hsm.PrepareGeneration"
 	if err := t.checkTransferSupported(op); err != nil {
@@ -422,8 +424,9 @@ func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 	return keys, nil
 }
 
-// ReceiveGeneration unwraps the keys of a later generation, which TransferGeneration of another token wrapped for the pair of
-// PrepareGeneration, and loads them. It may be repeated. fault.Malformed when they are not wrapped for this token.
+// ReceiveGeneration unwraps and loads the keys of a later generation, which another node's TransferGeneration wrapped
+// for the key pair from PrepareGeneration. It is idempotent. It returns fault.Malformed if the keys are not wrapped for
+// this HSM.
 func (t *Token) ReceiveGeneration(ctx context.Context, generation uint32, transfer Transfer) error {
 	const op = "hsm.ReceiveGeneration"
 	_, err := t.addGeneration(ctx, op, generation, &transfer.KeyCheckValues, func(s *session) error {

@@ -11,19 +11,18 @@ import (
 	"cryptoserve/hsm/internal/subprocess"
 )
 
-// health is the known state of the token at one moment. A value is immutable except for its channel, which is closed when
-// another value replaces it.
+// health is a snapshot of the HSM's state. It is immutable, and changed is closed when a new snapshot replaces it.
 type health struct {
-	since       time.Time // of the first failure; zero while the token is up
-	cause       error     // of that failure
-	pinRejected bool      // the token refused the PIN: nothing will be tried
+	since       time.Time // time of the first failure; zero while the HSM is up
+	cause       error     // cause of the first failure
+	pinRejected bool      // stops all reconnection attempts
 	closed      bool
 	changed     chan struct{}
 }
 
 func (h *health) down() bool { return !h.since.IsZero() }
 
-// downError returns the error for operations while the token is down, or nil.
+// downError returns the error that operations fail with while the HSM is down or closed, or nil.
 func (h *health) downError(op string) error {
 	switch {
 	case h.closed:
@@ -37,30 +36,30 @@ func (h *health) downError(op string) error {
 	}
 }
 
-// DownSince returns the time since when the token has not answered; down is false while it answers. It makes no call to the
-// token.
+// DownSince reports whether the HSM is down and when the outage began. It does not call the HSM.
 func (t *Token) DownSince() (since time.Time, down bool) {
 	h := t.health.Load()
 	return h.since, h.down()
 }
 
-// Status is what is known of the token at one moment.
+// Status is a snapshot of the HSM's health.
 type Status struct {
-	// Down says that the token does not answer, Since from when on.
+	// Down reports whether the HSM is unavailable. Since is the start of the outage.
 	Down  bool
 	Since time.Time
-	// PINRefused says that the token refused the PIN when it came back. It stays down until the process restarts: trying
-	// the same PIN again would bring the token nearer to locking itself.
+	// PINRefused reports whether the HSM rejected the PIN during recovery. The HSM then stays down until the process
+	// restarts, because retrying the PIN could lock it.
 	PINRefused bool
 }
 
-// Status returns the known state of the token. It makes no call to the token.
+// Status returns the last known health of the HSM without calling it.
 func (t *Token) Status() Status {
 	h := t.health.Load()
 	return Status{Down: h.down(), Since: h.since, PINRefused: h.pinRejected}
 }
 
-// updateHealth replaces the health by the result of f, unless that is nil. It returns the values before and after.
+// updateHealth atomically replaces the health snapshot with the result of f, unless f returns nil. It returns the old
+// and new snapshots.
 func (t *Token) updateHealth(f func(h health) *health) (before, after *health) {
 	for {
 		before = t.health.Load()
@@ -107,7 +106,7 @@ func (t *Token) markUp() {
 	}
 }
 
-// markPINRejected keeps a token down until the process restarts.
+// markPINRejected keeps the HSM marked down until the process restarts.
 func (t *Token) markPINRejected(cause error) {
 	t.updateHealth(func(h health) *health {
 		if h.closed || h.pinRejected {
@@ -125,8 +124,8 @@ func (t *Token) markClosed() {
 	})
 }
 
-// checkHealth is the health check: C_GetTokenInfo, and the key check value of the master key once that is loaded, which proves
-// that the handle still names the same key.
+// checkHealth calls C_GetTokenInfo. If keys are loaded, it also computes the master key's check value to verify that
+// the handle still refers to the same key.
 func (t *Token) checkHealth(s *session) error {
 	info, err := t.module.GetTokenInfo(t.slot)
 	if err != nil {
@@ -149,16 +148,16 @@ func (t *Token) checkHealth(s *session) error {
 	return nil
 }
 
-// The wait between two tries to bring the token back doubles from the first to the last.
+// The delay between reconnection attempts doubles from minBackOff up to maxBackOff.
 const (
 	minBackOff = 250 * time.Millisecond
 	maxBackOff = 5 * time.Second
 )
 
-// Run watches the token until the context ends or the Token is closed: a health check every ProbeInterval, and recovery
-// as soon as that or an operation finds the token down. Recovery waits for the calls that run, finalises and
-// initialises the module, logs in, finds the keys by label and goes on only if they are the same keys. It returns nil.
-// One Run is enough.
+// Run monitors the HSM until ctx is canceled or the Token is closed, and then returns nil. It runs a health check every
+// ProbeInterval and starts recovery as soon as a check or an operation finds the HSM down. Recovery waits for running
+// calls, reinitializes the module, logs in and finds the keys by label. It succeeds only if the keys are unchanged. One
+// Run per Token is sufficient.
 func (t *Token) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -182,13 +181,13 @@ func (t *Token) Run(ctx context.Context) error {
 	}
 }
 
-// runHealthCheck makes one health check and marks the token down when it fails or is not done within Config.Wait.
+// runHealthCheck runs one health check and marks the HSM down if the check fails or takes longer than Config.Wait.
 func (t *Token) runHealthCheck(ctx context.Context) {
 	var s *session
 	select {
 	case s = <-t.pool.probe:
 	default:
-		return // somebody holds every session, or the last check still hangs and the token is down already
+		return // all sessions are held, or the previous check hangs and the HSM is already down
 	}
 	if t.health.Load().downError("hsm.check") != nil {
 		s.release()
@@ -214,17 +213,17 @@ func (t *Token) runHealthCheck(ctx context.Context) {
 	}
 }
 
-// killHelper ends the process of the module, and with it every call that runs, unless the module may be busy with one that takes long. In this
-// process nothing can end a call.
+// killHelper kills the PKCS#11 helper process, which fails all running calls, unless the module may be busy with a
+// legitimately slow call. It has no effect on an in-process module.
 func (t *Token) killHelper(reason string) {
 	if t.process != nil && !t.process.Busy(t.cfg.Wait) {
 		t.process.Kill(errors.New(reason))
 	}
 }
 
-// recoverHSM brings the token back, or gives up when the context ends, the Token is closed or the PIN is refused. Calls that run
-// have Config.Wait to return, then the process of the module ends. In a module of this process a call may never return, so this runs
-// in a goroutine that outlives a Run that has to stop.
+// recoverHSM reconnects to the HSM. It gives up when ctx is canceled, the Token is closed or the PIN is rejected.
+// Running calls have Config.Wait to return before the helper process is killed. A call to an in-process module may
+// never return, so recovery runs in a goroutine that can outlive Run.
 func (t *Token) recoverHSM(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -233,7 +232,7 @@ func (t *Token) recoverHSM(ctx context.Context) {
 		stuck, free := context.WithCancel(ctx)
 		defer free()
 		go t.killStuck(stuck)
-		// The error is the context's: whatever goes wrong in between is logged where it happens.
+		// Failures are logged where they occur, so the error can be ignored.
 		_ = t.exclusively(ctx, "hsm.recover", func(all []*session) error {
 			free()
 			return t.reopen(ctx, all)
@@ -247,7 +246,7 @@ func (t *Token) recoverHSM(ctx context.Context) {
 	cancel()
 }
 
-// killStuck ends calls that do not return, until the context ends.
+// killStuck kills the helper process every Config.Wait to abort hung calls, until ctx is canceled.
 func (t *Token) killStuck(ctx context.Context) {
 	ticker := time.NewTicker(t.cfg.Wait)
 	defer ticker.Stop()
@@ -261,9 +260,9 @@ func (t *Token) killStuck(ctx context.Context) {
 	}
 }
 
-// reopen tries until the token is back with the same keys.
+// reopen retries until the HSM is available again with the same keys.
 func (t *Token) reopen(ctx context.Context, all []*session) error {
-	// A module that ends soon after each start is started less and less often.
+	// Keep increasing the backoff if the helper process crashes soon after each start.
 	var lost *subprocess.LostError
 	if !errors.As(t.health.Load().cause, &lost) || time.Since(t.recoveredAt) > minBackOff {
 		t.backOff = 0
@@ -295,7 +294,7 @@ func (t *Token) reopen(ctx context.Context, all []*session) error {
 	}
 }
 
-// tryReopen makes one try. Where no keys were loaded there are none to compare.
+// tryReopen makes one reconnection attempt. It compares keys only if they were loaded before.
 func (t *Token) tryReopen(all []*session) error {
 	if err := t.reconnect(all); err != nil {
 		return toFault("hsm.recover", err)

@@ -9,8 +9,8 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// probe is the periodic health check. Besides checkHealth, it verifies one generation per call, in turn. A later generation
-// that is gone is unloaded, which the node reports. Without the first one the HSM is down.
+// probe is the periodic health check. It calls checkHealth and verifies one key generation per call, in rotation. A
+// missing later generation is unloaded, which the node reports. If generation 1 is missing, the HSM is marked down.
 func (t *Token) probe(s *session) error {
 	if err := t.checkHealth(s); err != nil {
 		return err
@@ -35,7 +35,7 @@ func (t *Token) probe(s *session) error {
 	return nil
 }
 
-// lostKey returns the label of a loaded key of a generation that is no longer in the HSM, or "".
+// lostKey returns the label of a loaded key in the given generation that is no longer in the HSM, or "".
 func (t *Token) lostKey(s *session, keys *keySet, generation uint32) (string, error) {
 	handles := &keys.masterKeys
 	if generation > 1 {

@@ -19,20 +19,20 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// importPairKind is the kind of the pairs that receive wrapped keys. Its name is that of no algorithm.
+// importPairKind describes the key pairs that unwrap imported keys. Its name is not an algorithm name.
 var importPairKind = rsaKind("import pair", 4096, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
-// MaxWrapped is the most bytes of a wrapped key that ImportWrapped and ImportLegacy take: 8 KiB.
+// MaxWrapped is the maximum size of a wrapped key passed to ImportWrapped or UnwrapLegacy: 8 KiB.
 const MaxWrapped = 8 << 10
 
-// ImportPair makes an RSA-4096 pair for keys that are brought in from elsewhere. Its private half can do nothing but unwrap.
-// public is the SubjectPublicKeyInfo, DER; blob is for ImportWrapped and ImportLegacy, on any node. A key is wrapped for it as
-// by CKM_RSA_AES_KEY_WRAP (PKCS#11 v3.0 mechanisms, section 2.1.23):
+// ImportPair generates an RSA-4096 key pair for importing external keys. The private key can only unwrap. public is the
+// DER SubjectPublicKeyInfo, and blob can be passed to ImportWrapped or UnwrapLegacy on any node. The key to import must
+// be wrapped in the CKM_RSA_AES_KEY_WRAP format (PKCS#11 v3.0 mechanisms, section 2.1.23):
 //
-//	RSA-OAEP(public, a fresh AES-256 key) (512) || AES-KWP (RFC 5649) under that key of the key to import
+//	RSA-OAEP(public, ephemeral AES-256 key) (512) || AES-KWP(ephemeral key, key to import)
 //
-// with PKCS#8 (RFC 5958) for pairs and the bare value for secret keys. OAEP has no label, and oaepHash for MGF1 too: SHA-256,
-// or SHA-1 where the token has nothing better.
+// AES-KWP is defined in RFC 5649. Private keys are encoded as PKCS#8 (RFC 5958) and secret keys as raw bytes. OAEP uses
+// an empty label and oaepHash, also for MGF1. The hash is SHA-256, or SHA-1 if the HSM supports nothing stronger.
 func (t *Token) ImportPair(ctx context.Context, tenant string) (public, blob []byte, oaepHash algs.Name, err error) {
 	const op = "hsm.ImportPair"
 	if err := t.lockKeygen(ctx, op); err != nil {
@@ -79,7 +79,7 @@ func (t *Token) generateImportKeyPair(ctx context.Context, op string, s *session
 	return public, blob, hash, err
 }
 
-// strongestOAEP unwraps an AES key with each hash in turn, and returns the first with which the token does.
+// strongestOAEP returns the strongest OAEP hash with which the HSM can unwrap a test AES key.
 func (t *Token) strongestOAEP(s *session, pair pkcs11.ObjectHandle, pub *rsa.PublicKey) (hash algs.Name, err error) {
 	key := make([]byte, keyBytes)
 	_, _ = rand.Read(key) // never fails
@@ -100,21 +100,20 @@ func (t *Token) strongestOAEP(s *session, pair pkcs11.ObjectHandle, pub *rsa.Pub
 	return "", fault.New(fault.AlgorithmDisallowed, "hsm.ImportPair", "the token unwraps by RSA-OAEP neither with SHA-256 nor with SHA-1")
 }
 
-// transportTemplate is that of the AES key which carries the key to import: a session object that unwraps and nothing else.
+// transportTemplate returns the template of the ephemeral AES key of an import: a session object that can only unwrap.
 func transportTemplate() []*pkcs11.Attribute {
 	return append(encodeAttributes(unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY)), append(encodeAttributes(usages(secretUsages, pkcs11.CKA_UNWRAP)),
 		pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_AES),
 		pkcs11.NewAttribute(pkcs11.CKA_PRIVATE, true))...)
 }
 
-// ImportWrapped brings in a key that was wrapped for a pair of ImportPair; see there for its form. Both steps of unwrapping
-// happen in the token, and the key leaves it only as the blob that GenerateKey would have made. spki is the public half as
-// there: of an RSA key it is read from the token, of an EC key the token computes it. Before it returns, the key is found to be
-// of the size or curve that its name says and to have done its work once. If public is not empty it must be the same public
-// key, in the form of spki.
+// ImportWrapped imports a key that was wrapped as described at ImportPair. Both unwrapping steps run in the HSM, and
+// the results have the same form as those of GenerateKey. The public key is read from the HSM for RSA and computed by
+// the HSM for EC. ImportWrapped checks the key's size or curve and tests the key once. If public is not empty, it must
+// be the matching DER SubjectPublicKeyInfo.
 //
-// fault.Malformed with the field wrapped_key, in the same words whatever is wrong with it, or with the field public_key.
-// fault.AlgorithmDisallowed as for GenerateKey.
+// It returns fault.Malformed for the field wrapped_key, with the same message for every defect, or for the field
+// public_key. Like GenerateKey, it returns fault.AlgorithmDisallowed for an unsupported algorithm.
 func (t *Token) ImportWrapped(
 	ctx context.Context, tenant string, pairBlob []byte, name algs.Name, wrapped, public []byte,
 ) (spki, blob []byte, err error) {
@@ -123,7 +122,7 @@ func (t *Token) ImportWrapped(
 	if err != nil {
 		return nil, nil, err
 	}
-	if k.oaep != nil { // to try it may make a pair
+	if k.oaep != nil { // testing OAEP support may generate a key pair
 		if err := t.lockKeygen(ctx, op); err != nil {
 			return nil, nil, err
 		}
@@ -163,7 +162,7 @@ func samePublic(pub crypto.PublicKey, der []byte) bool {
 	return ok && key.Equal(other)
 }
 
-// checkImportSupported refuses a kind that the token cannot use, or not receive.
+// checkImportSupported fails if the HSM cannot import or use keys of kind k.
 func (t *Token) checkImportSupported(op string, k *keyKind) error {
 	if err := t.checkSupported(op, importPairKind); err != nil {
 		return err
@@ -198,8 +197,8 @@ func (t *Token) importKey(ctx context.Context, op string, s *session, tenant str
 	return pub, blob, nil
 }
 
-// importTemplate is what an imported key has until it is wrapped. An EC key must agree and sign for its public half to be
-// found, whatever it is for afterwards.
+// importTemplate returns the attributes of an imported key before it is rewrapped. An EC key temporarily allows both
+// signing and key agreement, which computePublic needs.
 func (k *keyKind) importTemplate() []*pkcs11.Attribute {
 	if k.curve != nil {
 		return k.extractableTemplate([]uint{pkcs11.CKA_SIGN, pkcs11.CKA_DERIVE}, pkcs11.CKM_ECDSA, pkcs11.CKM_ECDH1_DERIVE)
@@ -207,7 +206,7 @@ func (k *keyKind) importTemplate() []*pkcs11.Attribute {
 	return k.extractableTemplate(k.usages, k.mechanism)
 }
 
-// unwrapImported unwraps a key that came to an import pair, in two steps, with the attributes of a template.
+// unwrapImported unwraps the ephemeral AES key and then the imported key, which gets the attributes in template.
 func (t *Token) unwrapImported(ctx context.Context, op string, s *session, pairBlob, wrapped []byte, template []*pkcs11.Attribute) (
 	received pkcs11.ObjectHandle, err error) {
 	if len(wrapped) > MaxWrapped {
@@ -229,8 +228,8 @@ func (t *Token) unwrapImported(ctx context.Context, op string, s *session, pairB
 	return received, err
 }
 
-// unwrapTransport tries each hash of OAEP: the pair may have been made by a token that has another strongest one. With the
-// wrong hash a good block is refused like a bad one.
+// unwrapTransport tries each OAEP hash, because the import key pair may come from an HSM with a different strongest
+// hash. A wrong hash is indistinguishable from an invalid block.
 func (t *Token) unwrapTransport(s *session, pair pkcs11.ObjectHandle, block []byte) (h pkcs11.ObjectHandle, err error) {
 	for _, o := range importOAEP {
 		h, err = t.module.UnwrapKey(s.handle, o.mechanism(nil), pair, block, transportTemplate())
@@ -241,7 +240,7 @@ func (t *Token) unwrapTransport(s *session, pair pkcs11.ObjectHandle, block []by
 	return h, err
 }
 
-// classifyImportError decides whose fault an error is that came up with an imported key: the key's, unless the token does not answer.
+// classifyImportError attributes an import error to the wrapped key unless the HSM is unavailable.
 func (t *Token) classifyImportError(op string, s *session, err error) error {
 	if err == nil || errors.Is(err, fault.HSMUnavailable) || errors.Is(err, fault.Unavailable) {
 		return err
@@ -265,7 +264,7 @@ func wrappedKeyError(op string, cause error) error {
 		Fields: []fault.Field{{Name: "wrapped_key", Detail: detail}}}
 }
 
-// checkImportedKey compares size or curve of an imported key with its kind, and finds the public half of a pair.
+// checkImportedKey checks an imported key's size or curve against k. For a key pair, it returns the public key.
 func (t *Token) checkImportedKey(s *session, k *keyKind, h pkcs11.ObjectHandle) (crypto.PublicKey, error) {
 	switch {
 	case k.curve != nil:
@@ -284,7 +283,7 @@ func (t *Token) checkImportedKey(s *session, k *keyKind, h pkcs11.ObjectHandle) 
 	}
 }
 
-// checkLength compares the length of a secret key with its kind.
+// checkLength checks the length of a secret key against k.
 func (t *Token) checkLength(s *session, k *keyKind, h pkcs11.ObjectHandle) error {
 	value, err := readAttribute(t.module, s, h, pkcs11.CKA_VALUE_LEN)
 	if class := classOf(err); err != nil && class != classRequest {
@@ -294,7 +293,7 @@ func (t *Token) checkLength(s *session, k *keyKind, h pkcs11.ObjectHandle) error
 	if err == nil && len(value) == 8 {
 		n = int(binary.NativeEndian.Uint64(value)) //nolint:gosec // G115: what does not fit is no length of a key
 	}
-	if n == 0 { // so SoftHSM2 says of a key that it has unwrapped
+	if n == 0 { // SoftHSM2 reports zero for unwrapped keys
 		if n, err = t.secretKeyLength(s, h); err != nil {
 			return err
 		}
@@ -305,11 +304,12 @@ func (t *Token) checkLength(s *session, k *keyKind, h pkcs11.ObjectHandle) error
 	return nil
 }
 
-// secretKeyLength finds the length of a secret key by wrapping it with a temporary key and discarding the result. AES key wrap (RFC 3394)
-// takes multiples of 8 bytes only and adds 8. For other lengths, and for tokens without it, there is the padded form (RFC 5649),
-// which rounds up first and so stands for several lengths. If the unpadded form was refused measure returns the least of them,
-// else the greatest: then an HMAC key that lacks up to 7 bytes passes, which equals the key with zeros at its end; no AES key has
-// such a length.
+// secretKeyLength determines the length of a secret key by wrapping it with a temporary key and measuring the result.
+//
+// AES key wrap (RFC 3394) accepts only multiples of 8 bytes and adds 8, which gives the exact length. The fallback,
+// AES-KWP (RFC 5649), pads the key first and so gives only a range. If the HSM rejected the unpadded wrap, the minimum
+// of the range is returned. If the HSM lacks that mechanism, the maximum is returned, so an HMAC key up to 7 bytes too
+// short is accepted. Such a key is equivalent to its zero-padded form, and no AES key has such a length.
 func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err error) {
 	wrapping, err := t.module.GenerateKey(s.handle, p11.Mechanism{Type: pkcs11.CKM_AES_KEY_GEN},
 		append(encodeAttributes(unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY)), append(encodeAttributes(usages(secretUsages, pkcs11.CKA_WRAP)),
@@ -319,7 +319,7 @@ func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err e
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, t.destroy(s, wrapping)) }()
-	const added, limit = 8, 7 // by wrapping, and by padding
+	const added, limit = 8, 7 // bytes added by wrapping; maximum padding
 	odd := 0
 	if (*t.mechanisms.Load())[pkcs11.CKM_AES_KEY_WRAP] {
 		plain := p11.Mechanism{Type: pkcs11.CKM_AES_KEY_WRAP}
@@ -335,9 +335,8 @@ func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err e
 
 var errLength = errors.New("it is of another length")
 
-// computePublic returns the public half of an EC key of which the token has the private one only: PKCS#11 v2.40 gives that no
-// CKA_EC_POINT. Key agreement with the curve's base point gives its x-coordinate. Two points have that, and a signature tells
-// which is right.
+// computePublic computes the public key of an EC private key, which has no CKA_EC_POINT in PKCS#11 v2.40. ECDH with the
+// curve's base point yields the x-coordinate, and a test signature selects between the two points that share it.
 func (t *Token) computePublic(s *session, c *curve, h pkcs11.ObjectHandle) (*ecdsa.PublicKey, error) {
 	params := c.elliptic.Params()
 	base := append([]byte{4}, params.Gx.FillBytes(make([]byte, c.bytes))...)
@@ -346,7 +345,7 @@ func (t *Token) computePublic(s *session, c *curve, h pkcs11.ObjectHandle) (*ecd
 		return nil, err
 	}
 	digest := make([]byte, 32)
-	binary.BigEndian.PutUint64(digest, 1) // not zero, which signs alike for both points
+	binary.BigEndian.PutUint64(digest, 1) // a zero digest would verify under both points
 	raw, err := t.module.Sign(s.handle, p11.Mechanism{Type: pkcs11.CKM_ECDSA}, h, digest)
 	if err != nil {
 		return nil, err

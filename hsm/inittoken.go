@@ -12,8 +12,8 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// InitToken makes a token in the first slot that has none: label, security officer's PIN, user PIN. It never touches an
-// initialised token. fault.Conflict when a token with the label exists, or no slot is free.
+// InitToken initializes a PKCS#11 token in the first free slot with the given label, security officer PIN and user PIN.
+// It never modifies an initialized token. It returns fault.Conflict if the label is in use or no slot is free.
 func InitToken(module, label string, soPIN, pin secret.Bytes) error {
 	return InitTokenWith(Config{Module: module, TokenLabel: label, PIN: pin}, soPIN)
 }
@@ -57,7 +57,7 @@ func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
 	if err := m.InitToken(slot, soPIN.Reveal(), label); err != nil {
 		return toFault(op, err)
 	}
-	// A token may move to another slot when it is made.
+	// Initialization may move the token to another slot.
 	if slot, _, err = findToken(m, op, label); err != nil {
 		return err
 	}

@@ -19,11 +19,11 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// LabelJoin is the label of the pair for which the keys of a cluster are wrapped. While a token has it, whatever keys of a
-// cluster are there too were not received whole, and are not used.
+// LabelJoin is the label of the key pair that unwraps the cluster keys during a join. Its presence marks the join as
+// incomplete, so any cluster keys in the HSM are not used.
 const LabelJoin = "cs-join"
 
-// joinSpec is that pair. Its public half does nothing in this token: it is read and sent away.
+// joinSpec describes the LabelJoin key pair. The public key has no usages because it is only exported.
 var joinSpec = keySpec{
 	label:     LabelJoin,
 	mechanism: pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN,
@@ -36,8 +36,8 @@ var joinSpec = keySpec{
 
 const joinKeyBits = 4096
 
-// receivedKeyAttributes is what cs-join gives every key that it unwraps: it stays in the token, and only a key that the security
-// officer trusts gets it out again.
+// receivedKeyAttributes returns the unwrap template of cs-join. Unwrapped keys are persistent and can be exported only
+// under a key that the security officer has marked as trusted.
 func receivedKeyAttributes() []attribute {
 	return []attribute{
 		{"CKA_CLASS", pkcs11.CKA_CLASS, uint(pkcs11.CKO_SECRET_KEY)},
@@ -49,21 +49,22 @@ func receivedKeyAttributes() []attribute {
 	}
 }
 
-// JoinKeys are the public halves of the pairs that a token made in order to join a cluster, in the form of
-// SubjectPublicKeyInfo, DER.
+// JoinKeys holds the public keys that an HSM generated to join a cluster, each as a DER SubjectPublicKeyInfo.
 type JoinKeys struct {
-	// Node is the P-256 key that the node will be known by.
+	// Node is the P-256 key that will identify the node.
 	Node []byte
-	// Join is the RSA-4096 key for TransferKeys. Whoever approves the node compares SHA-256 of it.
+	// Join is the RSA-4096 key for TransferKeys. The operator who approves the join compares its SHA-256 fingerprint.
 	Join []byte
-	// OAEPHash is the strongest hash that the token unwraps with: SHA-256, or SHA-1 where it has nothing better.
+	// OAEPHash is the strongest OAEP hash that the HSM can unwrap with: SHA-256 or SHA-1.
 	OAEPHash algs.Name
 }
 
-// PrepareJoin makes ready a token that is to receive the keys of a cluster: it makes the node key, unless there is one, and the
-// pair cs-join, instead of one of an earlier try. What an earlier ReceiveKeys left half done is deleted.
+// PrepareJoin prepares the HSM to receive the cluster keys. It generates the node key if it is missing and a new
+// cs-join key pair. It first deletes anything left by an earlier PrepareJoin or an incomplete ReceiveKeys, except the
+// node key.
 //
-// fault.Conflict when the token already holds keys of a cluster. When it fails, what it made is deleted; it may be repeated.
+// It returns fault.Conflict if the HSM already holds cluster keys. On failure, it deletes the objects that it created
+// and can be retried.
 func (t *Token) PrepareJoin(ctx context.Context) (JoinKeys, error) {
 	const op = "hsm.PrepareJoin"
 	var keys JoinKeys
@@ -83,13 +84,13 @@ func (t *Token) PrepareJoin(ctx context.Context) (JoinKeys, error) {
 	return keys, nil
 }
 
-// ErrNoTransfer means that keys cannot go from this token to another one, or come from there.
+// ErrNoTransfer means that the HSM can neither send nor receive the cluster keys.
 var ErrNoTransfer = errors.New("the module does not transfer keys")
 
 // CanReceiveKeys fails with ErrNoTransfer if the HSM's profile does not support key transfer. It changes nothing.
 func (t *Token) CanReceiveKeys() error { return t.checkTransferSupported("hsm.CanReceiveKeys") }
 
-// checkTransferSupported refuses to move the keys of a cluster where the token cannot protect them on their way.
+// checkTransferSupported fails if the HSM cannot protect the cluster keys during a transfer.
 func (t *Token) checkTransferSupported(op string) error {
 	p := t.module.profile
 	if p.SupportsTransfer() {
@@ -116,7 +117,7 @@ func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error
 		return keys, err
 	}
 	if len(found) == 0 {
-		made = append(made, node.label) // nobody has seen it yet
+		made = append(made, node.label) // not yet published, so safe to delete
 		if _, err := t.generate(s, node); err != nil {
 			return keys, fmt.Errorf("make %s: %w", node.label, err)
 		}
@@ -124,14 +125,14 @@ func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error
 	if _, err := t.generate(s, &joinSpec); err != nil {
 		return keys, fmt.Errorf("make %s: %w", LabelJoin, err)
 	}
-	// As in Provision: what comes next shall come from where the token keeps it.
+	// Reconnect so that the keys are read from persistent storage, as in Provision.
 	if err := t.reconnect(all); err != nil {
 		return keys, err
 	}
 	return t.verifyJoinKeys(s, &joinSpec)
 }
 
-// verifyJoinKeys finds the node's pair and the one that receives keys, uses them once and returns their public halves.
+// verifyJoinKeys finds and tests the node key and the receiving key pair, and returns their public keys.
 func (t *Token) verifyJoinKeys(s *session, receiving *keySpec) (keys JoinKeys, err error) {
 	_, node, err := t.findNode(s, t.nodeSpec())
 	if err != nil {
@@ -159,9 +160,9 @@ func marshalKeys(keys *JoinKeys, node *ecdsa.PublicKey, join *rsa.PublicKey) (er
 	return err
 }
 
-// testJoinKey unwraps a key made here with each hash in turn, and returns the first with which the token does. Then it shows that
-// the token keeps to the unwrap template. The key is of no use to anybody; it bears the label of the pair, so that it goes with
-// the pair if this is cut off.
+// testJoinKey returns the strongest OAEP hash with which the HSM unwraps a random test key, and verifies that the HSM
+// enforces the unwrap template. The test key has the label of the key pair, so that it is deleted with the pair if the
+// test is interrupted.
 func (t *Token) testJoinKey(s *session, label string, pair pkcs11.ObjectHandle, pub *rsa.PublicKey) (hash algs.Name, err error) {
 	for _, o := range importOAEP {
 		key := make([]byte, keyBytes)
@@ -197,7 +198,7 @@ func (t *Token) testJoinKey(s *session, label string, pair pkcs11.ObjectHandle, 
 		"the token unwraps by RSA-OAEP neither with SHA-256 nor with SHA-1; use one of the modes shared and preloaded")
 }
 
-// joinTestTemplate is what the unwrap template of cs-join asks for, with one attribute turned around.
+// joinTestTemplate returns the attributes that the cs-join unwrap template requires, with the attribute wrong negated.
 func joinTestTemplate(label string, wrong uint) []*pkcs11.Attribute {
 	rows := receivedKeyAttributes()
 	for i := range rows {
@@ -210,8 +211,8 @@ func joinTestTemplate(label string, wrong uint) []*pkcs11.Attribute {
 		pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_GENERIC_SECRET))...)
 }
 
-// SignAsNode signs a SHA-256 digest with the node key, before the keys of a cluster are loaded too. The signature is ASN.1 DER.
-// fault.Unavailable with ErrNotProvisioned when there is no node key.
+// SignAsNode signs a SHA-256 digest with the node key and returns an ASN.1 DER signature. It works before the cluster
+// keys are loaded. If there is no node key, it returns fault.Unavailable wrapping ErrNotProvisioned.
 func (t *Token) SignAsNode(ctx context.Context, digest [sha256.Size]byte) (signature []byte, err error) {
 	const op = "hsm.SignAsNode"
 	err = t.do(ctx, op, func(s *session) error {
@@ -225,7 +226,7 @@ func (t *Token) SignAsNode(ctx context.Context, digest [sha256.Size]byte) (signa
 	return signature, err
 }
 
-// nodeSpec is the row of this node's key.
+// nodeSpec returns the spec of this node's key.
 func (t *Token) nodeSpec() *keySpec {
 	for i := range t.specs {
 		if t.specs[i].label == t.cfg.NodeLabel {
@@ -235,11 +236,11 @@ func (t *Token) nodeSpec() *keySpec {
 	panic("the table of keys has no node key")
 }
 
-// sharedLabels are the labels of the keys that every node of a cluster has.
+// sharedLabels returns the labels of the keys that all nodes of a cluster share.
 func sharedLabels() []string { return []string{LabelMaster, LabelWrapPrivate, LabelWrapSecret} }
 
-// clearJoin deletes what an earlier try left: first the keys that were received, then the pair that shows that they were not
-// received whole. Without that pair a token with keys of a cluster is left alone.
+// clearJoin cleans up after an incomplete join. It deletes the received keys before cs-join, which marks them as
+// incomplete. Without cs-join, existing cluster keys are never deleted.
 func (t *Token) clearJoin(op string, s *session) error {
 	present, _, joining, err := t.inventory(s)
 	if err != nil {
@@ -260,8 +261,8 @@ func (t *Token) clearJoin(op string, s *session) error {
 	return nil
 }
 
-// deleteReceived deletes the keys of a cluster that this token received and has not begun to use. A key that was made in the
-// token is not one of them, whatever else is there.
+// deleteReceived deletes the cluster keys of an incomplete join. It fails without deleting anything if one of them was
+// generated in this HSM.
 func (t *Token) deleteReceived(op string, s *session) error {
 	if err := t.rejectForeign(op, s, append(sharedLabels(), LabelJoin)...); err != nil {
 		return err
@@ -297,8 +298,8 @@ func (t *Token) deleteReceived(op string, s *session) error {
 	return t.deleteLabels(op, s, sharedLabels()...)
 }
 
-// deleteLabels deletes every object with one of the labels, and checks that they are gone. It fails with ErrNotOwner
-// at an object that another cluster created.
+// deleteLabels deletes every object with one of the labels and verifies the deletion. It stops with ErrNotOwner at an
+// object that another cluster created.
 func (t *Token) deleteLabels(op string, s *session, labels ...string) error {
 	for _, label := range labels {
 		var err error
@@ -340,7 +341,7 @@ func (t *Token) deleteLabel(s *session, label string) error {
 	return err
 }
 
-// notDeletedError means that an object could not be deleted.
+// notDeletedError returns the error for an object that could not be deleted.
 func notDeletedError(op, label string, cause error) error {
 	_, row, ok := lookUpCKR(cause)
 	if !ok {

@@ -14,28 +14,28 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// keyKind is a sort of key that lives in the token and leaves it only wrapped. One row says everything about it: how it is
-// made, with which attributes it is unwrapped and what may be done with it.
+// keyKind describes one type of HSM-protected key: how it is generated, the attributes it is unwrapped with and its
+// permitted operations.
 type keyKind struct {
 	name           algs.Name
-	class          uint   // CKO_PRIVATE_KEY, wrapped by cs-wrap-private; or CKO_SECRET_KEY, wrapped by cs-wrap-secret
-	keyType        uint   // CKK_
-	generate       uint   // the mechanism that makes it
-	mechanism      uint   // the only mechanism that it may be used with
-	usages         []uint // CKA_ usages of the secret or private half; every other one is false
-	public         uint   // CKA_ usage of the public half
-	curve          *curve // of an EC key
-	bits           int    // of an RSA modulus, or of a secret key that the token makes
-	maxImportBytes int    // bytes of a secret key that is imported
-	oaep           *oaep  // of a key that decrypts or unwraps by RSA-OAEP
+	class          uint   // CKO_PRIVATE_KEY (wrapped by cs-wrap-private) or CKO_SECRET_KEY (cs-wrap-secret)
+	keyType        uint   // CKK_ constant
+	generate       uint   // key generation mechanism
+	mechanism      uint   // the only allowed mechanism
+	usages         []uint // CKA_ usages of the secret or private key; all others are false
+	public         uint   // CKA_ usage of the public key
+	curve          *curve // EC keys only
+	bits           int    // size of the RSA modulus or of a generated secret key
+	maxImportBytes int    // maximum size of an imported secret key
+	oaep           *oaep  // RSA-OAEP keys only
 }
 
-// curve is an elliptic curve under the names that the parts know it by.
+// curve holds the Go and PKCS#11 representations of an elliptic curve.
 type curve struct {
 	elliptic elliptic.Curve
 	ecdh     ecdh.Curve
-	oid      []byte // DER of the object identifier, CKA_EC_PARAMS (RFC 5480 section 2.1.1.1)
-	bytes    int    // of a coordinate, and of half a signature
+	oid      []byte // DER-encoded OID for CKA_EC_PARAMS (RFC 5480 section 2.1.1.1)
+	bytes    int    // size of a coordinate, and of r or s in a signature
 }
 
 var (
@@ -44,10 +44,10 @@ var (
 	p521 = &curve{elliptic.P521(), ecdh.P521(), []byte{0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x23}, 66}
 )
 
-// oidP256 is the DER of the object identifier 1.2.840.10045.3.1.7.
+// oidP256 is the DER encoding of OID 1.2.840.10045.3.1.7.
 var oidP256 = []byte{0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07}
 
-// keyKindTable has a row for each algorithm that is offered with its key in the token.
+// keyKindTable lists the algorithms that are offered for HSM-protected keys.
 var keyKindTable = []*keyKind{
 	ecKind(algs.ECDSAP256, p256, pkcs11.CKM_ECDSA, pkcs11.CKA_SIGN),
 	ecKind(algs.ECDSAP384, p384, pkcs11.CKM_ECDSA, pkcs11.CKA_SIGN),
@@ -86,7 +86,7 @@ func ecKind(name algs.Name, c *curve, use uint, usage uint) *keyKind {
 		mechanism: use, usages: []uint{usage}, curve: c}
 	if usage == pkcs11.CKA_SIGN {
 		k.public = pkcs11.CKA_VERIFY
-	} // a public key has no usage for agreement
+	} // public keys need no usage for key agreement
 	return k
 }
 
@@ -114,7 +114,7 @@ func secretKind(name algs.Name, keyType, use uint, usages ...uint) *keyKind {
 		mechanism: use, usages: usages, bits: int(row.KeyBits), maxImportBytes: longest}
 }
 
-// maxHMACKey is the longest key in bytes that SoftHSM2 computes an HMAC with.
+// maxHMACKey is the maximum HMAC key size in SoftHSM2, in bytes.
 const maxHMACKey = 512
 
 func (k *keyKind) isKeyPair() bool { return k.class == pkcs11.CKO_PRIVATE_KEY }
@@ -127,14 +127,14 @@ func (k *keyKind) wrappingKey(keys *masterKeys) pkcs11.ObjectHandle {
 	return keys.wrapSecret
 }
 
-// unwrapTemplate is what a key of this kind is unwrapped with: a sensitive, non-extractable session object,
-// for its one mechanism. The wrapping key's unwrap template asks for the first rows; SoftHSM2 wants them stated.
+// unwrapTemplate returns the template for unwrapping a key of this kind as a sensitive, non-extractable session object
+// that is restricted to one mechanism. It repeats the wrapping key's CKA_UNWRAP_TEMPLATE, as SoftHSM2 requires.
 func (k *keyKind) unwrapTemplate() []*pkcs11.Attribute {
 	return k.template(unwrappedKeyAttributes(k.class), k.usages, k.mechanism)
 }
 
-// extractableTemplate is what a key of this kind is made or imported with, until it is wrapped. It is extractable by wrapping
-// only, because it is sensitive.
+// extractableTemplate returns the template of a generated or imported key before it is wrapped. The key is sensitive,
+// so it can be exported only by wrapping.
 func (k *keyKind) extractableTemplate(allowed []uint, mechanisms ...uint) []*pkcs11.Attribute {
 	return k.template([]attribute{
 		{"CKA_CLASS", pkcs11.CKA_CLASS, k.class},
@@ -156,8 +156,7 @@ func (k *keyKind) template(rows []attribute, allowed []uint, mechanisms ...uint)
 	}, usages(all, allowed...)))
 }
 
-// kindOf returns the row of an algorithm whose key does what the caller wants, told by the mechanisms that do it; any, if
-// none is given.
+// kindOf returns the key kind of an algorithm. If mechanisms are given in use, the kind must have one of them.
 func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
 	k := keyKindsByName[name]
 	if k == nil {
@@ -173,7 +172,7 @@ func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
 	return k, nil
 }
 
-// missingMechanisms returns the mechanisms that a kind needs and the token lacks.
+// missingMechanisms returns the mechanisms that this kind requires and the HSM lacks.
 func (k *keyKind) missingMechanisms(has map[uint]bool) (lacks []string) {
 	for _, m := range []uint{k.generate, k.mechanism} {
 		if !has[m] {
@@ -183,7 +182,7 @@ func (k *keyKind) missingMechanisms(has map[uint]bool) (lacks []string) {
 	return lacks
 }
 
-// checkSupported refuses a kind that the token has no key to wrap with, or lacks a mechanism for.
+// checkSupported fails if the HSM has no wrapping keys or lacks a capability that k requires.
 func (t *Token) checkSupported(op string, k *keyKind) error {
 	if p := t.module.profile; !p.Wraps() {
 		return fault.New(fault.AlgorithmDisallowed, op, "this token keeps the master key and the node's key only (derive-only, profile "+

@@ -16,27 +16,27 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// cachedKey is a key that is unwrapped in the token. It lives in the keeper's session and is used from every other one.
+// cachedKey is an unwrapped key in the HSM. The key session owns the object, and all other sessions use it.
 type cachedKey struct {
 	id        [sha256.Size]byte
 	handle    pkcs11.ObjectHandle
-	permanent bool // an object of the token: found, not unwrapped, and never deleted
+	permanent bool // a persistent object that was found by label; never destroyed
 
-	// The keyring's lock guards these.
-	element    *list.Element // nil once nobody can find the key any more
+	// Guarded by keyring.mu.
+	element    *list.Element // nil after eviction
 	generation uint64
 	users      int
 
 	parsed atomic.Pointer[parsedKey]
 }
 
-// parsedKey keeps the public key that a caller gave with its last use, because parsing costs as much as a signature does.
+// parsedKey caches the public key most recently passed by a caller, because parsing costs as much as signing.
 type parsedKey struct {
 	der []byte
 	key crypto.PublicKey
 }
 
-// public parses a public key in the form of SubjectPublicKeyInfo, DER (RFC 5280 section 4.1.2.7).
+// public parses a DER SubjectPublicKeyInfo (RFC 5280 section 4.1.2.7) and caches the result.
 func (k *cachedKey) public(der []byte) (crypto.PublicKey, error) {
 	if p := k.parsed.Load(); p != nil && bytes.Equal(p.der, der) {
 		return p.key, nil
@@ -49,29 +49,29 @@ func (k *cachedKey) public(der []byte) (crypto.PublicKey, error) {
 	return pub, nil
 }
 
-// keyring is the bounded cache of unwrapped keys: unwrapping costs ten P-256 signatures. Keys that were not used for longest go
-// first, and are deleted when their last user has let go of them.
+// keyring is an LRU cache of unwrapped keys. Unwrapping costs as much as ten P-256 signatures. An evicted key is
+// destroyed when its last user releases it.
 //
-// All keys of a generation were unwrapped in one session and die with it. When that session, or a key of it, turns out to be
-// lost, the whole generation is forgotten, and the next unwrap waits until nobody uses a key of it and then opens a new
-// session. So a token that gives a lost key's handle to another key never gets a call that meant the first one.
+// All keys of a cache generation are unwrapped in one session, the key session, and are destroyed with it. If that
+// session or one of its keys is lost, the whole generation is invalidated. The next unwrap waits until the old keys are
+// released and then opens a new session. This prevents a call from using the wrong key when the HSM reuses a handle.
 type keyring struct {
 	mu              sync.Mutex
 	capacity        int
 	keys            map[[sha256.Size]byte]*cachedKey
-	recent          *list.List // of *cachedKey, the last used first
+	recent          *list.List // *cachedKey values, most recently used first
 	generation      uint64
-	users           int           // of all keys of this generation, the evicted ones too
-	needsNewSession bool          // the keeper needs a new session before the next unwrap
-	staleUsers      int           // users of forgotten generations
-	drained         chan struct{} // closed when lost reaches zero; nil when nobody waits
+	users           int           // references to keys of this generation, including evicted keys
+	needsNewSession bool          // the key session must be replaced before the next unwrap
+	staleUsers      int           // references to keys of invalidated generations
+	drained         chan struct{} // closed when staleUsers reaches zero; nil without waiters
 }
 
 func newKeyring(limit int) *keyring {
 	return &keyring{capacity: limit, keys: map[[sha256.Size]byte]*cachedKey{}, recent: list.New()}
 }
 
-// find returns the key with its user counted, nil when it is not there.
+// find returns the cached key and takes a reference to it. It returns nil on a miss.
 func (r *keyring) find(id [sha256.Size]byte) *cachedKey {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -85,8 +85,8 @@ func (r *keyring) find(id [sha256.Size]byte) *cachedKey {
 	return k
 }
 
-// add puts in a key that was unwrapped in a generation, with one user counted, and returns the one that had to go and has no
-// user, if any. A key whose generation was forgotten meanwhile serves its one user only.
+// add caches a key that was unwrapped in the given cache generation and takes a reference to it. If that evicts an
+// unreferenced key, add returns it. A key from an invalidated generation is not cached.
 func (r *keyring) add(k *cachedKey, generation uint64) (evicted *cachedKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -104,19 +104,19 @@ func (r *keyring) add(k *cachedKey, generation uint64) (evicted *cachedKey) {
 	oldest := r.recent.Back().Value.(*cachedKey)
 	r.remove(oldest)
 	if oldest.users > 0 {
-		return nil // its last user deletes it
+		return nil // destroyed by its last user
 	}
 	return oldest
 }
 
-// remove hides a key from find. The caller holds the lock.
+// remove evicts a key. The caller must hold r.mu.
 func (r *keyring) remove(k *cachedKey) {
 	delete(r.keys, k.id)
 	r.recent.Remove(k.element)
 	k.element = nil
 }
 
-// release ends one use, and reports whether the key has to be deleted now.
+// release drops a reference and reports whether the caller must destroy the key.
 func (r *keyring) release(k *cachedKey) (last bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,10 +130,10 @@ func (r *keyring) release(k *cachedKey) (last bool) {
 		close(r.drained)
 		r.drained = nil
 	}
-	return false // it dies with its session
+	return false // destroyed with its session
 }
 
-// invalidate forgets every key of a generation and asks for a new session. It does nothing when that was done already.
+// invalidate drops every key of a cache generation and requests a new key session. It is idempotent.
 func (r *keyring) invalidate(generation uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,7 +143,7 @@ func (r *keyring) invalidate(generation uint64) {
 	}
 }
 
-// reset forgets every key because the module was finalised. No key has a user: the caller holds every session.
+// reset drops every key after the module is finalized. The caller must hold every session, so no key is in use.
 func (r *keyring) reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -151,7 +151,7 @@ func (r *keyring) reset() {
 	r.needsNewSession = false
 }
 
-// nextGeneration starts a new generation. The caller holds the lock.
+// nextGeneration starts a new cache generation. The caller must hold r.mu.
 func (r *keyring) nextGeneration() {
 	r.staleUsers += r.users
 	r.users = 0
@@ -160,8 +160,8 @@ func (r *keyring) nextGeneration() {
 	r.generation++
 }
 
-// stale returns the generation, and whether its keeper needs a new session; wait, if not nil, is closed when nobody uses a
-// key of the old one.
+// stale returns the cache generation and reports whether the key session must be replaced. If wait is not nil, it is
+// closed when the last key of the old session is released.
 func (r *keyring) stale() (generation uint64, due bool, wait <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -177,11 +177,11 @@ func (r *keyring) markRenewed() {
 	r.needsNewSession = false
 }
 
-// unwrapper puts a key into the token, in the keeper's session.
+// unwrapper unwraps or finds a key, using the key session.
 type unwrapper func(keeper *session) (handle pkcs11.ObjectHandle, permanent bool, err error)
 
-// withKey runs f with an unwrapped key, and once more with a new handle when the token has lost the key. f must be repeatable,
-// and must not use another key of the keyring.
+// withKey calls f with an unwrapped key, and retries once with a new handle if the HSM has lost the key. f must be
+// idempotent and must not use another cached key.
 func (t *Token) withKey(ctx context.Context, op string, s *session, id [sha256.Size]byte, unwrap unwrapper,
 	f func(*cachedKey) error) error {
 	for again := true; ; again = false {
@@ -200,7 +200,7 @@ func (t *Token) withKey(ctx context.Context, op string, s *session, id [sha256.S
 	}
 }
 
-// withWrapped is withKey for the blob of a kind.
+// withWrapped is like withKey for a wrapped key of kind k.
 func (t *Token) withWrapped(ctx context.Context, op string, s *session, k *keyKind, blob []byte, f func(*cachedKey) error) error {
 	if err := checkBlob(op, blob); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (t *Token) withWrapped(ctx context.Context, op string, s *session, k *keyKi
 	}, f)
 }
 
-// maxBlob is more than a wrapped key of any kind has.
+// maxBlob is an upper bound on the size of a wrapped key.
 const maxBlob = 8 << 10
 
 func checkBlob(op string, blob []byte) error {
@@ -225,7 +225,7 @@ func checkBlob(op string, blob []byte) error {
 	return nil
 }
 
-// blobID names a blob that is used in one way. The same blob used in another way is another object in the token.
+// blobID returns the cache key for a blob and its use. Each use of the same blob gets a separate HSM object.
 func blobID(use string, parts ...[]byte) (id [sha256.Size]byte) {
 	h := sha256.New()
 	h.Write([]byte(use))
@@ -236,9 +236,9 @@ func blobID(use string, parts ...[]byte) (id [sha256.Size]byte) {
 	return [sha256.Size]byte(h.Sum(id[:0]))
 }
 
-// acquireKey returns the key, unwrapped if it was not yet, with its user counted. The keeper is the lock of unwrapping: of many
-// callers who miss the same key one unwraps it. They hold a session of their own meanwhile, which is in order because whoever
-// wants all of them takes the keeper last.
+// acquireKey returns a reference to the key, unwrapping it on a cache miss. The key session doubles as the unwrap lock,
+// so concurrent misses unwrap a key only once. Waiting for it while holding another session cannot deadlock, because
+// exclusively acquires the key session last.
 func (t *Token) acquireKey(ctx context.Context, op string, s *session, id [sha256.Size]byte, unwrap unwrapper) (*cachedKey, error) {
 	if k := t.ring.find(id); k != nil {
 		return k, nil
@@ -277,8 +277,8 @@ func (t *Token) acquireKey(ctx context.Context, op string, s *session, id [sha25
 	}
 }
 
-// renewKeySession gives the keeper a new session when the old one is lost, once nobody uses a key of it, and returns the
-// generation of the keys that it keeps. The caller has the keeper.
+// renewKeySession replaces a lost key session after all of its keys are released, and returns the current cache
+// generation. The caller must hold the key session.
 func (t *Token) renewKeySession(ctx context.Context, op string, keeper *session) (generation uint64, err error) {
 	generation, due, wait := t.ring.stale()
 	if !due {
@@ -302,7 +302,8 @@ func (t *Token) renewKeySession(ctx context.Context, op string, keeper *session)
 	return generation, nil
 }
 
-// discard deletes a key that nobody can find or uses. One that cannot be deleted goes with its session.
+// discard destroys an evicted, unreferenced key. If that fails, it invalidates the cache so that the key is destroyed
+// with its session.
 func (t *Token) discard(s *session, k *cachedKey) {
 	if k.permanent {
 		return

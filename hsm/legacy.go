@@ -16,19 +16,20 @@ import (
 	"cryptoserve/hsm/internal/hkdf"
 )
 
-// legacyKeyKind is the kind of the master keys of imported deployments as blobs: 32 bytes for HMAC-SHA256.
+// legacyKeyKind describes the wrapped master key of an imported deployment, a 32-byte HMAC-SHA256 key.
 var legacyKeyKind = func() *keyKind {
 	k := *keyKindsByName[algs.HMACSHA256]
 	k.maxImportBytes = k.bits / 8
 	return &k
 }()
 
-// LabelLegacy returns the label of an imported deployment's master key in the token.
+// LabelLegacy returns the HSM label of an imported deployment's master key.
 func LabelLegacy(n uint32) string { return fmt.Sprintf("cs-legacy-%d", n) }
 
-// legacyObject is that key as an object in the token: as the master key, but nothing has to wrap it from here, so nothing can.
-// It has no CKA_VALUE_LEN, which some modules refuse in C_UnwrapKey and SoftHSM2 does not know afterwards; its length is
-// checked before. CKA_MODIFIABLE is the last row because SoftHSM2 takes no row after it.
+// legacyObject describes the persistent object for an imported deployment's master key. It is like the master key but
+// non-extractable. It omits CKA_VALUE_LEN, which some modules reject in C_UnwrapKey and SoftHSM2 does not report
+// afterward; the length is checked beforehand. CKA_MODIFIABLE comes last because SoftHSM2 rejects attributes that
+// follow it.
 func legacyObject() object {
 	o := secretKey(pkcs11.CKK_GENERIC_SECRET, pkcs11.CKM_SHA256_HMAC, nil, pkcs11.CKA_SIGN)
 	var last attribute
@@ -42,11 +43,11 @@ func legacyObject() object {
 	return o
 }
 
-// UnwrapLegacy brings in the master key of an imported deployment: 32 bytes, the PRK of its HKDF, wrapped as ImportWrapped
-// wants it. It leaves nothing behind in the token. blob is the key wrapped by cs-wrap-secret-1, for LegacyExpand on every
-// node; kcv is its key check value, as for the master key: the first 8 bytes of HMAC-SHA256(key, "cryptoserve/kcv").
+// UnwrapLegacy imports the 32-byte master key (HKDF PRK) of another deployment, wrapped as for ImportWrapped. It leaves
+// no persistent object in the HSM. blob is the key wrapped under cs-wrap-secret-N, for use with LegacyExpand on any
+// node. kcv is the key check value: the first 8 bytes of HMAC-SHA256(key, "cryptoserve/kcv").
 //
-// fault.Malformed with the field wrapped_key as for ImportWrapped.
+// Like ImportWrapped, it returns fault.Malformed for the field wrapped_key.
 func (t *Token) UnwrapLegacy(ctx context.Context, tenant string, pairBlob, wrapped []byte) (blob, kcv []byte, err error) {
 	const op = "hsm.UnwrapLegacy"
 	err = t.doLegacy(ctx, op, func(s *session) error {
@@ -62,17 +63,17 @@ func (t *Token) UnwrapLegacy(ctx context.Context, tenant string, pairBlob, wrapp
 	return blob, kcv, nil
 }
 
-// KeepLegacy makes a key that UnwrapLegacy brought in the object cs-legacy-<n> of this token, which signs by CKM_SHA256_HMAC
-// and does nothing else, and is not extractable. The same key again leaves the object as it is.
+// KeepLegacy stores a key accepted by UnwrapLegacy in this HSM as cs-legacy-<n>, a non-extractable object restricted to
+// CKM_SHA256_HMAC. It is idempotent.
 //
-// fault.Conflict when the token has another key for n: LegacyExpand then works from the blob.
+// It returns fault.Conflict if a different key has that label. LegacyExpand then uses the blob.
 func (t *Token) KeepLegacy(ctx context.Context, n uint32, kcv, pairBlob, wrapped []byte) error {
 	const op = "hsm.KeepLegacy"
 	return t.doLegacy(ctx, op, func(s *session) error { return t.storeLegacy(ctx, op, s, n, kcv, pairBlob, wrapped) })
 }
 
-// DropLegacy removes the object cs-legacy-<n> with this key check value from the token. It is no error when there is none.
-// An object that may belong to another cluster stays, and is logged.
+// DropLegacy deletes the object cs-legacy-<n> if it exists and has the given key check value. An object that may belong
+// to another cluster is logged and left in place.
 func (t *Token) DropLegacy(ctx context.Context, n uint32, kcv []byte) error {
 	const op = "hsm.DropLegacy"
 	return t.do(ctx, op, func(s *session) error {
@@ -116,7 +117,7 @@ func (t *Token) legacyKCV(ctx context.Context, op string, s *session, blob []byt
 	return kcv, err
 }
 
-// storeLegacy makes the object in the token, unless the same key is there already, and durable.
+// storeLegacy creates the object unless the same key already exists, and syncs it to disk.
 func (t *Token) storeLegacy(ctx context.Context, op string, s *session, n uint32, kcv, pairBlob, wrapped []byte) error {
 	label := LabelLegacy(n)
 	found, err := t.findLabel(s, label)
@@ -133,10 +134,10 @@ func (t *Token) storeLegacy(ctx context.Context, op string, s *session, n uint32
 		return fault.New(fault.Conflict, op, "the token already has another "+label+
 			"; it may belong to another deployment: take another number, or delete it with the vendor's tool")
 	}
-	return t.syncFiles(op) // the call that made it may have been cut off here
+	return t.syncFiles(op) // an earlier call may have been interrupted before syncing
 }
 
-// syncFiles makes durable what a new object changed, as AfterLogin does with what a login changed.
+// syncFiles calls Config.AfterLogin to sync object changes to disk.
 func (t *Token) syncFiles(op string) error {
 	if t.cfg.AfterLogin == nil {
 		return nil
@@ -168,8 +169,8 @@ func (t *Token) createLegacy(ctx context.Context, op string, s *session, n uint3
 	return t.syncFiles(op)
 }
 
-// findLegacy returns the object of an imported deployment whose attributes and key check value are right. What is there and is
-// not right counts as not there.
+// findLegacy returns the cs-legacy-<n> object that has the expected attributes and key check value. It ignores objects
+// that do not match.
 func (t *Token) findLegacy(s *session, n uint32, kcv []byte) (h pkcs11.ObjectHandle, ok bool, err error) {
 	label, o := LabelLegacy(n), legacyObject()
 	found, err := t.findLabel(s, label)
@@ -192,12 +193,12 @@ func (t *Token) findLegacy(s *session, n uint32, kcv []byte) (h pkcs11.ObjectHan
 	return 0, false, nil
 }
 
-// MaxLegacyExpand is the most bytes that LegacyExpand gives.
+// MaxLegacyExpand is the maximum output length of LegacyExpand in bytes.
 const MaxLegacyExpand = 64
 
-// LegacyExpand is Expand with the master key of an imported deployment, for 1 to MaxLegacyExpand bytes. The key is the object
-// cs-legacy-<n> where this token has it, else the blob of ImportLegacy; either has to have the key check value kcv.
-// fault.Conflict when the blob has not.
+// LegacyExpand is like Expand but derives 1 to MaxLegacyExpand bytes from the master key of an imported deployment. It
+// uses the object cs-legacy-<n> if this HSM has one with the check value kcv, and otherwise the blob from UnwrapLegacy.
+// It returns fault.Conflict if the blob does not match kcv.
 func (t *Token) LegacyExpand(ctx context.Context, n uint32, blob, kcv, info []byte, length int) (secret.Bytes, error) {
 	const op = "hsm.LegacyExpand"
 	if length < 1 || length > MaxLegacyExpand {

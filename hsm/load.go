@@ -17,21 +17,21 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// keySet is the keys as they are found in the token now. Its handles die with the next C_Finalize.
+// keySet holds the handles of the loaded keys. They are valid until the next C_Finalize.
 type keySet struct {
-	masterKeys                        // of the first generation
-	later      map[uint32]*masterKeys // of later ones
-	node       pkcs11.ObjectHandle    // the private half
+	masterKeys                        // generation 1
+	later      map[uint32]*masterKeys // generation 2 and later
+	node       pkcs11.ObjectHandle    // private key
 	identity   *keyIdentity
 }
 
-// keyIdentity holds the values by which keys are recognized as the same as before.
+// keyIdentity holds the values that identify the loaded keys across reconnections.
 type keyIdentity struct {
 	master      []byte // key check values, 8 bytes each
 	wrapPrivate []byte
 	wrapSecret  []byte
 	node        *ecdsa.PublicKey
-	later       map[uint32]KCVs // of later generations
+	later       map[uint32]KCVs // generation 2 and later
 }
 
 func (id *keyIdentity) differs(other *keyIdentity, nodeLabel string) (label string, differs bool) {
@@ -49,8 +49,8 @@ func (id *keyIdentity) differs(other *keyIdentity, nodeLabel string) (label stri
 	}
 }
 
-// MasterKCV returns the key check value of the master key: the first 8 bytes of HMAC-SHA256(master, "cryptoserve/kcv").
-// It is not secret. nil before Provision or Load.
+// MasterKCV returns the master key's check value, the first 8 bytes of HMAC-SHA256(master, "cryptoserve/kcv"). The
+// value is not secret. It is nil before Provision or Load.
 func (t *Token) MasterKCV() []byte {
 	keys := t.keys.Load()
 	if keys == nil {
@@ -59,14 +59,15 @@ func (t *Token) MasterKCV() []byte {
 	return bytes.Clone(keys.identity.master)
 }
 
-// KCVs are the key check values of the keys that every node of a cluster has, 8 bytes each. They are not secret.
+// KCVs holds the 8-byte key check values of the keys that all nodes share. They are not secret.
 type KCVs struct {
 	Master      []byte // HMAC-SHA256(key, "cryptoserve/kcv")
-	WrapPrivate []byte // SHA-256(KWP(key, 32 zero bytes)); zeros in a derive-only token
-	WrapSecret  []byte // the same
+	WrapPrivate []byte // SHA-256(KWP(key, 32 zero bytes)); zeros in a derive-only HSM
+	WrapSecret  []byte // computed like WrapPrivate
 }
 
-// KeyCheckValues returns the key check values of the loaded keys, empty ones before Provision, Load, ReceiveKeys or AdoptKeys.
+// KeyCheckValues returns the check values of the loaded keys. They are empty before Provision, Load, ReceiveKeys or
+// AdoptKeys.
 func (t *Token) KeyCheckValues() KCVs {
 	keys := t.keys.Load()
 	if keys == nil {
@@ -79,7 +80,7 @@ func (id *keyIdentity) kcvs() KCVs {
 	return KCVs{bytes.Clone(id.master), bytes.Clone(id.wrapPrivate), bytes.Clone(id.wrapSecret)}
 }
 
-// differs names the first key whose check value is not the same, or is none.
+// differs returns the label of the first key whose check value is missing or different.
 func (k KCVs) differs(other KCVs) (label string, differs bool) {
 	for _, pair := range []struct {
 		label   string
@@ -96,8 +97,9 @@ func (k KCVs) differs(other KCVs) (label string, differs bool) {
 	return "", false
 }
 
-// Provisioned reports whether the token holds the keys of an appliance. One that is joining a cluster does not yet. Some but not
-// all of the keys is an error that names the missing ones: nothing is made beside what is there.
+// Provisioned reports whether the HSM holds the appliance's keys. It returns false during an incomplete join. If only
+// some keys exist, it returns an error that names the missing ones, so that the caller does not generate new keys next
+// to old ones.
 func (t *Token) Provisioned(ctx context.Context) (bool, error) {
 	const op = "hsm.Provisioned"
 	var present, missing []string
@@ -111,7 +113,7 @@ func (t *Token) Provisioned(ctx context.Context) (bool, error) {
 		return false, err
 	case joining, len(present) == 0, slices.Equal(present, []string{t.cfg.NodeLabel}):
 		return false, nil
-	case len(missing) > 0 && !slices.ContainsFunc(present, t.module.profile.CanGenerate): // the vendor's tool was here first
+	case len(missing) > 0 && !slices.ContainsFunc(present, t.module.profile.CanGenerate): // only keys created with the vendor utility exist
 		return false, nil
 	case slices.Equal(missing, []string{t.cfg.NodeLabel}):
 		return false, fault.Wrap(fault.Conflict, op, "the token has the keys of a cluster but no "+t.cfg.NodeLabel+": check the label of "+
@@ -124,8 +126,7 @@ func (t *Token) Provisioned(ctx context.Context) (bool, error) {
 	}
 }
 
-// inventory sorts the labels by whether the token has any object with them. joining reports whether it has a pair that waits for
-// the keys of a cluster.
+// inventory partitions the expected labels into present and missing. joining reports whether the HSM holds cs-join.
 func (t *Token) inventory(s *session) (present, missing []string, joining bool, err error) {
 	for _, label := range append(labels(t.specs), LabelJoin) {
 		found, err := t.findLabel(s, label)
@@ -144,8 +145,8 @@ func (t *Token) inventory(s *session) (present, missing []string, joining bool, 
 	return present, missing, joining, nil
 }
 
-// findLabel is the package's findLabel, where nothing found counts only while the token answers: SoftHSM2 finds no
-// objects, and says CKR_OK, when its token is gone.
+// findLabel returns the objects with a label. It confirms an empty result with C_GetTokenInfo, because SoftHSM2 returns
+// CKR_OK and no objects when its token is missing.
 func (t *Token) findLabel(s *session, label string) ([]pkcs11.ObjectHandle, error) {
 	found, err := findLabel(t.module, s, label)
 	if err == nil && len(found) == 0 {
@@ -158,10 +159,11 @@ func findLabel(m p11.Module, s *session, label string) ([]pkcs11.ObjectHandle, e
 	return m.Find(s.handle, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_LABEL, label)})
 }
 
-// Load finds the keys by label, compares every attribute, proves the keys by their key check values and by use, and
-// makes them the ones that the Token works with. fault.Conflict names an object that is there twice or has a wrong
-// attribute, and is returned too when the keys are not those that this Token had before (ErrOtherMaster).
-// fault.Unavailable with ErrNotProvisioned when one is missing.
+// Load finds the keys by label, checks their attributes and check values, tests them and makes them the Token's active
+// keys.
+//
+// It returns fault.Conflict if an object is duplicated or has a wrong attribute, or, wrapping ErrOtherMaster, if the
+// keys differ from those loaded before. If a key is missing, it returns fault.Unavailable wrapping ErrNotProvisioned.
 func (t *Token) Load(ctx context.Context) error {
 	return t.doSearch(ctx, "hsm.Load", t.load)
 }
@@ -190,7 +192,7 @@ func (t *Token) load(s *session) error {
 	return nil
 }
 
-// findKeys finds and proves every key of the table, and those of later generations.
+// findKeys finds and verifies the node key and the shared keys of every generation.
 func (t *Token) findKeys(s *session) (*keySet, error) {
 	keys, err := t.findSharedKeys(s)
 	if err != nil {
@@ -203,7 +205,7 @@ func (t *Token) findKeys(s *session) (*keySet, error) {
 	return keys, err
 }
 
-// findSharedKeys finds and proves the keys of the first generation.
+// findSharedKeys finds and verifies the keys of generation 1.
 func (t *Token) findSharedKeys(s *session) (*keySet, error) {
 	first, kcvs, err := t.findGeneration(s, 1)
 	if err != nil {
@@ -212,7 +214,7 @@ func (t *Token) findSharedKeys(s *session) (*keySet, error) {
 	return &keySet{masterKeys: *first, identity: &keyIdentity{master: kcvs.Master, wrapPrivate: kcvs.WrapPrivate, wrapSecret: kcvs.WrapSecret}}, nil
 }
 
-// findNode finds and proves the node key, and returns its private half.
+// findNode finds and verifies the node key pair, and returns the private key's handle and the public key.
 func (t *Token) findNode(s *session, sp *keySpec) (pkcs11.ObjectHandle, *ecdsa.PublicKey, error) {
 	private, err := t.find(s, sp)
 	if err != nil {
@@ -223,7 +225,7 @@ func (t *Token) findNode(s *session, sp *keySpec) (pkcs11.ObjectHandle, *ecdsa.P
 	if err != nil {
 		return 0, nil, err
 	}
-	if len(public) != 1 { // find has just seen one
+	if len(public) != 1 { // find just saw exactly one
 		return 0, nil, pkcs11.Error(pkcs11.CKR_OBJECT_HANDLE_INVALID)
 	}
 	point, err := readAttribute(t.module, s, public[0], pkcs11.CKA_EC_POINT)
@@ -241,7 +243,7 @@ func (t *Token) findNode(s *session, sp *keySpec) (pkcs11.ObjectHandle, *ecdsa.P
 	return private, pub, nil
 }
 
-// find returns the handle of the key: of the private half when it is a pair.
+// find checks the objects of a key and returns the handle of the secret or private key.
 func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 	const op = "hsm.Load"
 	found, err := t.findLabel(s, sp.label)
@@ -286,8 +288,8 @@ func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 	return handle, nil
 }
 
-// verifyGeneration uses every key of a generation once: it shows that the objects hold keys at all (a token on a full disk may keep empty ones),
-// that the token keeps to the restrictions it reports, and which keys they are.
+// verifyGeneration uses every key of a generation once and returns the check values. This verifies that the objects
+// contain key material (a full disk can leave them empty) and that the HSM enforces the restrictions that it reports.
 func (t *Token) verifyGeneration(s *session, keys *masterKeys, generation uint32) (kcvs KCVs, err error) {
 	if kcvs.Master, err = t.hmacKCV(s, keys.master); err != nil {
 		return kcvs, fmt.Errorf("prove %s: %w", LabelOf(LabelMaster, generation), err)
@@ -308,11 +310,11 @@ func (t *Token) verifyGeneration(s *session, keys *masterKeys, generation uint32
 // kcvBytes is the length of a key check value.
 const kcvBytes = 8
 
-// absentKeyKCV is the key check value of a wrapping key that a token does not have. So nodes that have one and nodes that have none find out
-// that they do not belong together.
+// absentKeyKCV is the check value reported for the wrapping keys of a derive-only HSM. It makes the check values of
+// nodes with and without wrapping keys differ.
 var absentKeyKCV = make([]byte, kcvBytes)
 
-// hmacKCV is the key check value of a key for HMAC.
+// hmacKCV computes the check value of an HMAC key.
 func (t *Token) hmacKCV(s *session, key pkcs11.ObjectHandle) ([]byte, error) {
 	mac, err := t.hmac(s, key, []byte("cryptoserve/kcv"))
 	if err != nil {
@@ -324,17 +326,17 @@ func (t *Token) hmacKCV(s *session, key pkcs11.ObjectHandle) ([]byte, error) {
 	return mac[:kcvBytes], nil
 }
 
-// hmac is C_SignInit and C_Sign with CKM_SHA256_HMAC.
+// hmac calls C_SignInit and C_Sign with CKM_SHA256_HMAC.
 func (t *Token) hmac(s *session, key pkcs11.ObjectHandle, message []byte) ([]byte, error) {
 	return t.module.Sign(s.handle, p11.Mechanism{Type: pkcs11.CKM_SHA256_HMAC}, key, message)
 }
 
-// keyWrap is AES key wrap with padding. The module's profile has its number there.
+// keyWrap returns the AES-KWP mechanism. profiledModule translates it to the module's mechanism number.
 func keyWrap() p11.Mechanism { return p11.Mechanism{Type: keyWrapKWP} }
 
-// verifyWrappingKey wraps a secret that the token makes, and unwraps it with attributes that the key's unwrap template forbids, which the
-// token must refuse: for a key of the class of private keys any secret key, for one of secret keys an extractable key, a readable one
-// and one in the token. It returns the key check value.
+// verifyWrappingKey verifies that the HSM enforces a wrapping key's unwrap template, and returns the key's check value.
+// It wraps a generated secret key and expects the HSM to reject unwrapping it as an extractable, readable or persistent
+// key. The wrapping key for private keys must reject any secret key.
 func (t *Token) verifyWrappingKey(s *session, key pkcs11.ObjectHandle, class uint) (kcv []byte, err error) {
 	made, err := t.module.GenerateKey(s.handle, p11.Mechanism{Type: pkcs11.CKM_GENERIC_SECRET_KEY_GEN},
 		append(secretTemplate(false, true, true), pkcs11.NewAttribute(pkcs11.CKA_VALUE_LEN, keyBytes)))
@@ -366,7 +368,7 @@ func (t *Token) verifyWrappingKey(s *session, key pkcs11.ObjectHandle, class uin
 	return t.wrappingKCV(s, key)
 }
 
-// verifyUnwrapped unwraps a key and compares an HMAC under it with one under the key that was wrapped.
+// verifyUnwrapped unwraps a key and checks that it computes the same HMAC as the original.
 func (t *Token) verifyUnwrapped(s *session, key pkcs11.ObjectHandle, wrapped []byte, made pkcs11.ObjectHandle,
 	template []*pkcs11.Attribute) (err error) {
 	h, err := t.module.UnwrapKey(s.handle, keyWrap(), key, wrapped, template)
@@ -377,12 +379,12 @@ func (t *Token) verifyUnwrapped(s *session, key pkcs11.ObjectHandle, wrapped []b
 	return t.verifyMAC(s, keyKindsByName[algs.HMACSHA256], made, h)
 }
 
-// wrappingKCV returns the key check value of a wrapping key: the first 8 bytes of SHA-256 of KWP(key, 32 zero bytes). The key may do
-// nothing but wrap and unwrap, so an encryption or CMAC of zeros cannot be asked for.
+// wrappingKCV returns the check value of a wrapping key: the first 8 bytes of SHA-256(KWP(key, 32 zero bytes)). The
+// usual encryption or CMAC of zeros is unavailable because the key can only wrap and unwrap.
 func (t *Token) wrappingKCV(s *session, key pkcs11.ObjectHandle) (kcv []byte, err error) {
 	zeros, err := t.module.CreateObject(s.handle, append(secretTemplate(false, true, true),
 		pkcs11.NewAttribute(pkcs11.CKA_VALUE, make([]byte, keyBytes))))
-	if classOf(err) == classRequest { // tokens in FIPS mode take no secret key in clear
+	if classOf(err) == classRequest { // HSMs in FIPS mode reject plaintext secret keys
 		zeros, err = t.unwrapZeros(s, err)
 	}
 	if err != nil {
@@ -397,10 +399,11 @@ func (t *Token) wrappingKCV(s *session, key pkcs11.ObjectHandle) (kcv []byte, er
 	return sum[:kcvBytes], nil
 }
 
-// kcvPairKind is the kind of the pair that brings in the zeros of a key check value.
+// kcvPairKind describes the temporary key pair used by unwrapZeros.
 var kcvPairKind = rsaKind("pair of a check value", 2048, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
-// unwrapZeros brings in 32 zero bytes by RSA-OAEP, for a pair of this session. refused is why they could not be created.
+// unwrapZeros imports a key of 32 zero bytes through a temporary RSA-OAEP key pair. refused is the error from the
+// attempt to create the key directly.
 func (t *Token) unwrapZeros(s *session, refused error) (zeros pkcs11.ObjectHandle, err error) {
 	private, public, err := t.generateSessionKey(s, kcvPairKind)
 	if err != nil {
@@ -425,7 +428,7 @@ func (t *Token) unwrapZeros(s *session, refused error) (zeros pkcs11.ObjectHandl
 	return 0, refused
 }
 
-// verifyUnwrapRejected fails unless the token refuses the unwrap because of what was asked for.
+// verifyUnwrapRejected fails unless the HSM rejects the unwrap as an invalid request.
 func (t *Token) verifyUnwrapRejected(s *session, key pkcs11.ObjectHandle, mechanism p11.Mechanism, wrapped []byte, what string,
 	template []*pkcs11.Attribute) error {
 	h, err := t.module.UnwrapKey(s.handle, mechanism, key, wrapped, template)
@@ -439,7 +442,7 @@ func (t *Token) verifyUnwrapRejected(s *session, key pkcs11.ObjectHandle, mechan
 	return nil
 }
 
-// secretTemplate is the template of a secret key for HMAC.
+// secretTemplate returns the template of an HMAC key.
 func secretTemplate(token, sensitive, extractable bool) []*pkcs11.Attribute {
 	return append([]*pkcs11.Attribute{
 		pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY),

@@ -10,9 +10,9 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// MAC returns the MAC of a message with the key of a blob: HMAC-SHA256, HMAC-SHA384 or HMAC-SHA512 (FIPS 198-1; 32, 48 or 64
-// bytes) or AES-CMAC (SP 800-38B; 16 bytes), as the algorithm's name says. fault.TooLarge when the message is longer than
-// the token takes.
+// MAC computes the MAC of message under the wrapped key in blob. name selects HMAC-SHA256, HMAC-SHA384 or HMAC-SHA512
+// (FIPS 198-1; 32, 48 or 64 bytes) or AES-CMAC (SP 800-38B; 16 bytes). It returns fault.TooLarge if message exceeds the
+// HSM's limit.
 func (t *Token) MAC(ctx context.Context, name algs.Name, blob, message []byte) (mac []byte, err error) {
 	const op = "hsm.MAC"
 	k, err := kindOf(op, name, pkcs11.CKM_SHA256_HMAC, pkcs11.CKM_SHA384_HMAC, pkcs11.CKM_SHA512_HMAC, pkcs11.CKM_AES_CMAC)
@@ -40,7 +40,7 @@ func (t *Token) MAC(ctx context.Context, name algs.Name, blob, message []byte) (
 	return mac, nil
 }
 
-// macBytes is the length of a MAC of this kind.
+// macBytes returns the MAC length for this kind.
 func (k *keyKind) macBytes() int {
 	switch k.mechanism {
 	case pkcs11.CKM_SHA256_HMAC:

@@ -10,14 +10,14 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// profiledModule adapts the calls to a PKCS#11 module to its profile. Package hsm speaks PKCS#11 v3.1 to it.
+// profiledModule translates standard PKCS#11 v3.1 calls for a module according to its profile.
 type profiledModule struct {
 	p11.Module
 	profile *Profile
 	tag     func() string // returns the cluster ID for new objects; nil or "" means none
 }
 
-// template fits a template. class and keyType are those of the object where the template does not say.
+// template adapts a template to the profile. class and keyType apply if the template does not set them.
 func (m *profiledModule) template(class, keyType uint, template []*pkcs11.Attribute) []*pkcs11.Attribute {
 	for _, a := range template {
 		if len(a.Value) != 8 {
@@ -39,7 +39,7 @@ func (m *profiledModule) template(class, keyType uint, template []*pkcs11.Attrib
 	return fitted
 }
 
-// mechanism gives RFC 5649 the number that the module has for it.
+// mechanism translates AES-KWP (RFC 5649) to the module's mechanism number.
 func (m *profiledModule) mechanism(how p11.Mechanism) p11.Mechanism {
 	if how.Type == keyWrapKWP {
 		how.Type = m.profile.KeyWrapMechanism()

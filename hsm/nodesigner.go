@@ -14,10 +14,11 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// NodeSigner returns the node's key pair, ECDSA P-256. It works across outages of the token: each signature uses the
-// key as it is found then. Its Public is an *ecdsa.PublicKey, and nil when no keys are loaded yet. Sign takes a
-// SHA-256, SHA-384 or SHA-512 digest and returns an ASN.1 DER signature (RFC 3279 section 2.2.3); it waits for the
-// token no longer than Config.Wait, and ignores the source of randomness it is given, because the token has its own.
+// NodeSigner returns a signer for the node's ECDSA P-256 key. The signer remains valid across HSM outages.
+//
+// Public returns an *ecdsa.PublicKey, or nil if no keys are loaded. Sign takes a SHA-256, SHA-384 or SHA-512 digest and
+// returns an ASN.1 DER signature (RFC 3279 section 2.2.3). It waits at most Config.Wait for a session and ignores its
+// rand argument, because the HSM has its own random number generator.
 func (t *Token) NodeSigner() crypto.Signer { return nodeSigner{t} }
 
 type nodeSigner struct{ t *Token }
@@ -47,7 +48,7 @@ func (n nodeSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) (si
 	return signature, err
 }
 
-// signNode signs a digest of 32 bytes with a node key.
+// signNode signs a 32-byte digest with a node key and verifies the signature.
 func (t *Token) signNode(s *session, private pkcs11.ObjectHandle, pub *ecdsa.PublicKey, digest []byte) ([]byte, error) {
 	raw, err := t.module.Sign(s.handle, p11.Mechanism{Type: pkcs11.CKM_ECDSA}, private, digest)
 	if err != nil {
@@ -63,7 +64,7 @@ func (t *Token) signNode(s *session, private pkcs11.ObjectHandle, pub *ecdsa.Pub
 	return signature, nil
 }
 
-// checkSignature keeps a faulty signature in the node: it can give the private key away.
+// checkSignature verifies a signature before it is released, because a faulty signature can leak the private key.
 func checkSignature(pub *ecdsa.PublicKey, digest, signature []byte) error {
 	if !ecdsa.VerifyASN1(pub, digest, signature) {
 		return errBadSignature
@@ -71,8 +72,7 @@ func checkSignature(pub *ecdsa.PublicKey, digest, signature []byte) error {
 	return nil
 }
 
-// leftmost returns the leftmost 32 bytes of the digest, which is what ECDSA uses of it with a curve of that order
-// (FIPS 186-5 section 6.4.1 step 2).
+// leftmost truncates a digest to the 32 bytes that ECDSA P-256 uses (FIPS 186-5 section 6.4.1 step 2).
 func leftmost(op string, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 	switch h := opts.HashFunc(); h {
 	case crypto.SHA256, crypto.SHA384, crypto.SHA512:

@@ -16,20 +16,20 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// SHA1 names the hash of RSA-OAEP in tokens that have no other. It is no algorithm of the appliance.
+// SHA1 is the RSA-OAEP hash for HSMs that support no other. The appliance does not offer it as an algorithm.
 const SHA1 algs.Name = "SHA-1"
 
-// oaep is RSA-OAEP with one hash function, for the label and for MGF1 (RFC 8017 section 7.1).
+// oaep holds the RSA-OAEP parameters for one hash, which is used for both the label and MGF1 (RFC 8017 section 7.1).
 type oaep struct {
 	name      algs.Name
 	host      crypto.Hash
 	hash, mgf uint
-	labels    bool // keys of this kind must work with labels, too
+	labels    bool // the HSM must support non-empty labels
 }
 
 var (
 	oaepSHA256 = &oaep{algs.SHA256, crypto.SHA256, pkcs11.CKM_SHA256, pkcs11.CKG_MGF1_SHA256, true}
-	// For import pairs, which use no label.
+	// importOAEP lists the hashes for unwrapping, strongest first. Unwrapping uses no label.
 	importOAEP = []*oaep{
 		{algs.SHA256, crypto.SHA256, pkcs11.CKM_SHA256, pkcs11.CKG_MGF1_SHA256, false},
 		{SHA1, crypto.SHA1, pkcs11.CKM_SHA_1, pkcs11.CKG_MGF1_SHA1, false},
@@ -44,11 +44,11 @@ func (o *oaep) encrypt(pub *rsa.PublicKey, message, label []byte) ([]byte, error
 	return rsa.EncryptOAEP(o.host.New(), rand.Reader, pub, message, label)
 }
 
-// maxLabelBytes is the most bytes of a label of RSA-OAEP.
+// maxLabelBytes is the maximum size of an RSA-OAEP label.
 const maxLabelBytes = 64 << 10
 
-// DecryptOAEP decrypts RSA-OAEP with SHA-256 (RFC 8017 section 7.1.2) by the key of a blob. A ciphertext that is not one of
-// this key and label is fault.DecryptFailed, whatever the reason.
+// DecryptOAEP decrypts an RSA-OAEP SHA-256 ciphertext (RFC 8017 section 7.1.2) with the wrapped key in blob. It returns
+// the same fault.DecryptFailed error for every invalid ciphertext or label.
 func (t *Token) DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertext, label []byte) (plaintext []byte, err error) {
 	const op = "hsm.DecryptOAEP"
 	k, err := kindOf(op, name, pkcs11.CKM_RSA_PKCS_OAEP)
@@ -90,7 +90,7 @@ func (t *Token) openOAEP(s *session, k *keyKind, h pkcs11.ObjectHandle, cipherte
 	return t.module.Decrypt(s.handle, k.oaep.mechanism(label), h, ciphertext)
 }
 
-// openOwnOAEP decrypts what was encrypted to the same key here.
+// openOwnOAEP checks that the key can decrypt a known-good ciphertext.
 func (t *Token) openOwnOAEP(s *session, k *keyKind, h pkcs11.ObjectHandle) error {
 	pub, err := t.readRSA(s, k, h)
 	if err != nil {
@@ -115,8 +115,8 @@ func (t *Token) roundTripOAEP(s *session, k *keyKind, pub *rsa.PublicKey, h pkcs
 	return nil
 }
 
-// verifyOAEP decrypts once without a label. Where labels must work it decrypts once with one, and shows that another label is
-// refused: SoftHSM2 takes a label and ignores it.
+// verifyOAEP tests decryption without a label. If the kind requires labels, it also checks that the correct label is
+// accepted and a wrong one is rejected, because SoftHSM2 silently ignores labels.
 func (t *Token) verifyOAEP(s *session, k *keyKind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
 	key := pub.(*rsa.PublicKey)
 	if err := t.roundTripOAEP(s, k, key, h, nil); err != nil {
@@ -142,9 +142,9 @@ func (t *Token) verifyOAEP(s *session, k *keyKind, pub crypto.PublicKey, h pkcs1
 // oaepSupport is the cached result of testing RSA-OAEP.
 type oaepSupport struct{ err error }
 
-// checkOAEPSupported refuses the kinds of RSA-OAEP where the token cannot do what they ask for. The list of mechanisms does not tell:
-// SoftHSM2 has CKM_RSA_PKCS_OAEP, with SHA-1 and without labels. So it is tried, once, with a pair of 2048 bits. Until it was
-// tried the caller needs a session and the right to make keys.
+// checkOAEPSupported fails if k is an RSA-OAEP kind and the HSM lacks OAEP with SHA-256 and labels. The mechanism list
+// is not enough: SoftHSM2 lists CKM_RSA_PKCS_OAEP but supports only SHA-1 without labels. Support is therefore tested
+// once with a 2048-bit key pair. Until the result is cached, the caller must hold a session and the key generation lock.
 func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k *keyKind) error {
 	if k.oaep != oaepSHA256 {
 		return nil
@@ -168,9 +168,10 @@ func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k
 	return nil
 }
 
-// causedByInput reports whether a call failed because of the input that it was given. A refusal after C_DecryptInit or the like
-// has passed is about the input. Modules also answer a bad input by CKR_GENERAL_ERROR and its kind; then it is at fault if the
-// same call works with a good one, and fails again with this one.
+// causedByInput reports whether err was caused by the input rather than the HSM. A rejection after a successful
+// C_DecryptInit or similar call is attributed to the input. Some modules report bad input with a generic code such as
+// CKR_GENERAL_ERROR. In that case the input is at fault if good, which uses a valid input, succeeds and again, which
+// repeats the call, fails.
 func causedByInput(err error, good, again func() error) bool {
 	var early *p11.InitError
 	switch {

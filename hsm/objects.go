@@ -13,7 +13,7 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// Labels of the objects in a token. The number is the generation of the key.
+// Labels of the appliance's HSM objects. The numeric suffix is the key generation.
 const (
 	LabelMaster      = profile.LabelMaster
 	LabelWrapPrivate = "cs-wrap-private-1"
@@ -21,7 +21,7 @@ const (
 	LabelNode        = profile.LabelNode
 )
 
-// Labels returns the label of every object of an appliance's token, in the order in which they are made.
+// Labels returns the labels of the appliance's HSM objects in creation order.
 func Labels() []string { return labels(keySpecs) }
 
 func labels(specs []keySpec) []string {
@@ -32,31 +32,31 @@ func labels(specs []keySpec) []string {
 	return out
 }
 
-// attribute is a row of an object's template: it is set when the object is made, and compared when it is found. want is
-// a bool, uint or []byte.
+// attribute is a template entry. It is set when an object is created and checked when the object is loaded. want is a
+// bool, uint or []byte.
 type attribute struct {
 	name string
 	typ  uint
 	want any
 }
 
-// object is a key, or one half of a pair.
+// object describes a secret, private or public key object.
 type object struct {
 	class      uint
 	attributes []attribute
 	unwrap     []attribute // CKA_UNWRAP_TEMPLATE; none if empty
 }
 
-// keySpec is a key in the token. A pair has a public half; a secret key has none.
+// keySpec describes a persistent key or key pair. public is nil for a secret key.
 type keySpec struct {
 	label     string
-	mechanism uint // that generates it
+	mechanism uint // key generation mechanism
 	private   object
 	public    *object
 }
 
-// keySpecs is the table of keys. Each usage is set in every object, because modules differ in their defaults: SoftHSM2
-// takes SIGN, ENCRYPT, WRAP and UNWRAP as true and SENSITIVE as false.
+// keySpecs lists the appliance's persistent keys. Every usage is set explicitly because module defaults differ:
+// SoftHSM2 defaults SIGN, ENCRYPT, WRAP and UNWRAP to true and SENSITIVE to false.
 var keySpecs = []keySpec{
 	{
 		label:     LabelMaster,
@@ -84,7 +84,7 @@ var keySpecs = []keySpec{
 	},
 }
 
-// keyBytes is the length of every secret key in the token.
+// keyBytes is the length of every persistent secret key.
 const keyBytes = 32
 
 func secretKey(keyType, mechanism uint, unwrap []attribute, allowed ...uint) object {
@@ -127,7 +127,8 @@ func publicKey(keyType uint, parameters []attribute, allowed ...uint) *object {
 	}, parameters, usages(publicUsages, allowed...))}
 }
 
-// unwrappedKeyAttributes makes every key that a wrapping key unwraps a non-extractable session object.
+// unwrappedKeyAttributes returns the unwrap template of a wrapping key, which forces unwrapped keys to be
+// non-extractable session objects.
 func unwrappedKeyAttributes(class uint) []attribute {
 	return []attribute{
 		{"CKA_CLASS", pkcs11.CKA_CLASS, class},
@@ -137,7 +138,7 @@ func unwrappedKeyAttributes(class uint) []attribute {
 	}
 }
 
-// The usages that an object of each class has (PKCS#11 v2.40 sections 4.8 to 4.10).
+// Usage attributes by object class (PKCS#11 v2.40 sections 4.8 to 4.10).
 var (
 	secretUsages = []attribute{
 		{name: "CKA_ENCRYPT", typ: pkcs11.CKA_ENCRYPT}, {name: "CKA_DECRYPT", typ: pkcs11.CKA_DECRYPT},
@@ -156,7 +157,7 @@ var (
 	}
 )
 
-// usages returns all usages of a class: the allowed ones true, all others false.
+// usages returns the attributes in all, set to true if listed in allowed and to false otherwise.
 func usages(all []attribute, allowed ...uint) []attribute {
 	out := make([]attribute, len(all))
 	for i, a := range all {
@@ -166,7 +167,7 @@ func usages(all []attribute, allowed ...uint) []attribute {
 	return out
 }
 
-// template returns the attributes that make the object.
+// template returns the template that creates the object.
 func (o *object) template(label string) []*pkcs11.Attribute {
 	attributes := append([]*pkcs11.Attribute{
 		pkcs11.NewAttribute(pkcs11.CKA_CLASS, o.class),
@@ -187,8 +188,8 @@ func encodeAttributes(rows []attribute) []*pkcs11.Attribute {
 	return out
 }
 
-// check reads every attribute back and refuses the object when one differs, apart from those that the module's profile leaves out.
-// The values inside a nested template cannot be read; verifyWrappingKey shows their effect.
+// check reads back every attribute that the profile does not omit and fails if one differs. Values in a nested template
+// cannot be read, so verifyWrappingKey tests their effect instead.
 func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, label string) error {
 	rows := append(slices.Clone(o.attributes),
 		attribute{"CKA_CLASS", pkcs11.CKA_CLASS, o.class},
@@ -228,14 +229,14 @@ func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, lab
 	return attributeError(label, "CKA_UNWRAP_TEMPLATE", err)
 }
 
-// wasUnwrapped reports whether the token says that it did not make the key. SoftHSM2 gives CKA_VALUE_LEN of such a key as zero and
-// refuses the attribute in C_UnwrapKey; that it is the right key was shown by its check value when it was received.
+// wasUnwrapped reports whether CKA_LOCAL is false. For an unwrapped key, SoftHSM2 reports CKA_VALUE_LEN as zero and
+// rejects that attribute in C_UnwrapKey. The key's check value was verified when it was received.
 func wasUnwrapped(m p11.Module, s *session, h pkcs11.ObjectHandle) bool {
 	local, err := readAttribute(m, s, h, pkcs11.CKA_LOCAL)
 	return err == nil && attributeEquals(attribute{want: false}, local)
 }
 
-// attributeError names the attribute, unless the token failed rather than the attribute.
+// attributeError returns an error that names the mismatched attribute. It returns HSM failures unchanged.
 func attributeError(label, name string, err error) error {
 	switch classOf(err) {
 	case classNone, classRequest:
@@ -264,7 +265,7 @@ func attributeEquals(a attribute, got []byte) bool {
 	return sameValue(pkcs11.NewAttribute(a.typ, a.want).Value, got)
 }
 
-// sameValue compares two values by meaning: any byte but zero is CK_TRUE.
+// sameValue compares two attribute values, treating any nonzero single byte as CK_TRUE.
 func sameValue(want, got []byte) bool {
 	if len(want) == 1 && len(got) == 1 {
 		return (want[0] != 0) == (got[0] != 0)
@@ -272,7 +273,7 @@ func sameValue(want, got []byte) bool {
 	return bytes.Equal(want, got)
 }
 
-// sameShape compares types and lengths of a nested template, in any order.
+// sameShape compares the attribute types and lengths in a nested template, ignoring order.
 func sameShape(want []attribute, got []byte) error {
 	rows, err := p11.ParseNestedShape(got)
 	if err != nil {

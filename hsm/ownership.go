@@ -12,7 +12,8 @@ import (
 )
 
 // Cluster identifies the cluster that uses the HSM. Several clusters can share a partition, for example after a test
-// restore, so a label does not prove ownership. Each persistent object has the CKA_ID "LABEL@CLUSTER" instead.
+// restore, so a label does not prove ownership. Ownership is recorded in each persistent object's CKA_ID, as
+// "LABEL@CLUSTER".
 type Cluster struct {
 	// ID is the cluster ID. If it is empty, no object counts as this cluster's.
 	ID string
@@ -102,7 +103,8 @@ func (t *Token) Creator(ctx context.Context, generation uint32) (creator keys.Cr
 	return creator, err
 }
 
-// ProvisionedBy reports whether the node key carries a cluster ID. Provision creates all keys or none.
+// ProvisionedBy reports whether the node key is tagged with the given cluster ID. Checking one key is enough, because
+// Provision creates all keys or none.
 func (t *Token) ProvisionedBy(ctx context.Context, cluster string) (bool, error) {
 	var tag string
 	err := t.doSearch(ctx, "hsm.ProvisionedBy", func(s *session) error {

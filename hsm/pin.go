@@ -14,10 +14,10 @@ import (
 	"cryptoserve/hsm/internal/subprocess"
 )
 
-// triedPINs is what this process knows of the PINs that it tried.
+// triedPINs records the outcome of this process's login attempts.
 var triedPINs = struct {
 	sync.Mutex
-	pins map[[32]byte]pinState // by pinDigest
+	pins map[[32]byte]pinState // keyed by pinDigest
 	salt [32]byte
 }{pins: map[[32]byte]pinState{}, salt: newSalt()}
 
@@ -26,7 +26,8 @@ func newSalt() (salt [32]byte) {
 	return salt
 }
 
-// pinDigest names a PIN of a token without keeping it: SHA-256 with a salt that no other process has.
+// pinDigest identifies a PIN and its PKCS#11 token without storing the PIN. It is a SHA-256 hash with a per-process
+// salt.
 func (c *Config) pinDigest() [32]byte {
 	h := sha256.New()
 	h.Write(triedPINs.salt[:])
@@ -38,12 +39,12 @@ func (c *Config) pinDigest() [32]byte {
 	return [32]byte(h.Sum(nil))
 }
 
-// pinState is what this process knows of a PIN of a token. Nothing but the end of the process takes a refusal back: each try brings
-// the token nearer to locking itself, and a restarted loop must not get there.
+// pinState is the login history of one PIN. A rejection is remembered for the life of the process, so that a retry loop
+// cannot lock the PIN.
 type pinState struct {
 	rejected      bool
-	accepted      bool // at least once
-	indeterminate bool // the module ended during the last login
+	accepted      bool // at least one login succeeded
+	indeterminate bool // the helper process exited during the last login
 }
 
 func (c *Config) pinState() pinState {
@@ -52,7 +53,7 @@ func (c *Config) pinState() pinState {
 	return triedPINs.pins[c.pinDigest()]
 }
 
-// markPINAccepted notes that a PIN is right, although the token may have refused it before it was made so.
+// markPINAccepted records that pin is now valid, clearing any rejection from before the PIN change.
 func (c Config) markPINAccepted(pin secret.Bytes) {
 	c.PIN = pin
 	digest := c.pinDigest()
@@ -61,8 +62,9 @@ func (c Config) markPINAccepted(pin secret.Bytes) {
 	triedPINs.pins[digest] = pinState{accepted: true}
 }
 
-// checkPINAttempt refuses a PIN that the token has refused, or may have: when the module ended during a login nobody knows. The PIN may
-// be tried again if it was right before and the token has counted no wrong one (countLow, a flag of its information) since.
+// checkPINAttempt fails if the HSM rejected the PIN or may have. The outcome is unknown if the helper process exited
+// during a login. The PIN may then be retried only if it was accepted before and countLow, the token's PIN_COUNT_LOW
+// flag, is zero.
 func (c *Config) checkPINAttempt(op string, countLow uint) error {
 	s := c.pinState()
 	switch {
@@ -81,8 +83,9 @@ func indeterminateLoginError(op string, cause error) error {
 		"tried again; log in once with the vendor's tool to prove the PIN, then restart", errors.Join(ErrPIN, cause))
 }
 
-// tryPIN calls login unless the PIN may not be tried, and remembers the outcome. ErrPIN also comes when the module ends while a PIN is
-// tried that was never right, so that nothing restarts this process to try it again.
+// tryPIN calls login if checkPINAttempt allows it, and records the outcome. It also returns ErrPIN if the helper
+// process exits during a login with a PIN that was never accepted, so that a supervisor does not restart the process
+// and retry the PIN.
 func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
 	if err := c.checkPINAttempt(op, countLow); err != nil {
 		return err
@@ -110,13 +113,13 @@ func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
 	return err
 }
 
-// lockedCopy returns a copy of a PIN in a page of its own, which is kept out of swap space where the system allows it. The
-// page stays mapped: a process opens few tokens.
+// lockedCopy copies a PIN to a dedicated page and locks the page in memory if permitted. The page is never unmapped,
+// which is acceptable because a process opens few HSMs.
 func lockedCopy(pin secret.Bytes) secret.Bytes {
 	page, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil || pin.Len() > len(page) {
 		return secret.Copy(pin.Reveal())
 	}
-	_ = unix.Mlock(page) // the limit may be used up
+	_ = unix.Mlock(page) // best effort: RLIMIT_MEMLOCK may be exhausted
 	return secret.New(page[:copy(page, pin.Reveal())])
 }

@@ -15,24 +15,24 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// Refusal is something that the appliance wants of a key and the token refused.
+// Refusal describes a key attribute or operation that the appliance requires and the HSM rejected.
 type Refusal struct {
-	Key    string // label of the key
-	What   string // an attribute, or what was done with the key
-	Answer string // CKR_ name, or what was wrong
+	Key    string // key label
+	What   string // rejected attribute or operation
+	Answer string // CKR_ name or error message
 }
 
-// Verdict says what a token is good for.
+// Verdict is the result of testing an HSM's compatibility.
 type Verdict struct {
-	// Keys is what it can have; empty when it cannot be used at all, and Why says why.
+	// Keys is the supported level. If it is empty, the HSM is unusable and Why gives the reason.
 	Keys Level
 	Why  string
-	// Profile is the one with which it works. Known says that it is built in and is chosen without being named.
+	// Profile is a profile that works with the HSM. Known reports whether it is built in and selected automatically.
 	Profile *Profile
 	Known   bool
 }
 
-// labelProbe is the label of the keys that are made for a trial, and deleted at once.
+// labelProbe is the label of test keys, which are deleted immediately after use.
 const labelProbe = "cs-probe"
 
 // prober generates and uses the keys of objects.go, and adapts a profile to what the HSM rejects.
@@ -41,7 +41,7 @@ type prober struct {
 	s          *session
 	profile    *Profile
 	rejections []Refusal
-	// permanent has keys made as the appliance's are, else for the session only where the token has such keys.
+	// permanent selects persistent test keys. Otherwise session objects are used if the HSM supports them.
 	permanent bool
 }
 
@@ -55,8 +55,8 @@ func newProber(t *Token, s *session) *prober {
 	return &prober{t: &Token{cfg: t.cfg, slot: t.slot, module: module, attached: true}, s: s, profile: &p}
 }
 
-// run tries every key until a profile is found that all of them work with: with session objects, then, on a token without the appliance's
-// keys, with permanent ones, of which some modules refuse more.
+// run adapts the profile until every key can be generated and used. It starts with session objects. If the HSM holds
+// none of the appliance's keys, it repeats the test with persistent objects, for which some modules are stricter.
 func (x *prober) run(empty bool) Verdict {
 	given := x.t.cfg.Profile
 	changed := false
@@ -85,7 +85,7 @@ func (x *prober) run(empty bool) Verdict {
 	return v
 }
 
-// tryAll returns the first key that cannot be had.
+// tryAll tests every key and returns the first that fails.
 func (x *prober) tryAll() (*keySpec, error) {
 	table := x.t.cfg.specs(x.profile)
 	for i := range table {
@@ -96,7 +96,7 @@ func (x *prober) tryAll() (*keySpec, error) {
 	return nil, nil
 }
 
-// try makes a key and uses it. One that the vendor's tool makes is used as it is.
+// try generates a key and uses it. A key that must be created with the vendor utility is tested in place.
 func (x *prober) try(sp *keySpec) (err error) {
 	if !x.profile.CanGenerate(sp.label) {
 		found, err := x.t.findLabel(x.s, sp.label)
@@ -120,7 +120,7 @@ func (x *prober) try(sp *keySpec) (err error) {
 	return x.use(sp, made)
 }
 
-// generate makes a key with another label.
+// generate generates the key described by sp under the label labelProbe.
 func (x *prober) generate(sp *keySpec) ([]pkcs11.ObjectHandle, error) {
 	trial := *sp
 	trial.label = labelProbe
@@ -150,7 +150,7 @@ func (x *prober) destroy(made []pkcs11.ObjectHandle) error {
 	return errors.Join(errs...)
 }
 
-// use does with a key what the appliance does.
+// use performs the operations that the appliance needs from the key.
 func (x *prober) use(sp *keySpec, made []pkcs11.ObjectHandle) error {
 	private := made[len(made)-1]
 	switch sp.label {
@@ -161,7 +161,7 @@ func (x *prober) use(sp *keySpec, made []pkcs11.ObjectHandle) error {
 		_, err := x.t.verifyWrappingKey(x.s, private, sp.private.unwrap[0].want.(uint))
 		return err
 	}
-	if len(made) < 2 { // found by find, which gives the private half
+	if len(made) < 2 { // an existing key: only the private key handle is known
 		_, _, err := x.t.findNode(x.s, sp)
 		return err
 	}
@@ -178,7 +178,7 @@ func (x *prober) use(sp *keySpec, made []pkcs11.ObjectHandle) error {
 	return err
 }
 
-// adaptProfile changes the profile so that the token may take the key after all. It reports false when there is nothing left to change.
+// adaptProfile changes the profile to work around the HSM's rejection of a key. It returns false if no change helps.
 func (x *prober) adaptProfile(sp *keySpec, cause error) bool {
 	if !x.profile.CanGenerate(sp.label) {
 		return false
@@ -199,7 +199,7 @@ func (x *prober) adaptProfile(sp *keySpec, cause error) bool {
 	return len(x.rejections) > before
 }
 
-// renewSession replaces the session, which a refused call may have left in a bad state. What is wrong with it shows at the next call.
+// renewSession replaces the session, which a rejected call may have left unusable. A failure surfaces in the next call.
 func (x *prober) renewSession() { _ = x.t.replaceSession(x.s) }
 
 func (x *prober) recordRejection(sp *keySpec, what string, err error) {
@@ -211,7 +211,7 @@ func (x *prober) recordRejection(sp *keySpec, what string, err error) {
 	x.rejections = append(x.rejections, Refusal{sp.label, what, answer})
 }
 
-// optionalAttributes are the attributes of a half of a key that it can do without: those that a profile may omit, but for what the key is for.
+// optionalAttributes returns the attributes of o that a profile may omit without affecting the key's purpose.
 func optionalAttributes(o *object) []string {
 	var names []string
 	for name, typ := range profile.Omissible {
@@ -246,7 +246,7 @@ func attributeGroups(sp *keySpec) []attributeGroup {
 	return all
 }
 
-// tryWithAttribute makes the key without any optional attribute but one, and reports how it went.
+// tryWithAttribute generates the key with all optional attributes omitted except name in the group in.
 func (x *prober) tryWithAttribute(sp *keySpec, in, name string) error {
 	kept := x.profile.Omit
 	defer func() { x.profile.Omit = kept }()
@@ -267,13 +267,13 @@ func (x *prober) tryWithAttribute(sp *keySpec, in, name string) error {
 	return x.destroy(made)
 }
 
-// profileChange is something in a profile that no attribute can be left out for.
+// profileChange is a profile adjustment other than omitting an attribute.
 type profileChange struct {
-	what  string // that was refused
+	what  string // the rejected feature
 	apply func(p *Profile)
 }
 
-// candidateChanges are those that can help with a key.
+// candidateChanges returns the profile changes that could make the HSM accept a key.
 func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 	no := false
 	var all []profileChange
@@ -281,7 +281,7 @@ func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 		all = append(all, profileChange{"CKA_EXTRACTABLE with CKA_WRAP_WITH_TRUSTED", func(p *Profile) { p.Trust = "" }})
 	}
 	if len(sp.private.unwrap) > 0 {
-		return all // without such keys a token is derive-only
+		return all // if wrapping keys still fail, the HSM is derive-only
 	}
 	if x.profile.SessionKeys == nil && !x.permanent {
 		all = append(all, profileChange{"CKA_TOKEN false", func(p *Profile) { p.SessionKeys = &no }})
@@ -299,8 +299,8 @@ func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 	return all
 }
 
-// relax makes the fewest changes with which the token makes the key at all, without what is optional. It returns the key as the table
-// then has it, nil when nothing helps.
+// relax applies the smallest set of profile changes with which the HSM generates the key without optional attributes.
+// It returns the key's spec under the new profile, or nil if no set works.
 func (x *prober) relax(sp *keySpec) *keySpec {
 	first, all := *x.profile, x.candidateChanges(sp)
 	var sets []uint
@@ -334,7 +334,7 @@ func (x *prober) relax(sp *keySpec) *keySpec {
 	return nil
 }
 
-// omitRejectedAttributes finds the optional attributes that the token refuses, and omits them from now on.
+// omitRejectedAttributes finds the optional attributes that the HSM rejects and adds them to the profile's omit list.
 func (x *prober) omitRejectedAttributes(sp *keySpec) {
 	for _, h := range attributeGroups(sp) {
 		for _, name := range h.names {
@@ -352,7 +352,7 @@ func (x *prober) omitRejectedAttributes(sp *keySpec) {
 // keyTypeSHA256HMAC is CKK_SHA256_HMAC.
 const keyTypeSHA256HMAC = 0x2B
 
-// diagnoseGeneration names what the token refuses of a key that it did not make.
+// diagnoseGeneration extends a key generation error with the attributes that the HSM rejects.
 func (t *Token) diagnoseGeneration(s *session, sp *keySpec, err error) error {
 	if class := classOf(err); class != classRequest && class != classUnspecific || t.checkHealth(s) != nil {
 		return err

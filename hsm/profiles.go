@@ -5,10 +5,10 @@ import "cryptoserve/hsm/profile"
 // Profile describes how a PKCS#11 module differs from the standard.
 type Profile = profile.Profile
 
-// Level says which keys an HSM can hold.
+// Level describes which keys an HSM can hold.
 type Level = profile.Level
 
-// The levels.
+// Supported levels; see [profile.Level].
 const (
 	KeysFull       = profile.KeysFull
 	KeysDeriveOnly = profile.KeysDeriveOnly

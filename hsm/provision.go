@@ -15,21 +15,19 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// Provision makes the keys of a first run, in the token and with the attributes of the table in objects.go. It refuses
-// with fault.Conflict, naming them, when an object with one of the labels exists. It reads the new objects back, opens
-// the token again so that they come from its storage rather than from its memory, proves that they are
-// the same keys, and loads them.
+// Provision generates the keys listed in objects.go during initial setup. It returns fault.Conflict if any of their
+// labels is in use. It then reconnects so that the keys are read from the HSM's persistent storage, verifies that they
+// are unchanged and loads them.
 //
-// When it fails half way, the objects it made are deleted. Where that cannot be done (the token is gone, or has lost
-// one), the error names what may be left. Nothing is encrypted with those keys, so they may be deleted by the vendor's
-// tool.
+// On failure, Provision deletes the objects that it created. If it cannot, for example because the HSM is unavailable,
+// the error lists the labels that may remain. Those keys protect no data and can be deleted with the vendor utility.
 func (t *Token) Provision(ctx context.Context) error {
 	const op = "hsm.Provision"
 	return t.doExclusive(ctx, op, t.provision)
 }
 
-// doExclusive runs f while it holds every session of a token that is up, for work that reopens the token. An error of
-// the token counts as an outage.
+// doExclusive calls f while holding every session, for operations that reconnect to the HSM. It fails if the HSM is
+// down, and marks the HSM down if f loses the connection.
 func (t *Token) doExclusive(ctx context.Context, op string, f func(all []*session) error) error {
 	return t.exclusively(ctx, op, func(all []*session) error {
 		if err := t.health.Load().downError(op); err != nil {
@@ -72,7 +70,7 @@ func (t *Token) provision(all []*session) error {
 		t.keys.Store(nil)
 		return t.leftoverObjectsError(err)
 	}
-	// load compares with the keys before the token was reopened.
+	// load compares the keys with those loaded before the reconnection.
 	if err := t.load(s); err != nil {
 		t.keys.Store(nil)
 		return t.leftoverObjectsError(err)
@@ -80,7 +78,7 @@ func (t *Token) provision(all []*session) error {
 	return nil
 }
 
-// rollBackProvision deletes the objects with these handles, which this Provision made in this session.
+// rollBackProvision deletes the objects that Provision created in session s.
 func (t *Token) rollBackProvision(s *session, made []pkcs11.ObjectHandle, cause error) error {
 	t.keys.Store(nil)
 	var failed []error
@@ -95,7 +93,7 @@ func (t *Token) rollBackProvision(s *session, made []pkcs11.ObjectHandle, cause 
 	return cause
 }
 
-// leftoverObjectsError tells the operator what to do about objects that could not be deleted.
+// leftoverObjectsError returns an error that explains how to remove objects that could not be deleted.
 func (t *Token) leftoverObjectsError(cause error) error {
 	_, row, ok := lookUpCKR(cause)
 	if !ok {
@@ -105,7 +103,8 @@ func (t *Token) leftoverObjectsError(cause error) error {
 		"; nothing is encrypted with them: delete them with the vendor's tool, then start again", cause)
 }
 
-// generate makes one key and returns the handles of its objects; none when the vendor's tool has to make it, and has.
+// generate generates one key and returns its object handles. If the profile reserves the key for the vendor utility,
+// generate only checks that the key exists and returns no handles.
 func (t *Token) generate(s *session, sp *keySpec) ([]pkcs11.ObjectHandle, error) {
 	if p := t.module.profile; !p.CanGenerate(sp.label) {
 		found, err := t.findLabel(s, sp.label)

@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	// maxRandom is the most bytes that Random gives at once.
+	// maxRandom is the maximum number of bytes that Random returns.
 	maxRandom = 1 << 20
-	// randomChunk is the most bytes asked of the token in one call: a number that every token serves.
+	// randomChunk is the maximum size of one C_GenerateRandom request, small enough for every HSM.
 	randomChunk = 1024
-	// minRandom is the fewest: libkmsp11 gives no fewer.
+	// minRandom is the minimum request size that libkmsp11 accepts.
 	minRandom = 8
 )
 
-// Random returns n bytes, 0 to 1 MiB, of the token's random generator (C_GenerateRandom). fault.Malformed when n is out
-// of range, fault.HSMUnavailable when the token cannot be used now.
+// Random returns n bytes, at most 1 MiB, from the HSM's random number generator (C_GenerateRandom). It returns
+// fault.Malformed if n is out of range and fault.HSMUnavailable if the HSM is unavailable.
 func (t *Token) Random(ctx context.Context, n int) ([]byte, error) {
 	const op = "hsm.Random"
 	if n < 0 || n > maxRandom {
@@ -47,7 +47,7 @@ func (t *Token) Random(ctx context.Context, n int) ([]byte, error) {
 	return out, nil
 }
 
-// Reader returns the token's random generator as a stream. Each Read is one Random with this context.
+// Reader returns an io.Reader whose Read method calls Random with ctx.
 func (t *Token) Reader(ctx context.Context) io.Reader { return &randomReader{ctx, t} }
 
 type randomReader struct {

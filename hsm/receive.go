@@ -11,12 +11,13 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// ReceiveKeys unwraps the keys of a cluster into a token that PrepareJoin made ready, with the attributes of the table in
-// objects.go. It reads them back, reopens the token, compares the key check values with those of the transfer, deletes
-// cs-join and loads the keys. It may be repeated, after a crash too: a token that has the keys already is loaded.
+// ReceiveKeys unwraps the cluster keys into an HSM prepared by PrepareJoin, with the attributes listed in objects.go.
+// It reconnects, verifies the keys against the transfer's check values, deletes cs-join and loads the keys. It is safe
+// to retry, even after a crash: if the keys were already received, it only loads them.
 //
-// When it fails, the keys it made are deleted and none is used; cs-join stays, for another try. fault.Malformed with the field
-// transfer when a blob is not wrapped for this token, and fault.Conflict with ErrOtherMaster when a key is not the announced one.
+// On failure, it deletes the unwrapped keys and keeps cs-join for another attempt. It returns fault.Malformed for the
+// field transfer if a key is not wrapped for this HSM, and fault.Conflict wrapping ErrOtherMaster if a check value
+// differs.
 func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 	const op = "hsm.ReceiveKeys"
 	return t.doExclusive(ctx, op, func(all []*session) error {
@@ -36,7 +37,7 @@ func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 			return err
 		}
 		t.keys.Store(keys)
-		return t.syncFiles(op) // the call that deleted cs-join may have been cut off here
+		return t.syncFiles(op) // an earlier call may have been interrupted after deleting cs-join
 	})
 }
 
@@ -59,7 +60,7 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	if _, err := t.findMatchingKeys(op, all[0], transfer.KeyCheckValues); err != nil {
 		return err
 	}
-	// As in Provision: from where the token keeps them.
+	// Reconnect so that the keys are read from persistent storage, as in Provision.
 	if err := t.reconnect(all); err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	if err != nil {
 		return err
 	}
-	// From here on the keys count as received whole: everything is on disk before cs-join goes.
+	// Deleting cs-join commits the join, so the keys must be on disk first.
 	if err := t.syncFiles(op); err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	return t.syncFiles(op)
 }
 
-// unwrapKeys makes the three keys of a generation, for whose pair they were wrapped, and reads their attributes back.
+// unwrapKeys unwraps the three keys of a generation with the receiving key pair and checks their attributes.
 func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving *keySpec, rows []keySpec) error {
 	at := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == transfer.OAEPHash })
 	if at < 0 {
@@ -88,7 +89,7 @@ func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving 
 	if err != nil {
 		return err
 	}
-	blobs := [][]byte{transfer.Master, transfer.WrapPrivate, transfer.WrapSecret} // in the order of the table
+	blobs := [][]byte{transfer.Master, transfer.WrapPrivate, transfer.WrapSecret} // in keySpecs order
 	for i := range rows {
 		sp, blob := &rows[i], blobs[i]
 		if len(blob) != joinKeyBits/8 {
@@ -109,8 +110,8 @@ func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving 
 	return nil
 }
 
-// unwrapKey makes one key of the table from a blob. SoftHSM2 takes no attribute after CKA_MODIFIABLE false in C_UnwrapKey
-// (CKR_ATTRIBUTE_READ_ONLY), so that one comes last, and never CKA_VALUE_LEN, which the check value stands for.
+// unwrapKey unwraps one shared key. CKA_MODIFIABLE comes last because SoftHSM2 rejects later attributes in C_UnwrapKey
+// with CKR_ATTRIBUTE_READ_ONLY. SoftHSM2 also rejects CKA_VALUE_LEN, so the key check value covers the length instead.
 func (t *Token) unwrapKey(s *session, hash *oaep, pair pkcs11.ObjectHandle, blob []byte, sp *keySpec) error {
 	first := sp.private
 	first.attributes = slices.DeleteFunc(slices.Clone(first.attributes), func(a attribute) bool {
@@ -121,7 +122,8 @@ func (t *Token) unwrapKey(s *session, hash *oaep, pair pkcs11.ObjectHandle, blob
 	return err
 }
 
-// causedByBlob reports whether an unwrap failed because of the blob: the token refused it, or said nothing specific and is well.
+// causedByBlob reports whether an unwrap failed because of the wrapped key: either the HSM rejected it, or the HSM
+// returned a generic error but is healthy.
 func (t *Token) causedByBlob(s *session, err error) bool {
 	code, row, _ := lookUpCKR(err)
 	switch {
@@ -134,7 +136,7 @@ func (t *Token) causedByBlob(s *session, err error) bool {
 	}
 }
 
-// findMatchingKeys finds and proves every key, and refuses them unless they have the check values.
+// findMatchingKeys finds and verifies every key, and fails unless the check values equal want.
 func (t *Token) findMatchingKeys(op string, s *session, want KCVs) (*keySet, error) {
 	keys, err := t.findKeys(s)
 	if err != nil {
@@ -151,15 +153,15 @@ func checkKeysMatch(op string, keys *keySet, want KCVs) error {
 	return nil
 }
 
-// AdoptKeys takes the keys of a cluster that are in the token already: nodes share it, or the vendor's tool copied the keys
-// there. They must have these key check values; empty ones are any, for a node that learns those of the cluster later. It makes a node
-// key, and loads all.
+// AdoptKeys loads cluster keys that the HSM already holds because nodes share it or the vendor utility copied them. It
+// generates the node key if it is missing. The keys must match want; an empty want accepts any keys, for a node that
+// learns the cluster's check values later.
 //
-// A copied token may hold the node key of the node it was copied from, which nothing tells apart. So a node key that is there is
-// taken for this node's only if Config.NodeLabel gives it a label of its own; one named cs-node is fault.Conflict.
+// A cloned HSM may hold the source node's key, and that cannot be detected. AdoptKeys therefore reuses an existing node
+// key only if Config.NodeLabel is not the default, and returns fault.Conflict for an existing cs-node.
 //
-// fault.Unavailable with ErrNotProvisioned when a key is missing, fault.Conflict with ErrOtherMaster when it is another one. When
-// it fails, a node key that it made is deleted; it may be repeated.
+// It returns fault.Unavailable wrapping ErrNotProvisioned if a key is missing, and fault.Conflict wrapping
+// ErrOtherMaster if a key differs. On failure, it deletes any node key that it generated and can be retried.
 func (t *Token) AdoptKeys(ctx context.Context, want KCVs) error {
 	const op = "hsm.AdoptKeys"
 	return t.doExclusive(ctx, op, func(all []*session) error { return t.adoptKeys(op, all, want) })

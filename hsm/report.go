@@ -17,61 +17,61 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// Report is what a module and a token say of themselves, for an operator to read before they are put to work.
+// Report describes a PKCS#11 module and token, so that an operator can assess them before use.
 type Report struct {
-	Module     string // path of the library
-	Library    string // its description and version
-	Cryptoki   string // version of PKCS#11
+	Module     string // library path
+	Library    string // library description and version
+	Cryptoki   string // PKCS#11 version
 	Label      string
 	Maker      string
 	Model      string
 	Serial     string
 	Flags      []string // CKF_ names without the prefix
-	Sessions   Limit    // open now and at most, all programs together
-	PIN        [2]uint  // shortest and longest, bytes
+	Sessions   Limit    // open and maximum sessions, across all applications
+	PIN        [2]uint  // minimum and maximum length in bytes
 	Mechanisms []Mechanism
-	// LoggedIn reports whether Objects could be looked for: the PIN was given and the token took it.
+	// LoggedIn reports whether a PIN was given and accepted. Objects is set only if it is true.
 	LoggedIn bool
-	// Objects has a row for each label of an appliance, in the order of Labels.
+	// Objects has an entry for each appliance key label, in the order of Labels.
 	Objects []ObjectCount
-	// Missing names the mechanisms that the appliance needs and the token lacks.
+	// Missing lists the required mechanisms that the HSM lacks.
 	Missing []string
-	// Kinds has a row for each algorithm whose keys can be kept in a token.
+	// Kinds has an entry for each algorithm that is offered for HSM-protected keys.
 	Kinds []Kind
-	// Refused and Verdict are what came of trying the keys of an appliance. Only with a login.
+	// Refused and Verdict are the results of generating and using test keys. They are set only if LoggedIn is true.
 	Refused []Refusal
 	Verdict Verdict
 
 	profile *Profile
 }
 
-// Kind reports whether a token can keep keys of an algorithm.
+// Kind describes the HSM's support for one algorithm.
 type Kind struct {
 	Algorithm algs.Name
-	// Missing names the mechanisms that the token lacks for it; none if it can. Keys for RSA-OAEP want SHA-256 and labels too,
-	// which no list tells: the first GenerateKey finds out.
+	// Missing lists the mechanisms that the algorithm requires and the HSM lacks. RSA-OAEP also requires SHA-256 and
+	// labels, which the mechanism list does not show; the first GenerateKey call tests them.
 	Missing []string
 }
 
-// Limit is a number in use and the most there may be; -1 where the token does not tell.
+// Limit is a current count and its maximum. Each is -1 if the HSM does not report it.
 type Limit struct{ Open, Most int }
 
-// Mechanism is one row of the token's mechanisms. Key sizes are in bits or bytes, as the mechanism has it.
+// Mechanism describes a supported mechanism. Key sizes are in bits or bytes, depending on the mechanism.
 type Mechanism struct {
 	Name     string
 	Min, Max uint
 	Flags    []string
 }
 
-// ObjectCount says how many objects have a label.
+// ObjectCount is the number of objects with a label.
 type ObjectCount struct {
 	Label string
 	Count int
 }
 
-// Probe reports what the token can do. With a PIN it logs in, once, to see which keys are there, and makes, uses and deletes keys like
-// those of an appliance: as session objects, and, where the token has none or is still without the appliance's keys, as permanent
-// objects labelled cs-probe. With an empty PIN it does neither.
+// Probe reports the HSM's capabilities. If a PIN is configured, it logs in once, counts the appliance's keys, and
+// generates, uses and deletes test keys labeled cs-probe. The test keys are session objects. Persistent objects are
+// used if the HSM lacks session objects or holds no appliance keys yet.
 func Probe(ctx context.Context, c Config) (Report, error) {
 	const op = "hsm.Probe"
 	c, err := c.withDefaults()
@@ -117,7 +117,7 @@ func report(m p11.Module, c *Config, op string) (r Report, err error) {
 	return r, r.objects(m, c, op, slot, token)
 }
 
-// sessionCountOf turns a session count into a number, -1 when it says nothing. Zero as a maximum means there is none.
+// sessionCountOf converts a PKCS#11 session count to an int. It returns -1 for an unknown count or an unlimited maximum.
 func sessionCountOf(n uint, isMaximum bool) int {
 	if n == pkcs11.CK_UNAVAILABLE_INFORMATION || n > 1<<31 || (isMaximum && n == pkcs11.CK_EFFECTIVELY_INFINITE) {
 		return -1
@@ -184,11 +184,11 @@ func (r *Report) objects(m p11.Module, c *Config, op string, slot uint, token pk
 	return nil
 }
 
-// WriteTo writes the report for a person to read.
+// WriteTo writes the report as human-readable text.
 func (r Report) WriteTo(w io.Writer) (int64, error) {
 	var b strings.Builder
 	tw := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
-	row := func(format string, a ...any) { _, _ = fmt.Fprintf(tw, format+"\n", a...) } // a Builder takes everything
+	row := func(format string, a ...any) { _, _ = fmt.Fprintf(tw, format+"\n", a...) } // Builder writes cannot fail
 	row("module\t%s", r.Module)
 	row("library\t%s, PKCS#11 %s", r.Library, r.Cryptoki)
 	row("token\t%s", r.Label)
@@ -229,12 +229,12 @@ func (r Report) WriteTo(w io.Writer) (int64, error) {
 	return int64(n), err
 }
 
-// writeVerdict writes what came of trying the token, after an empty line.
+// writeVerdict writes a blank line followed by the results of the key tests.
 func (r *Report) writeVerdict(b *strings.Builder) {
 	if !r.LoggedIn {
 		return
 	}
-	say := func(format string, a ...any) { _, _ = fmt.Fprintf(b, format+"\n", a...) } // a Builder takes everything
+	say := func(format string, a ...any) { _, _ = fmt.Fprintf(b, format+"\n", a...) } // Builder writes cannot fail
 	say("")
 	for _, f := range r.Refused {
 		say("refused: %s of %s (%s)", f.What, f.Key, f.Answer)

@@ -8,9 +8,10 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// DropGeneration deletes the keys of a retired generation, whoever created them: the caller has the operator's
-// confirmation. A master key whose check value differs from Config.CheckValue stays, along with its wrapping keys. It
-// is idempotent, also across nodes that share the HSM. It must not be called while anything needs the keys.
+// DropGeneration deletes the keys of a retired generation regardless of which cluster created them, so the caller must
+// have the operator's confirmation. If the master key's check value differs from Config.CheckValue, the generation is
+// left in place. DropGeneration is idempotent, including across nodes that share the HSM. It must not be called while
+// the keys are still needed.
 func (t *Token) DropGeneration(ctx context.Context, generation uint32) error {
 	const op = "hsm.DropGeneration"
 	return t.removeGeneration(ctx, op, generation, func(s *session, labels []string) error {
@@ -41,7 +42,8 @@ func (t *Token) DropGeneration(ctx context.Context, generation uint32) error {
 	})
 }
 
-// DiscardGeneration deletes the keys that this cluster created for a canceled rotation. Keys without its ID stay.
+// DiscardGeneration deletes the keys that this cluster created for a canceled rotation. Keys that are not tagged with
+// the cluster ID are left in place.
 func (t *Token) DiscardGeneration(ctx context.Context, generation uint32) error {
 	const op = "hsm.DiscardGeneration"
 	return t.removeGeneration(ctx, op, generation, func(s *session, labels []string) error {
@@ -57,7 +59,7 @@ func (t *Token) removeGeneration(
 	if generation < 2 || generation == t.Generation("") {
 		return fault.New(fault.Conflict, op, "the first master key and the active one stay in the token")
 	}
-	t.unloadGeneration(generation) // also while the HSM is down
+	t.unloadGeneration(generation) // even if the HSM is down
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return err
 	}

@@ -8,8 +8,9 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Rewrap opens a transfer by the private half of the key that it was wrapped for, and wraps it anew for the join key of a token. The keys are
-// in the memory of this process meanwhile. Only the recovery of an appliance by its custodians does so, on a machine without a network.
+// Rewrap decrypts the transferred keys with the private key that they were wrapped for and wraps them for another HSM's
+// join key. The plaintext keys pass through this process's memory, so Rewrap is used only for custodian recovery on an
+// offline host.
 func (t *Transfer) Rewrap(key *rsa.PrivateKey, to *JoinKeys) (Transfer, error) {
 	const op = "hsm.Rewrap"
 	pub, err := parseJoinKey(op, to.Join)

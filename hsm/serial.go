@@ -7,7 +7,8 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// Serial returns the maker, model and serial number of the token. Two nodes with the same ones use one token, or copies of one.
+// Serial returns the manufacturer, model and serial number of the PKCS#11 token. Nodes that report the same value share
+// a token or use clones of one.
 func (t *Token) Serial(ctx context.Context) (string, error) {
 	const op = "hsm.Serial"
 	var info pkcs11.TokenInfo

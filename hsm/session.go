@@ -10,28 +10,29 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// session is the right to make calls to the token: whoever has one knows that the module will not be finalised. The
-// handle is replaced in place when the token loses it.
+// session is a PKCS#11 session. The module is not finalized while an operation holds a session. If the HSM loses the
+// session, the handle is replaced in place.
 type session struct {
 	handle pkcs11.SessionHandle
-	pool   chan *session // where it waits while idle
+	pool   chan *session // holds the session while it is idle
 }
 
 func (s *session) release() { s.pool <- s }
 
-// pool holds the idle sessions. One is set aside for the health check, so that load never looks like an outage, and one to
-// keep the unwrapped keys in: they last as long as it does.
+// pool holds the idle sessions. One session is reserved for health checks, so that high load is not mistaken for an
+// outage. Another, the key session, owns the cached unwrapped keys.
 type pool struct {
 	idle       chan *session
 	probe      chan *session
 	keySession chan *session
-	// exclusive holds one value while nobody collects every session.
+	// exclusive is the semaphore that serializes calls to exclusively.
 	exclusive chan struct{}
-	// held is set while somebody collects every session or has them. That ends, since each call to the module does, so operations wait for it.
+	// held is set while exclusively acquires or holds every session. Operations then wait beyond Config.Wait, which is
+	// safe because every module call has a timeout.
 	held atomic.Bool
 }
 
-// reservedSessions is the number of sessions beside the idle ones.
+// reservedSessions counts the health check session and the key session.
 const reservedSessions = 2
 
 func newPool(sessions int) *pool {
@@ -45,7 +46,7 @@ func newPool(sessions int) *pool {
 	return p
 }
 
-// fill puts sessions with these handles into the empty pool.
+// fill adds sessions with the given handles to the empty pool.
 func (p *pool) fill(handles []pkcs11.SessionHandle) {
 	p.probe <- &session{handles[0], p.probe}
 	p.keySession <- &session{handles[1], p.keySession}
@@ -54,11 +55,11 @@ func (p *pool) fill(handles []pkcs11.SessionHandle) {
 	}
 }
 
-// size is the number of sessions, those set aside included.
+// size returns the number of sessions, including reserved ones.
 func (p *pool) size() int { return cap(p.idle) + cap(p.probe) + cap(p.keySession) }
 
-// takeSession returns a session from one of the pool's channels. It waits no longer than wait, stops when the context ends and
-// when stop is closed. taken is false when it got none.
+// takeSession receives a session from a pool channel. It gives up and returns false after wait, when ctx is canceled or
+// when stop is closed.
 func takeSession(ctx context.Context, from chan *session, wait time.Duration, stop <-chan struct{}) (s *session, taken bool) {
 	select {
 	case s := <-from:
@@ -77,7 +78,7 @@ func takeSession(ctx context.Context, from chan *session, wait time.Duration, st
 	return nil, false
 }
 
-// borrow returns an idle session, or says at once why there is none.
+// borrow acquires an idle session. It fails immediately if the HSM is down.
 func (t *Token) borrow(ctx context.Context, op string) (*session, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fault.Wrap(fault.Unavailable, op, "the request ended before it reached the token", err)
@@ -93,7 +94,7 @@ func (t *Token) borrow(ctx context.Context, op string) (*session, error) {
 		}
 	}
 	taken := s != nil
-	// Look again: whoever holds a session of a token that is up may call it, because recovery needs that session first.
+	// Recheck the health. If the HSM is up now, the session is safe to use, because recovery must acquire it first.
 	if err := t.health.Load().downError(op); err != nil {
 		if taken {
 			s.release()
@@ -109,8 +110,8 @@ func (t *Token) borrow(ctx context.Context, op string) (*session, error) {
 	return nil, fault.New(fault.HSMUnavailable, op, "every session of the token is busy; try again")
 }
 
-// do borrows a session for one operation. f may run twice, the second time with a new session, so all it does before its
-// last call must be repeatable. The error f returns decides what is thought of the token; see attempt.
+// do calls f with a session from the pool. f may be called a second time with a new session, so everything before its
+// last PKCS#11 call must be idempotent. An error from f can mark the HSM down; see attempt.
 func (t *Token) do(ctx context.Context, op string, f func(*session) error) error {
 	s, err := t.borrow(ctx, op)
 	if err != nil {
@@ -124,8 +125,8 @@ func (t *Token) do(ctx context.Context, op string, f func(*session) error) error
 	return toFault(op, err)
 }
 
-// attempt runs f, once more with a new session when the old one was lost, and marks the token down when the error means
-// that, or when the error means nothing and the token then fails the health check.
+// attempt calls f and retries once with a new session if the session was lost. It marks the HSM down if the error
+// indicates an outage, or if the error is ambiguous and a health check then fails.
 func (t *Token) attempt(s *session, f func(*session) error) error {
 	err := f(s)
 	if classOf(err) == classSession {
@@ -134,7 +135,7 @@ func (t *Token) attempt(s *session, f func(*session) error) error {
 			return err
 		}
 		if err = f(s); classOf(err) == classSession {
-			// A new session is lost at once: that is not about a session.
+			// Losing a new session immediately indicates an HSM failure.
 			t.markDown(err)
 		}
 	}
@@ -150,7 +151,7 @@ func (t *Token) attempt(s *session, f func(*session) error) error {
 	return err
 }
 
-// retryHealthCheck is the health check with a session that may have been left in a bad state by the call that failed.
+// retryHealthCheck runs a health check after a failed call, replacing the session if that call left it unusable.
 func (t *Token) retryHealthCheck(s *session) error {
 	err := t.checkHealth(s)
 	if classOf(err) != classSession {
@@ -162,8 +163,8 @@ func (t *Token) retryHealthCheck(s *session) error {
 	return t.checkHealth(s)
 }
 
-// replaceSession opens a new session before it closes the old one: modules take the end of the last session for a logout, and
-// SoftHSM2 can lose another thread's new session with it.
+// replaceSession opens a new session before closing the old one. Closing the last session logs the user out, and in
+// SoftHSM2 it can also invalidate a session that another thread just opened.
 func (t *Token) replaceSession(s *session) error {
 	fresh, err := t.module.OpenSession(t.slot, sessionFlags)
 	if err != nil {
@@ -172,13 +173,13 @@ func (t *Token) replaceSession(s *session) error {
 	t.stats.reopened.Add(1)
 	old := s.handle
 	s.handle = fresh
-	// The old session is lost or useless, so there is nothing to learn from how its end went.
+	// The old session is already unusable, so a close error is irrelevant.
 	_ = t.module.CloseSession(old)
 	return nil
 }
 
-// exclusively runs f while it holds every session, so that no call to the token runs and none can begin. Operations wait
-// for it as for a busy token. It waits for running calls as long as the context lets it.
+// exclusively calls f while holding every session, so that no other HSM call can run. It waits for running calls until
+// ctx is canceled. New operations block until f returns.
 func (t *Token) exclusively(ctx context.Context, op string, f func(all []*session) error) error {
 	select {
 	case <-t.pool.exclusive:
@@ -195,7 +196,7 @@ func (t *Token) exclusively(ctx context.Context, op string, f func(all []*sessio
 		}
 	}()
 	for len(all) < t.pool.size() {
-		// The keeper comes last: an operation with a session of its own may wait for it.
+		// Acquire the key session last, because an operation may wait for it while holding another session.
 		var keeper chan *session
 		if len(all) == t.pool.size()-1 {
 			keeper = t.pool.keySession

@@ -18,12 +18,13 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// hashSpec is a hash function whose digests are signed.
+// hashSpec describes a hash function that SignDigest supports.
 type hashSpec struct {
 	host crypto.Hash
-	// arc is the last number of its object identifier 2.16.840.1.101.3.4.2.arc (RFC 8017 appendix A.2.4, RFC 8702).
+	// arc is the last component of the OID 2.16.840.1.101.3.4.2.arc (RFC 8017 appendix A.2.4, RFC 8702).
 	arc int
-	// mechanism and mgf are what CKM_RSA_PKCS_PSS calls it; zero where PKCS#11 v2.40 or miekg/pkcs11 has no name.
+	// mechanism and mgf are the CKM_RSA_PKCS_PSS parameters. They are zero if PKCS#11 v2.40 or miekg/pkcs11 does not
+	// define them.
 	mechanism, mgf uint
 }
 
@@ -39,13 +40,13 @@ var hashes = map[algs.Name]*hashSpec{
 	algs.SHA3_512:   {host: crypto.SHA3_512, arc: 10},
 }
 
-// SignDigest signs a digest with the key of a blob that GenerateKey or ImportWrapped made for an ECDSA, RSA-PSS or RSA-PKCS1
-// algorithm. public is the key's SubjectPublicKeyInfo, DER. The signature is r || s for ECDSA, each as long as the order of
-// the curve (32, 48 or 66 bytes), and a block as long as the modulus for RSA (RFC 8017 section 8). The salt of RSA-PSS is as
-// long as the digest. A signature that does not verify under public does not leave: it can give the private key away.
+// SignDigest signs a digest with a wrapped ECDSA, RSA-PSS or RSA-PKCS1 key from GenerateKey or ImportWrapped. public is
+// the key's DER SubjectPublicKeyInfo. An ECDSA signature is r || s, each 32, 48 or 66 bytes depending on the curve. An
+// RSA signature has the length of the modulus (RFC 8017 section 8), and the PSS salt has the length of the digest.
+// Every signature is verified against public before it is returned, because a faulty signature can leak the private key.
 //
-// Hash functions: SHA-2 and SHA-3; for RSA-PSS only SHA-224, SHA-256, SHA-384 and SHA-512. fault.AlgorithmDisallowed for
-// others, fault.Malformed with the field digest or public_key when one of them does not fit.
+// SHA-2 and SHA-3 are supported, but RSA-PSS accepts only SHA-224, SHA-256, SHA-384 and SHA-512. SignDigest returns
+// fault.AlgorithmDisallowed for other hashes, and fault.Malformed if the field digest or public_key is invalid.
 func (t *Token) SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hashName algs.Name, digest []byte) (
 	signature []byte, err error) {
 	const op = "hsm.SignDigest"
@@ -69,7 +70,7 @@ func (t *Token) SignDigest(ctx context.Context, name algs.Name, blob, public []b
 	})
 }
 
-// fieldError is the error of one bad field of a request.
+// fieldError returns a fault.Malformed error for one request field.
 func fieldError(op, name, detail string) error {
 	return &fault.Error{Kind: fault.Malformed, Op: op, Detail: detail, Fields: []fault.Field{{Name: name, Detail: detail}}}
 }
@@ -107,15 +108,15 @@ func (t *Token) signDigest(ctx context.Context, op string, k *keyKind, blob []by
 	if err != nil {
 		return nil, err
 	}
-	// Without a session: the token can work for others meanwhile.
+	// Verify after releasing the session, so that other operations can use it.
 	if err := k.verify(pub, h, digest, signature); err != nil {
-		t.ring.invalidate(generation) // in case the token gave the handle to another key
+		t.ring.invalidate(generation) // the HSM may have reused the handle for another key
 		return nil, err
 	}
 	return signature, nil
 }
 
-// signingInput returns the mechanism by which a kind signs a digest, and what the token is given to sign.
+// signingInput returns the mechanism and the C_Sign input for a digest.
 func (k *keyKind) signingInput(h *hashSpec, digest []byte) (mechanism p11.Mechanism, input []byte) {
 	switch k.mechanism {
 	case pkcs11.CKM_RSA_PKCS:
@@ -124,13 +125,13 @@ func (k *keyKind) signingInput(h *hashSpec, digest []byte) (mechanism p11.Mechan
 		salt := uint(h.host.Size()) // #nosec G115 -- a small constant
 		return p11.Mechanism{Type: pkcs11.CKM_RSA_PKCS_PSS, Parameter: pkcs11.NewPSSParams(h.mechanism, h.mgf, salt)}, digest
 	default:
-		// The leftmost bits are all that ECDSA uses (FIPS 186-5 section 6.4.1 step 2). No digest here is longer than the order
-		// of P-521, whose bits are not whole bytes.
+		// ECDSA uses only the leftmost bits (FIPS 186-5 section 6.4.1 step 2). Truncating by bytes is safe for P-521,
+		// whose order is not a whole number of bytes, because no supported digest is that long.
 		return p11.Mechanism{Type: pkcs11.CKM_ECDSA}, digest[:min(len(digest), k.curve.bytes)]
 	}
 }
 
-// digestInfo is the DER of DigestInfo, RFC 8017 section 9.2 step 2, with the parameters of its hashes: NULL.
+// digestInfo returns the DER DigestInfo, with NULL hash parameters (RFC 8017 section 9.2 step 2).
 func digestInfo(h *hashSpec, digest []byte) []byte {
 	type algorithm struct {
 		ID         asn1.ObjectIdentifier
@@ -141,12 +142,12 @@ func digestInfo(h *hashSpec, digest []byte) []byte {
 		Digest    []byte
 	}{algorithm{asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, h.arc}, asn1.NullRawValue}, digest})
 	if err != nil {
-		panic(err) // of such values there is none
+		panic(err) // cannot happen for these types
 	}
 	return der
 }
 
-// verify checks a signature that the token made.
+// verify checks a signature produced by the HSM.
 func (k *keyKind) verify(pub crypto.PublicKey, h *hashSpec, digest, signature []byte) (err error) {
 	switch pub := pub.(type) {
 	case *ecdsa.PublicKey:

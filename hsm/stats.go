@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/latency"
 )
 
-// usageStats counts what a token has done since it was opened.
+// usageStats counts HSM operations since Open.
 type usageStats struct {
-	operations         sync.Map // name of a method -> *operation
+	operations         sync.Map // method name -> *operationStats
 	rejected, reopened atomic.Uint64
 }
 
@@ -37,25 +37,25 @@ func (w *usageStats) operation(op string) *operationStats {
 	return found.(*operationStats)
 }
 
-// Operation is what a token has done by one method, such as "Expand".
+// Operation holds the statistics of one Token method, such as "Expand".
 type Operation struct {
 	Name   string
-	Took   latency.Counts // without the wait for a session
-	Failed uint64         // of them, also by the fault of the request
+	Took   latency.Counts // excludes waiting for a session
+	Failed uint64         // includes failures caused by invalid requests
 }
 
-// Work is what a token has done since it was opened. Its health checks are not counted.
+// Work holds HSM usage statistics since Open, excluding health checks.
 type Work struct {
-	Operations []Operation // in order of name
-	// Refused counts the calls that got no session: the token did not answer, or all sessions were busy for too long.
+	Operations []Operation // sorted by name
+	// Refused counts calls that could not acquire a session because the HSM was down or all sessions stayed busy.
 	Refused uint64
-	// Reopened counts the sessions that the token had lost.
+	// Reopened counts lost sessions that were replaced.
 	Reopened uint64
-	// Busy is how many of the Sessions work now.
+	// Busy is the number of sessions in use, out of Sessions.
 	Busy, Sessions int
 }
 
-// Work returns what the token has done. It makes no call to it.
+// Work returns usage statistics without calling the HSM.
 func (t *Token) Work() Work {
 	w := Work{
 		Refused: t.stats.rejected.Load(), Reopened: t.stats.reopened.Load(), Sessions: t.cfg.Sessions, Busy: t.cfg.Sessions - len(t.pool.idle),

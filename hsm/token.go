@@ -10,41 +10,41 @@ import (
 	"cryptoserve/hsm/internal/subprocess"
 )
 
-// Token is an open token. Goroutines may share it.
+// Token is a logged-in connection to a PKCS#11 token. It is safe for concurrent use.
 type Token struct {
 	cfg     Config
 	module  *profiledModule
-	process *subprocess.Client // of the module; nil if that is this one
+	process *subprocess.Client // PKCS#11 helper process; nil with InProcess
 	pool    *pool
-	specs   []keySpec // the keys of this node's token
+	specs   []keySpec // this node's persistent keys
 
-	// Whoever holds a session may read these, whoever holds all of them may change them.
+	// Reading these fields requires one session; writing them requires all sessions.
 	slot        uint
-	attached    bool          // the module is initialised
-	recoveredAt time.Time     // when it was last brought back
-	backOff     time.Duration // before it is started again, if it did not work for long
+	attached    bool          // the module is initialized
+	recoveredAt time.Time     // time of the last recovery
+	backOff     time.Duration // delay before the next reconnection attempt
 
-	mechanisms atomic.Pointer[map[uint]bool] // that the token has
+	mechanisms atomic.Pointer[map[uint]bool] // supported mechanisms
 
 	ring   *keyring
 	keys   atomic.Pointer[keySet] // nil before Provision or Load
 	health atomic.Pointer[health]
-	keygen chan struct{} // holds one value while no key is being made
+	keygen chan struct{} // semaphore that serializes key generation
 
 	nextCheck atomic.Uint32 // position in the cycle of generations that the health check verifies
 
-	stats usageStats // what it has done, for metrics
+	stats usageStats // for metrics
 
-	oaep atomic.Pointer[oaepSupport] // whether RSA-OAEP with SHA-256 works; nil before somebody asked
+	oaep atomic.Pointer[oaepSupport] // nil until RSA-OAEP support is first tested
 
-	wake      chan struct{} // has a value when Run should look at the health
+	wake      chan struct{} // signals Run to start recovery
 	closing   chan struct{} // closed by Close
 	closeOnce sync.Once
 }
 
-// Open connects to the token and logs in. A wrong PIN is one clear error with ErrPIN in its chain, after exactly one try, and
-// the same PIN is not tried again in this process. The Token holds no keys before Provision or Load, and recovers only while Run
-// runs.
+// Open connects to the HSM and logs in. If the PIN is wrong, it returns an error wrapping ErrPIN after one attempt, and
+// this process never retries that PIN. The Token has no keys until Provision or Load is called, and recovers from
+// outages only while Run is running.
 func Open(ctx context.Context, c Config) (*Token, error) {
 	const op = "hsm.Open"
 	c, err := c.withDefaults()
@@ -87,15 +87,15 @@ func open(c Config) (*Token, error) {
 	return t, nil
 }
 
-// Profile returns the profile of the token's module.
+// Profile returns the module profile in use.
 func (t *Token) Profile() Profile { return *t.module.profile }
 
-// Sessions returns how many calls may run at once.
+// Sessions returns the maximum number of concurrent HSM calls.
 func (t *Token) Sessions() int { return t.cfg.Sessions }
 
-// Close waits for the calls that run, finalises the module, which logs out, and forgets the PIN. When the context ends
-// first the module stays as it is, because finalising it under a running call can crash the process; Close may then be
-// called again. After Close every operation fails with ErrClosed, and another Token may be opened.
+// Close waits for running calls, finalizes the module, which logs out, and zeroizes the PIN. If ctx is canceled first,
+// the module stays initialized, because finalizing it during a call can crash the process; Close can then be called
+// again. After Close, every operation fails with ErrClosed and another Token may be opened.
 func (t *Token) Close(ctx context.Context) error {
 	const op = "hsm.Close"
 	t.closeOnce.Do(func() {
@@ -114,7 +114,7 @@ func (t *Token) attach(c *connection) {
 	t.mechanisms.Store(&c.mechanisms)
 }
 
-// detach finalises the module. The caller holds every session; their handles, and those of keys, mean nothing afterwards.
+// detach finalizes the module, which invalidates all session and key handles. The caller must hold every session.
 func (t *Token) detach() error {
 	t.ring.reset()
 	if !t.attached {
@@ -124,8 +124,8 @@ func (t *Token) detach() error {
 	return finalizeQuietly(t.module)
 }
 
-// reconnect finalises the module, initialises it again and logs in, and gives every session a new handle. The caller
-// holds all of them. When it fails the module is finalised.
+// reconnect reinitializes the module, logs in and gives every session a new handle. The caller must hold every session.
+// On failure, the module is left finalized.
 func (t *Token) reconnect(all []*session) error {
 	if err := t.detach(); err != nil {
 		return err
@@ -141,7 +141,7 @@ func (t *Token) reconnect(all []*session) error {
 	return nil
 }
 
-// loadedKeys returns the keys, or a fault when the token has none yet.
+// loadedKeys returns the loaded keys, or an error if there are none.
 func (t *Token) loadedKeys(op string) (*keySet, error) {
 	if k := t.keys.Load(); k != nil {
 		return k, nil

@@ -21,29 +21,29 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Transfer is the keys of a cluster on their way from one token to another, each wrapped by RSA-OAEP without a label (RFC 8017
-// section 7.1) for the key cs-join of the other one: 512 bytes each. A label would say which blob is which, and SoftHSM2 ignores
-// labels: the key check values tell.
+// Transfer carries the cluster keys from one HSM to another. Each key is wrapped with RSA-OAEP (RFC 8017 section 7.1)
+// under the receiver's cs-join key, giving 512 bytes. No OAEP label is used because SoftHSM2 ignores labels; the key
+// check values identify each key instead.
 type Transfer struct {
-	OAEPHash                        algs.Name // for MGF1, too
+	OAEPHash                        algs.Name // also used for MGF1
 	Master, WrapPrivate, WrapSecret []byte
 	KeyCheckValues                  KCVs
 }
 
-// joinPrefix begins the label of another token's join key in the token that wraps for it. The rest is the first 8 hex digits of
-// the key's fingerprint.
+// joinPrefix is the label prefix of a joining node's public key in the sending HSM. It is followed by the first 8 hex
+// digits of the key's fingerprint.
 const joinPrefix = LabelJoin + "-"
 
-// JoinFingerprint is SHA-256 of a join key as in JoinKeys. JoinLabel is the label under which TransferKeys brings it in.
+// JoinFingerprint returns the SHA-256 hash of JoinKeys.Join.
 func JoinFingerprint(public []byte) [sha256.Size]byte { return sha256.Sum256(public) }
 
-// JoinLabel returns the label of a join key with this fingerprint in the token that wraps for it.
+// JoinLabel returns the label under which TransferKeys imports the join key with the given fingerprint.
 func JoinLabel(fingerprint [sha256.Size]byte) string {
 	return joinPrefix + hex.EncodeToString(fingerprint[:4])
 }
 
-// joinPublicKeyObject is that key as an object. The security officer has to mark it, so it is modifiable; what may not change then is
-// read back before it is used.
+// joinPublicKeyObject describes an imported join key. The object is modifiable so that the security officer can mark it
+// as trusted, so its attributes are checked again before use.
 func joinPublicKeyObject(pub *rsa.PublicKey) object {
 	return object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_RSA)},
@@ -57,11 +57,11 @@ func joinPublicKeyObject(pub *rsa.PublicKey) object {
 	}, usages(publicUsages, pkcs11.CKA_WRAP))}
 }
 
-// trustedAttribute is the mark that lets a key wrap those of a cluster.
+// trustedAttribute returns CKA_TRUSTED, which allows a key to wrap the cluster keys.
 func trustedAttribute(is bool) attribute { return attribute{"CKA_TRUSTED", pkcs11.CKA_TRUSTED, is} }
 
-// parseJoinKey reads the RSA-4096 key of another token. It refuses other sizes, exponents that FIPS 186-5 section 5.1 refuses,
-// and a form that is not DER, which would have two fingerprints.
+// parseJoinKey parses another HSM's RSA-4096 join key. It rejects other sizes, exponents that FIPS 186-5 section 5.1
+// forbids, and non-DER encodings, which would give one key several fingerprints.
 func parseJoinKey(op string, public []byte) (*rsa.PublicKey, error) {
 	wrong := func(why string) error { return fieldError(op, "join_key", "it is not an RSA-4096 public key: "+why) }
 	key, err := x509.ParsePKIXPublicKey(public)
@@ -83,23 +83,28 @@ func parseJoinKey(op string, public []byte) (*rsa.PublicKey, error) {
 	return pub, nil
 }
 
-// deleteTimeout bounds how long the end of a transfer waits for the token: the join key has to go even if the caller has gone.
+// deleteTimeout limits the cleanup after a transfer, which must delete the join key even if the caller's context is
+// canceled.
 const deleteTimeout = 30 * time.Second
 
-// TransferKeys wraps the master key and the wrapping keys inside the token for the join key of another token. It brings that key
-// in, has trust mark it as CKA_TRUSTED, which only the security officer can and not in this process (see Trust), wraps, and
-// deletes it again whatever happened. Join keys that a crash left are deleted first. Who may join was decided before: trust is
-// given the label only. With Config.AfterLogin no operation runs while trust does, and trust must not use the Token.
+// TransferKeys wraps the master key and the wrapping keys, inside the HSM, under another HSM's join key. It deletes
+// join keys left by a crash, imports join, calls trust to set CKA_TRUSTED on it, wraps the keys and always deletes the
+// join key again. Only the security officer can set CKA_TRUSTED, from a separate process; see Trust.
 //
-// oaepHash is that of JoinKeys. Where this token does not have it the next weaker one is used, which Transfer tells.
+// The caller must already have approved the join, because trust receives only the label. If Config.AfterLogin is set,
+// all operations are blocked while trust runs, and trust must not use the Token.
 //
-// fault.Malformed with the field join_key or oaep_hash. fault.Conflict when the token wraps the keys for a key that nobody trusts.
+// oaepHash is JoinKeys.OAEPHash. If this HSM does not support it, the next weaker hash is used and recorded in the
+// Transfer.
+//
+// TransferKeys returns fault.Malformed for the field join_key or oaep_hash, and fault.Conflict if the HSM does not
+// enforce CKA_WRAP_WITH_TRUSTED.
 func (t *Token) TransferKeys(ctx context.Context, join []byte, oaepHash algs.Name,
 	trust func(ctx context.Context, label string) error) (transfer Transfer, err error) {
 	return t.TransferGeneration(ctx, 1, join, oaepHash, trust)
 }
 
-// TransferGeneration is TransferKeys for the keys of a generation, which a node that is a member already asks for.
+// TransferGeneration is like TransferKeys but sends the keys of the given generation to an existing member.
 func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join []byte, oaepHash algs.Name,
 	trust func(ctx context.Context, label string) error) (transfer Transfer, err error) {
 	const op = "hsm.TransferKeys"
@@ -114,7 +119,7 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	if strongest < 0 {
 		return Transfer{}, fieldError(op, "oaep_hash", "it is neither SHA-256 nor SHA-1")
 	}
-	// One at a time: the next one would take the join key of this one for a crashed one's.
+	// Serialize transfers, or a second one would delete this join key as a crash leftover.
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return Transfer{}, err
 	}
@@ -122,7 +127,7 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 		defer cancel()
-		// The officer's login changed files of the token as ours does.
+		// The security officer's login also rewrites the token's files, so sync them.
 		if derr := errors.Join(t.deleteJoinKeys(ctx, op), t.syncFiles(op)); derr != nil {
 			transfer, err = Transfer{}, errors.Join(err, derr)
 		}
@@ -142,9 +147,9 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	return transfer, err
 }
 
-// withOfficerLogin runs f, in which another process logs in to the token, without a session: that may take as long as it takes. But
-// where logins rewrite files of this host (AfterLogin is set), nobody may read them meanwhile, so f runs while no call to the token
-// does. SoftHSM2 otherwise answers some of them by CKR_GENERAL_ERROR, which counts as an outage.
+// withOfficerLogin calls f, during which another process logs in to the HSM. It normally holds no session, so f may be
+// slow. If logins rewrite local files (AfterLogin is set), it blocks all other HSM calls, because SoftHSM2 would fail
+// some of them with CKR_GENERAL_ERROR and cause an outage.
 func (t *Token) withOfficerLogin(ctx context.Context, op string, f func() error) error {
 	if t.cfg.AfterLogin == nil {
 		return f()
@@ -152,9 +157,9 @@ func (t *Token) withOfficerLogin(ctx context.Context, op string, f func() error)
 	return t.exclusively(ctx, op, func([]*session) error { return f() })
 }
 
-// DeleteJoinKeys deletes the join keys of other tokens that a crash in TransferKeys left in this one. Until then, whoever has such
-// a key and the PIN of this token could have the keys of the cluster. Of several nodes that share a token one at a time may use
-// it or TransferKeys.
+// DeleteJoinKeys deletes other HSMs' join keys that a crash in TransferKeys left behind. Until then, anyone with the
+// matching private key and this HSM's PIN could extract the cluster keys. Nodes that share an HSM must not run
+// DeleteJoinKeys or TransferKeys concurrently.
 func (t *Token) DeleteJoinKeys(ctx context.Context) error {
 	const op = "hsm.DeleteJoinKeys"
 	if err := t.lockKeygen(ctx, op); err != nil {
@@ -173,8 +178,7 @@ func (t *Token) deleteJoinKeys(ctx context.Context, op string) error {
 	return nil
 }
 
-// sweepJoinKeys deletes every RSA public key in the token whose label is that of a join key, except those of
-// other clusters.
+// sweepJoinKeys deletes every RSA public key whose label starts with joinPrefix, except those of other clusters.
 func (t *Token) sweepJoinKeys(op string, s *session) error {
 	found, err := t.module.Find(s.handle, []*pkcs11.Attribute{
 		pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_PUBLIC_KEY), pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_RSA)})
@@ -201,7 +205,7 @@ func (t *Token) sweepJoinKeys(op string, s *session) error {
 	return nil
 }
 
-// importJoinKey makes the join key an object of the token, and shows that the token wraps nothing for it yet.
+// importJoinKey creates the join key object and verifies that the HSM rejects wrapping under it while it is untrusted.
 func (t *Token) importJoinKey(ctx context.Context, op, label string, pub *rsa.PublicKey, hashes []*oaep) error {
 	o := joinPublicKeyObject(pub)
 	return t.do(ctx, op, func(s *session) error {
@@ -233,7 +237,7 @@ func (t *Token) importJoinKey(ctx context.Context, op, label string, pub *rsa.Pu
 	})
 }
 
-// wrapFor wraps the keys for the join key that was brought in, once it is what it was and is trusted.
+// wrapFor checks that the imported join key is unchanged and trusted, and wraps the keys of a generation under it.
 func (t *Token) wrapFor(op string, s *session, generation uint32, label string, pub *rsa.PublicKey, hashes []*oaep) (transfer Transfer, err error) {
 	keys, err := t.loadedKeys(op)
 	if err != nil {
@@ -271,7 +275,7 @@ func (t *Token) wrapFor(op string, s *session, generation uint32, label string, 
 		err = nil
 		transfer = Transfer{hash.name, wrap(hash, of.master), wrap(hash, of.wrapPrivate), wrap(hash, of.wrapSecret),
 			keys.kcvs(generation)}
-		if classOf(err) != classRequest { // else it does not have this hash
+		if classOf(err) != classRequest { // classRequest means that the hash is unsupported
 			break
 		}
 	}

@@ -14,15 +14,16 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// Trust marks the join key of another token as CKA_TRUSTED, in a short session of the security officer. It needs a process of
-// its own: PKCS#11 lets no officer log in beside sessions of the user (v2.40 section 5.6). The object must be the RSA-4096 public
-// key with this fingerprint under the label that TransferKeys gave it, and may do nothing but wrap: nothing else is ever marked.
-// That is looked at before the officer's PIN is used.
+// Trust logs in as the security officer and sets CKA_TRUSTED on another HSM's join key. c.PIN is the security officer
+// PIN. Trust must run in a separate process, because PKCS#11 does not allow a security officer login while user
+// sessions are open (v2.40 section 5.6).
 //
-// A wrong PIN is one error with ErrPIN in its chain, after exactly one try, and is not tried again in this process.
-// fault.Conflict when the object is another one, fault.Unavailable when there is none.
+// Before using the PIN, Trust checks that the object has the label from TransferKeys, is an RSA-4096 public key with
+// the given fingerprint and can only wrap. It returns fault.Conflict if the object does not match and fault.Unavailable
+// if it is missing.
 //
-// The configuration is that of the token, with the PIN of the security officer.
+// If the PIN is wrong, Trust returns an error wrapping ErrPIN after one attempt, and this process never retries that
+// PIN.
 func Trust(c Config, label string, fingerprint [sha256.Size]byte) error {
 	const op = "hsm.Trust"
 	if label != JoinLabel(fingerprint) {
@@ -59,7 +60,7 @@ func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256
 	}
 	s := &session{handle: h}
 	defer func() { err = errors.Join(err, m.CloseSession(h)) }()
-	// A public key is to be seen without a login.
+	// Public keys are visible without a login.
 	if _, _, err := findJoinKey(m, s, label, fingerprint, false); err != nil {
 		return err
 	}
@@ -78,8 +79,8 @@ func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256
 	return err
 }
 
-// markTrusted sets CKA_TRUSTED. The standard says who may set it, not when (PKCS#11 v2.40 section 4.8). SoftHSM2 allows it only
-// when the object is created, so there a trusted copy replaces the key.
+// markTrusted sets CKA_TRUSTED. The standard specifies who may set it but not when (PKCS#11 v2.40 section 4.8).
+// SoftHSM2 allows it only at creation, so with TrustReplace the key is replaced by a trusted copy.
 func markTrusted(m *profiledModule, s *session, key pkcs11.ObjectHandle, label string, pub *rsa.PublicKey) error {
 	mark := encodeAttributes([]attribute{trustedAttribute(true)})
 	if m.profile.Trust != profile.TrustReplace {
@@ -98,7 +99,8 @@ func markTrusted(m *profiledModule, s *session, key pkcs11.ObjectHandle, label s
 	return err
 }
 
-// findJoinKey finds the one object with the label and shows that it is the join key with the fingerprint, trusted or not.
+// findJoinKey finds the single object with the label and verifies its fingerprint and attributes. is gives the expected
+// value of CKA_TRUSTED.
 func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha256.Size]byte, is bool) (
 	pkcs11.ObjectHandle, *rsa.PublicKey, error) {
 	const op = "hsm.Trust"
@@ -131,10 +133,10 @@ func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha25
 	return found[0], pub, o.check(m, s, found[0], label)
 }
 
-// loginOfficer logs the security officer in. It tries a PIN at most once, and never if the next wrong PIN would lock the token,
-// which nobody could unlock.
+// loginOfficer logs in as the security officer. It tries a PIN at most once, and not at all if another wrong PIN would
+// lock the security officer out, which cannot be undone.
 func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) error {
-	// No token has such a label.
+	// The suffix, which no real label contains, keeps this PIN's history separate from the user PIN's.
 	officer := Config{Module: c.Module, Env: c.Env, TokenLabel: c.TokenLabel + "\x00officer", PIN: c.PIN}
 	switch {
 	case flags&pkcs11.CKF_SO_PIN_LOCKED != 0:

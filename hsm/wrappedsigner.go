@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// GenerateWrapped is GenerateKey for the appliance's own P-256 pairs. Any token with the same wrapping key can use the blob by
-// WrappedSigner.
+// GenerateWrapped is like GenerateKey for the appliance's own P-256 key pairs. The blob can be passed to WrappedSigner
+// on any HSM with the same wrapping key.
 func (t *Token) GenerateWrapped(ctx context.Context) (pub *ecdsa.PublicKey, blob []byte, err error) {
 	key, blob, err := t.generateKind(ctx, "hsm.GenerateWrapped", "", keyKindsByName[algs.ECDSAP256])
 	if err != nil {
@@ -22,8 +22,8 @@ func (t *Token) GenerateWrapped(ctx context.Context) (pub *ecdsa.PublicKey, blob
 	return key.(*ecdsa.PublicKey), blob, nil
 }
 
-// WrappedSigner returns the signer of a key pair that GenerateWrapped made. It signs as NodeSigner does, and works across
-// outages like it. A blob that is damaged, or not of this pair, fails at Sign.
+// WrappedSigner returns a signer for a key pair from GenerateWrapped. It behaves like NodeSigner and remains valid
+// across HSM outages. If blob is corrupt or does not match pub, Sign fails.
 func (t *Token) WrappedSigner(pub *ecdsa.PublicKey, blob []byte) crypto.Signer {
 	return &wrappedSigner{t, pub, append([]byte(nil), blob...)}
 }
@@ -50,7 +50,7 @@ func (w *wrappedSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts)
 	return p256.derSignature(raw)
 }
 
-// derSignature turns r || s, each as long as a coordinate (PKCS#11 v2.40 mechanisms, section 2.3.1), into ASN.1 DER.
+// derSignature converts a fixed-length r || s signature (PKCS#11 v2.40 mechanisms, section 2.3.1) to ASN.1 DER.
 func (c *curve) derSignature(raw []byte) ([]byte, error) {
 	if len(raw) != 2*c.bytes {
 		return nil, fmt.Errorf("the token made a signature of %d bytes, not %d", len(raw), 2*c.bytes)

@@ -1,7 +1,7 @@
-// Package softhsm finds, installs and isolates SoftHSM2, the software token that the embedded default and every test
-// use.
+// Package softhsm locates, installs and isolates SoftHSM2, the software HSM used by the embedded default configuration
+// and by the tests.
 //
-// It speaks no PKCS#11 itself. A Store is a directory with a configuration and the token files; SoftHSM2 learns of it
-// by the environment variable SOFTHSM2_CONF when a process initialises the module. Pass Store.Env to the PKCS#11 helper
-// process, so that one program can use several stores concurrently.
+// The package makes no PKCS#11 calls. A Store is a directory with a SoftHSM2 configuration file and the token files.
+// SoftHSM2 reads the configuration named by SOFTHSM2_CONF when the module is initialized. Pass Store.Env to the PKCS#11
+// helper process, so that one process can use several stores concurrently.
 package softhsm

@@ -13,19 +13,22 @@ import (
 )
 
 const (
-	// tokenObject is the file of a token that opens all its others. SoftHSM2 empties and rewrites it at every login.
+	// tokenObject is the file that a token needs to decrypt its other files. SoftHSM2 truncates and rewrites it at
+	// every login.
 	tokenObject = "token.object"
 	copiesName  = "copies"
 )
 
-// ErrCopy is in the chain of an error of Sync after which the tokens themselves are durable: only a copy could not be kept.
+// ErrCopy is wrapped by a Sync error when the token files are durable but the backup copy of token.object could not be
+// written.
 var ErrCopy = errors.New("the tokens are safe, but not the copy of what a login rewrites")
 
-// Sync makes everything in the store durable. SoftHSM2 never does: it leaves its files to the page cache, and a power cut
-// can leave empty ones behind. Call it after objects were made and after each login, before anything depends on them. It
-// also keeps a copy of what each login rewrites, which Open puts back if a power cut comes in the middle of that.
+// Sync flushes the store to disk. SoftHSM2 never calls fsync, so a power failure can leave empty files. Call Sync after
+// each login and after creating objects, before relying on them. Sync also backs up token.object, which Open restores
+// if a power failure interrupts a login.
 //
-// Linux tells of bytes that it could not write once: whoever passes over an error here has the next call find nothing wrong.
+// Do not ignore an error: Linux reports a writeback failure only once, so the next call may succeed although data was
+// lost.
 func (s *Store) Sync() error {
 	err := syncTree(s.Tokens())
 	if err == nil {
@@ -42,7 +45,7 @@ func (s *Store) Sync() error {
 	return nil
 }
 
-// syncTree makes a folder and what is in it durable. What others delete meanwhile needs that no more.
+// syncTree syncs a directory tree, ignoring files that are deleted concurrently and errors that match pass.
 func syncTree(root string, pass ...error) error {
 	root, err := filepath.EvalSymlinks(root)
 	if err != nil {
@@ -71,7 +74,7 @@ func (s *Store) restoreEmptyFiles() (mended []string, err error) {
 		}
 		raw, err := os.ReadFile(backup)
 		if errors.Is(err, fs.ErrNotExist) || len(raw) == 0 && err == nil {
-			return nil // no copy: SoftHSM2 will say that the token is gone
+			return nil // no backup: SoftHSM2 will report the token as missing
 		}
 		if err == nil {
 			err = replace(object, raw)
@@ -84,7 +87,7 @@ func (s *Store) restoreEmptyFiles() (mended []string, err error) {
 	return mended, err
 }
 
-// eachToken calls f with the path of each token's object and of its copy.
+// eachToken calls f with the paths of each token's token.object file and its backup.
 func (s *Store) eachToken(f func(object, backup string) error) error {
 	tokens, err := os.ReadDir(s.Tokens())
 	if err != nil {
@@ -105,7 +108,7 @@ func (s *Store) eachToken(f func(object, backup string) error) error {
 func backUp(object, backup string) error {
 	raw, err := os.ReadFile(object)
 	if err != nil || len(raw) == 0 {
-		return err // an empty one is never worth keeping
+		return err // never back up an empty file
 	}
 	if old, err := os.ReadFile(backup); err == nil && bytes.Equal(old, raw) {
 		return nil
@@ -116,7 +119,7 @@ func backUp(object, backup string) error {
 	return replace(backup, raw)
 }
 
-// replace writes a file as a whole: after a power cut it holds the old bytes or the new ones.
+// replace writes a file atomically: after a power failure it holds either the old or the new contents.
 func replace(path string, raw []byte) error {
 	return atomicfile.Write(path, raw, atomicfile.Options{TempPath: path + ".new"})
 }

@@ -25,8 +25,8 @@ var packageManagers = []packageManager{
 	{"brew", false, [][]string{{"brew", "install", "softhsm"}}},
 }
 
-// Install installs SoftHSM2 with apt-get, dnf or brew unless Library finds it already. Output of the package manager
-// goes to w. Without root it uses sudo, which must not ask for a password: nothing here waits for a person.
+// Install installs SoftHSM2 with apt-get, dnf or brew unless Library already finds it. Package manager output is
+// written to w. If root is required, Install runs sudo non-interactively and fails if sudo needs a password.
 func Install(ctx context.Context, w io.Writer) error {
 	return install(ctx, w, Library, exec.LookPath, os.Geteuid(), run)
 }

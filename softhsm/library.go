@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 )
 
-// LibraryEnv names the environment variable that gives the path of libsofthsm2.so and goes before every known place.
+// LibraryEnv is the environment variable that overrides the path of libsofthsm2.so.
 const LibraryEnv = "SOFTHSM2_LIB"
 
-// libraryPatterns are the patterns of path/filepath.Glob where distributions install the module, most common first.
+// libraryPatterns lists glob patterns for the module's standard locations, most common first.
 var libraryPatterns = []string{
 	"/usr/lib/softhsm/libsofthsm2.so",           // Debian, Ubuntu
 	"/usr/lib/*-linux-*/softhsm/libsofthsm2.so", // Debian, Ubuntu, multiarch
@@ -27,8 +27,8 @@ var libraryPatterns = []string{
 // ErrNotFound is returned by Library when SoftHSM2 is not installed.
 var ErrNotFound = errors.New("SoftHSM2 is not installed")
 
-// Library returns the absolute path of the SoftHSM2 module. ErrNotFound when there is none; an error that names the
-// variable when SOFTHSM2_LIB points to nothing.
+// Library returns the absolute path of the SoftHSM2 module. It returns ErrNotFound if SoftHSM2 is not installed, and a
+// different error if SOFTHSM2_LIB names a missing file.
 func Library() (string, error) { return library(os.Getenv(LibraryEnv), libraryPatterns) }
 
 func library(fromEnv string, patterns []string) (string, error) {

@@ -9,13 +9,13 @@ import (
 	"syscall"
 )
 
-// systemConfigs are where distributions have SoftHSM2 look for its configuration, after the places of the user.
+// systemConfigs lists the system-wide configuration files, which SoftHSM2 reads if the user has none.
 var systemConfigs = []string{
 	"/etc/softhsm/softhsm2.conf", // Debian, Ubuntu
 	"/etc/softhsm2.conf",         // Fedora, RHEL, Arch, Alpine
 }
 
-// IsModule reports whether a PKCS#11 library is SoftHSM2, by its name.
+// IsModule reports whether the file name of a PKCS#11 library identifies it as SoftHSM2.
 func IsModule(path string) bool {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -23,11 +23,11 @@ func IsModule(path string) bool {
 	return strings.HasPrefix(filepath.Base(path), "libsofthsm2.")
 }
 
-// SyncShared is Sync for the tokens that are in no Store, but in the folder that the configuration of SoftHSM2 names and other programs
-// may use too. It keeps no copies, and leaves out what this user cannot read: it is of others.
+// SyncShared is like [Store.Sync] for the token directory in the user's or system's SoftHSM2 configuration, which other
+// applications may share. It makes no backups and skips files that the current user cannot read.
 func SyncShared() error {
 	tokens := sharedTokens()
-	if tokens == "" { // a SoftHSM2 that was built to look elsewhere
+	if tokens == "" { // SoftHSM2 was built with a different configuration path
 		syscall.Sync()
 		return nil
 	}
@@ -37,7 +37,7 @@ func SyncShared() error {
 	return nil
 }
 
-// sharedTokens returns the folder of the tokens as SoftHSM2 finds it, empty if it is not known.
+// sharedTokens returns the token directory that SoftHSM2 uses, or "" if it is unknown.
 func sharedTokens() string {
 	places := []string{os.Getenv(ConfEnv)}
 	if places[0] == "" {
@@ -54,7 +54,7 @@ func sharedTokens() string {
 	return ""
 }
 
-// tokenDir returns the value of directories.tokendir; the last one counts.
+// tokenDir returns the last value of directories.tokendir in conf.
 func tokenDir(conf string) (dir string) {
 	for line := range strings.Lines(conf) {
 		line, _, _ = strings.Cut(line, "#")

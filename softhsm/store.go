@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// ConfEnv names the environment variable by which SoftHSM2 finds its configuration.
+// ConfEnv is the environment variable that names the SoftHSM2 configuration file.
 const ConfEnv = "SOFTHSM2_CONF"
 
 const (
@@ -18,14 +18,14 @@ const (
 	tokensName = "tokens"
 )
 
-// Store is a directory that holds SoftHSM2 tokens and nothing else's: DIR/softhsm2.conf and DIR/tokens/, both for the
-// owner only. Whoever has this directory and the PIN has the keys. Goroutines may share a Store.
+// Store is a private SoftHSM2 installation, consisting of DIR/softhsm2.conf and DIR/tokens/. Both are accessible only
+// to their owner, because the directory and the PIN together reveal the keys. A Store is safe for concurrent use.
 type Store struct {
 	dir      string // absolute
 	restored []string
 }
 
-// Create makes a new, empty store at dir, which may exist but must not hold a store.
+// Create creates an empty store at dir. The directory may exist but must not contain a store.
 func Create(dir string) (*Store, error) {
 	s, err := newStore(dir)
 	if err != nil {
@@ -52,9 +52,8 @@ func Create(dir string) (*Store, error) {
 	return s, nil
 }
 
-// Open returns the store at dir. Its configuration is written anew when the directory was moved, because SoftHSM2 wants
-// an absolute path in it, and files that a power cut left empty are put back from their copies (see Sync). An error when
-// there is none; fs.ErrNotExist is in its chain.
+// Open opens the store at dir. If the directory was moved, Open updates the absolute path in the configuration. It also
+// restores files that a power failure left empty (see Sync). If there is no store, the error wraps fs.ErrNotExist.
 func Open(dir string) (*Store, error) {
 	s, err := newStore(dir)
 	if err != nil {
@@ -105,7 +104,7 @@ func Remove(dir string) error {
 	return nil
 }
 
-// Mended returns the files that Open put back from their copies.
+// Mended returns the files that Open restored from backups.
 func (s *Store) Mended() []string { return s.restored }
 
 // withTokenDir returns the configuration with the given token directory, and whether that changed it.
@@ -126,7 +125,7 @@ func newStore(dir string) (*Store, error) {
 		return nil, fmt.Errorf("SoftHSM2 store: %w", err)
 	}
 	if strings.ContainsAny(abs, "\n\r#") {
-		// SoftHSM2 reads its configuration by lines and takes # as a comment, without any quoting.
+		// The SoftHSM2 configuration is line-based, treats # as a comment and has no quoting.
 		return nil, fmt.Errorf("SoftHSM2 store: the path %q has a character that its configuration cannot hold", abs)
 	}
 	return &Store{dir: abs}, nil
@@ -135,16 +134,16 @@ func newStore(dir string) (*Store, error) {
 // Dir returns the store's directory as an absolute path.
 func (s *Store) Dir() string { return s.dir }
 
-// Conf returns the path of the configuration.
+// Conf returns the path of the configuration file.
 func (s *Store) Conf() string { return filepath.Join(s.dir, confName) }
 
-// Tokens returns the directory with one sub-directory a token.
+// Tokens returns the token directory, which has one subdirectory per PKCS#11 token.
 func (s *Store) Tokens() string { return filepath.Join(s.dir, tokensName) }
 
 // Env returns the environment variables, as KEY=value, that select this store in a child process.
 func (s *Store) Env() []string { return []string{ConfEnv + "=" + s.Conf()} }
 
-// Use makes this the store of the whole process, from the next time the module is initialised.
+// Use selects this store for the whole process. It takes effect the next time the module is initialized.
 func (s *Store) Use() error {
 	if err := os.Setenv(ConfEnv, s.Conf()); err != nil {
 		return fmt.Errorf("use SoftHSM2 store: %w", err)
