@@ -11,7 +11,7 @@ import (
 )
 
 // ErrPINKept is wrapped by a ChangePIN error when the PIN is known to be unchanged.
-var ErrPINKept = errors.New("the token has its former PIN")
+var ErrPINKept = errors.New("the PIN is unchanged")
 
 // CheckPIN makes one login attempt with the configured user PIN and then logs out. If the HSM rejects the PIN, the
 // error wraps ErrPIN.
@@ -36,9 +36,10 @@ func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
 			return nil
 		}
 		if !pinChangeRejected(err) {
-			return fault.Wrap(fault.HSMUnavailable, op, "the token did not say whether it has taken the new PIN", toFault(op, err))
+			return fault.Wrap(fault.HSMUnavailable, op, "the HSM did not confirm the PIN change; either PIN may be in effect", toFault(op, err))
 		}
-		return fault.Wrap(fault.Malformed, op, "the token does not take the new PIN: see its manual for length and characters", errors.Join(ErrPINKept, err))
+		return fault.Wrap(fault.Malformed, op, "the HSM rejected the new PIN; check the vendor's length and "+
+			"character requirements", errors.Join(ErrPINKept, err))
 	})
 	if err != nil && !begun {
 		return errors.Join(err, ErrPINKept)

@@ -138,33 +138,33 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	var problems []error
 	if c.Module == "" {
-		problems = append(problems, errors.New("the path of the PKCS#11 module is missing"))
+		problems = append(problems, errors.New("the PKCS#11 module path is required"))
 	}
 	if err := checkLabel(c.TokenLabel); err != nil {
 		problems = append(problems, err)
 	}
 	if !nodeLabelPattern.MatchString(c.NodeLabel) || len(c.NodeLabel) > maxNodeLabelBytes {
-		problems = append(problems, errors.New("the label of the node key is neither cs-node nor cs-node- with a suffix of lower-case "+
-			"letters, digits and hyphens, 64 bytes in all"))
+		problems = append(problems, errors.New("the node key label must be cs-node or cs-node-SUFFIX, with a "+
+			"suffix of lowercase letters, digits and hyphens, and at most 64 bytes"))
 	}
 	if c.Sessions < 0 || c.Sessions > profile.MaxSessions {
-		problems = append(problems, errors.New("the number of sessions is not between 0 and 1024"))
+		problems = append(problems, errors.New("the number of sessions must be between 0 and 1024"))
 	}
 	if c.UnwrappedKeys < 1 || c.UnwrappedKeys > maxUnwrappedKeys {
-		problems = append(problems, errors.New("the number of unwrapped keys is not between 1 and 65536"))
+		problems = append(problems, errors.New("the number of unwrapped keys must be between 1 and 65536"))
 	}
 	if c.Wait < 0 || c.ProbeInterval < 0 || c.Limit < 0 {
-		problems = append(problems, errors.New("a duration is negative"))
+		problems = append(problems, errors.New("timeouts and intervals must not be negative"))
 	}
 	if len(problems) > 0 {
-		return c, fault.Wrap(fault.Malformed, "hsm.Config", "the token's configuration is wrong", errors.Join(problems...))
+		return c, fault.Wrap(fault.Malformed, "hsm.Config", "invalid HSM configuration", errors.Join(problems...))
 	}
 	return c, nil
 }
 
 func checkLabel(label string) error {
 	if label == "" || len(label) > maxTokenLabelBytes || strings.TrimSpace(label) != label || strings.ContainsRune(label, 0) {
-		return errors.New("the token's label must have 1 to 32 bytes and no space at either end")
+		return errors.New("the PKCS#11 token label must be 1 to 32 bytes with no leading or trailing spaces")
 	}
 	return nil
 }

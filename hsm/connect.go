@@ -50,7 +50,7 @@ func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess
 }
 
 func moduleLoadError(op string, err error) error {
-	return fault.Wrap(fault.HSMUnavailable, op, "the PKCS#11 module cannot be loaded; check its path", err)
+	return fault.Wrap(fault.HSMUnavailable, op, "failed to load the PKCS#11 module; check its path", err)
 }
 
 func initialize(m p11.Module, op string) error {
@@ -151,14 +151,15 @@ func findToken(m p11.Module, op, label string) (slot uint, info pkcs11.TokenInfo
 	case 1:
 		return slot, info, nil
 	case 0:
-		detail := fmt.Sprintf("no token is labelled %q; check the label and the module, or make the token first", label)
+		detail := fmt.Sprintf("no PKCS#11 token is labeled %q; check the label and the module, or initialize the "+
+			"token", label)
 		if len(others) > 0 {
-			detail += "; there is " + strings.Join(others, ", ")
+			detail += "; available labels: " + strings.Join(others, ", ")
 		}
 		return 0, info, fault.Wrap(fault.HSMUnavailable, op, detail, ErrNoToken)
 	default:
 		return 0, info, fault.New(fault.Conflict, op,
-			fmt.Sprintf("%d tokens are labelled %q; give each token a label of its own", found, label))
+			fmt.Sprintf("%d PKCS#11 tokens are labeled %q; give each token a unique label", found, label))
 	}
 }
 
@@ -166,13 +167,13 @@ func checkLoginFlags(op string, flags uint) error {
 	switch {
 	case flags&pkcs11.CKF_USER_PIN_LOCKED != 0:
 		return fault.Wrap(fault.HSMUnavailable, op,
-			"the token has locked its user PIN; its security officer must set a new one with the vendor's tool", ErrPIN)
+			"the HSM user PIN is locked; the security officer must reset it with the vendor utility", ErrPIN)
 	case flags&pkcs11.CKF_USER_PIN_FINAL_TRY != 0:
-		return fault.Wrap(fault.HSMUnavailable, op, "one more wrong PIN locks the token, so none was tried; "+
-			"log in once with the vendor's tool to prove the PIN, then restart", ErrPIN)
+		return fault.Wrap(fault.HSMUnavailable, op, "login skipped because one more wrong PIN would lock the HSM; "+
+			"verify the PIN by logging in with the vendor utility, then restart", ErrPIN)
 	case flags&pkcs11.CKF_USER_PIN_INITIALIZED == 0:
 		return fault.Wrap(fault.HSMUnavailable, op,
-			"the token has no user PIN yet; its security officer must set one", ErrPIN)
+			"the HSM user PIN is not initialized; the security officer must set it", ErrPIN)
 	default:
 		return nil
 	}
@@ -224,19 +225,20 @@ func sessionLimit(token pkcs11.TokenInfo) (limit int, known bool) {
 // checkSessions fails if the token allows fewer than want sessions.
 func checkSessions(op string, token pkcs11.TokenInfo, want int) error {
 	if limit, known := sessionLimit(token); known && limit < want {
-		return fault.New(fault.Malformed, op, fmt.Sprintf("the token allows %d sessions and %d are wanted; configure fewer", limit, want))
+		return fault.New(fault.Malformed, op, fmt.Sprintf("the HSM allows %d sessions but %d are required; "+
+			"configure fewer sessions", limit, want))
 	}
 	return nil
 }
 
 func login(m p11.Module, c *Config, op string, s pkcs11.SessionHandle, info pkcs11.TokenInfo) error {
 	if info.Flags&pkcs11.CKF_USER_PIN_COUNT_LOW != 0 {
-		c.Log.Warn("a wrong PIN was given to the token since the last login", "token", c.TokenLabel)
+		c.Log.Warn("HSM reports a wrong PIN since the last successful login", "token", c.TokenLabel)
 	}
 	err := c.tryPIN(op, info.Flags&pkcs11.CKF_USER_PIN_COUNT_LOW, func() error { return m.Login(s, pkcs11.CKU_USER, c.PIN.Reveal()) })
 	if err == nil && c.AfterLogin != nil {
 		if err := c.AfterLogin(); err != nil {
-			return fault.Wrap(fault.HSMUnavailable, op, "what the login changed could not be kept", err)
+			return fault.Wrap(fault.HSMUnavailable, op, "failed to sync the HSM's files after login", err)
 		}
 	}
 	if err == nil {
@@ -246,6 +248,6 @@ func login(m p11.Module, c *Config, op string, s pkcs11.SessionHandle, info pkcs
 	if row.class != classPIN {
 		return toFault(op, err)
 	}
-	return fault.Wrap(fault.HSMUnavailable, op, "the token refused the PIN ("+row.name+
-		"); it was tried once and will not be tried again before a restart: correct the PIN first", errors.Join(ErrPIN, err))
+	return fault.Wrap(fault.HSMUnavailable, op, "the HSM rejected the PIN ("+row.name+
+		"); login is not retried, so correct the PIN and restart", errors.Join(ErrPIN, err))
 }

@@ -27,7 +27,7 @@ func (t *Token) Expand(ctx context.Context, info []byte, n int) (secret.Bytes, e
 func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
 	const op = "hsm.Expand"
 	if n < 1 || n > MaxExpand {
-		return secret.Bytes{}, fault.New(fault.Malformed, op, "the length is not between 1 and 8160 bytes")
+		return secret.Bytes{}, fault.New(fault.Malformed, op, "length must be between 1 and 8160 bytes")
 	}
 	var out []byte
 	err := t.do(ctx, op, func(s *session) error {

@@ -26,9 +26,9 @@ var drills = []struct {
 	name  string
 	cause func(*Token, context.Context) error
 }{
-	{"the module's process is killed", signalHelper(syscall.SIGKILL)},
-	{"the module hangs", signalHelper(syscall.SIGSTOP)},
-	{"every session and the login are lost", func(t *Token, ctx context.Context) error {
+	{"PKCS#11 helper process killed", signalHelper(syscall.SIGKILL)},
+	{"PKCS#11 module hangs", signalHelper(syscall.SIGSTOP)},
+	{"all sessions and the login lost", func(t *Token, ctx context.Context) error {
 		return t.exclusively(ctx, "hsm.Drill", func(all []*session) (err error) {
 			for _, s := range all {
 				err = errors.Join(err, t.module.CloseSession(s.handle))
@@ -60,7 +60,8 @@ func signalHelper(s syscall.Signal) func(*Token, context.Context) error {
 func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 	const op = "hsm.Drill"
 	if t.process == nil {
-		return nil, fault.New(fault.Conflict, op, "the module runs in this process, which would not survive the drill")
+		return nil, fault.New(fault.Conflict, op, "the drill requires a PKCS#11 helper process, but the module is "+
+			"loaded in-process")
 	}
 	for _, d := range drills {
 		health, begin := t.health.Load(), time.Now()
@@ -70,12 +71,12 @@ func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 			noticed <- time.Since(begin)
 		}()
 		if err := d.cause(t, ctx); err != nil {
-			return outages, fault.Wrap(fault.HSMUnavailable, op, "the fault could not be caused: "+d.name, err)
+			return outages, fault.Wrap(fault.HSMUnavailable, op, "failed to inject fault: "+d.name, err)
 		}
 		for err := t.checkOperational(ctx); err != nil; err = t.checkOperational(ctx) {
 			h := t.health.Load()
 			if ctx.Err() != nil || h.pinRejected || h.closed {
-				return outages, fault.Wrap(fault.HSMUnavailable, op, "the token did not come back from this: "+d.name, err)
+				return outages, fault.Wrap(fault.HSMUnavailable, op, "the HSM did not recover from fault: "+d.name, err)
 			}
 			if h.down() {
 				select {
@@ -108,9 +109,9 @@ func (t *Token) checkOperational(ctx context.Context) error {
 // WriteOutages writes the results of a drill as a table.
 func WriteOutages(w io.Writer, outages []Outage) error {
 	tw := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
-	_, _ = fmt.Fprintln(tw, "fault\tnoticed after\tback after") // Flush returns the error
+	_, _ = fmt.Fprintln(tw, "fault\tdetected after\trecovered after") // Flush returns the error
 	for _, o := range outages {
-		noticed := "mended at once"
+		noticed := "no outage"
 		if o.Noticed > 0 {
 			noticed = o.Noticed.Round(time.Millisecond).String()
 		}

@@ -23,7 +23,7 @@ func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (s
 		return secret.Bytes{}, err
 	}
 	if _, err := k.curve.ecdh.NewPublicKey(peer); err != nil {
-		return secret.Bytes{}, fieldError(op, "peer_public_key", "it is not an uncompressed point on the curve of "+string(name))
+		return secret.Bytes{}, fieldError(op, "peer_public_key", "the peer public key is not an uncompressed point on the curve of "+string(name))
 	}
 	var out []byte
 	err = t.do(ctx, op, func(s *session) error {
@@ -60,7 +60,7 @@ func (t *Token) agree(s *session, c *curve, h pkcs11.ObjectHandle, peer []byte) 
 		err = derr
 	}
 	if err == nil && len(out) != c.bytes {
-		err = fmt.Errorf("the token agreed on %d bytes, not %d", len(out), c.bytes)
+		err = fmt.Errorf("the HSM returned a %d-byte shared secret, expected %d", len(out), c.bytes)
 	}
 	if err != nil {
 		clear(out)

@@ -139,7 +139,7 @@ func lookUpCKR(err error) (code pkcs11.Error, row ckrInfo, ok bool) {
 	}
 	row, ok = ckrTable[code]
 	if !ok {
-		row = ckrInfo{fmt.Sprintf("CKR code 0x%X of the vendor", uint(code)), classUnspecific, unavailable}
+		row = ckrInfo{fmt.Sprintf("vendor-defined CKR code 0x%X", uint(code)), classUnspecific, unavailable}
 	}
 	return code, row, true
 }
@@ -151,11 +151,11 @@ func classOf(err error) errorClass {
 
 // publicDetails holds the messages shown to API callers. They reveal the fault kind but not the CKR code.
 var publicDetails = map[fault.Kind]string{
-	fault.HSMUnavailable: "the token cannot be used now; try again",
-	fault.Forbidden:      "the token does not allow this with this key",
-	fault.DecryptFailed:  "the token does not accept this input",
-	fault.Conflict:       "another part of this process uses the PKCS#11 module",
-	fault.Internal:       "the token refused the call",
+	fault.HSMUnavailable: "the HSM is unavailable; retry later",
+	fault.Forbidden:      "the HSM does not permit this operation with this key",
+	fault.DecryptFailed:  "the HSM rejected the input",
+	fault.Conflict:       "the PKCS#11 module is already in use in this process",
+	fault.Internal:       "the HSM rejected the call",
 }
 
 // toFault converts a PKCS#11 error to a fault whose cause names the CKR code. Faults are returned unchanged, and errors
@@ -213,11 +213,11 @@ var (
 	// ErrPIN means that the HSM rejected the PIN, or that login was skipped to avoid locking the PIN.
 	ErrPIN = errors.New("the PIN cannot be used")
 	// ErrNoToken means that no PKCS#11 token has the configured label.
-	ErrNoToken = errors.New("no such token")
+	ErrNoToken = errors.New("PKCS#11 token not found")
 	// ErrNotProvisioned means that the HSM lacks the appliance's keys.
-	ErrNotProvisioned = errors.New("the token is not provisioned")
+	ErrNotProvisioned = errors.New("the HSM is not provisioned")
 	// ErrOtherMaster means that the HSM's keys differ from the expected or previously loaded keys.
-	ErrOtherMaster = errors.New("the token holds other keys than before")
+	ErrOtherMaster = errors.New("the HSM holds different keys than expected")
 	// ErrClosed means that the Token was closed.
-	ErrClosed = errors.New("the token is closed")
+	ErrClosed = errors.New("the HSM connection is closed")
 )

@@ -31,7 +31,7 @@ func (t *Token) checkMessage(op string, parts ...[]byte) error {
 	limit := t.module.profile.MessageLimit()
 	for _, part := range parts {
 		if len(part) > limit {
-			return fault.New(fault.TooLarge, op, fmt.Sprintf("the token takes %d bytes at most", limit))
+			return fault.New(fault.TooLarge, op, fmt.Sprintf("the input exceeds the HSM's limit of %d bytes", limit))
 		}
 	}
 	return nil
@@ -110,10 +110,10 @@ func (t *Token) sealGCM(s *session, h pkcs11.ObjectHandle, plaintext, aad []byte
 		nonce = used
 	}
 	if theirs && bytes.Equal(nonce, make([]byte, gcmNonce)) {
-		return nil, errors.New("the token did not tell its nonce")
+		return nil, errors.New("the HSM did not return the nonce that it generated")
 	}
 	if len(nonce) != gcmNonce || len(body) != len(plaintext)+gcmTag {
-		return nil, fmt.Errorf("the token made a nonce of %d bytes and %d bytes for %d", len(nonce), len(body), len(plaintext))
+		return nil, fmt.Errorf("the HSM returned a %d-byte nonce and a %d-byte ciphertext for a %d-byte plaintext", len(nonce), len(body), len(plaintext))
 	}
 	return append(nonce, body...), nil
 }
@@ -136,7 +136,7 @@ func (t *Token) openGCM(s *session, h pkcs11.ObjectHandle, sealed, aad []byte) (
 		return nil, tagError("hsm.DecryptGCM")
 	}
 	if err == nil && len(plaintext) != len(sealed)-gcmNonce-gcmTag {
-		err = fmt.Errorf("the token decrypted %d bytes to %d", len(sealed), len(plaintext))
+		err = fmt.Errorf("the HSM decrypted a %d-byte ciphertext to an unexpected length of %d bytes", len(sealed), len(plaintext))
 	}
 	if err != nil {
 		clear(plaintext)

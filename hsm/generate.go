@@ -121,9 +121,9 @@ func (t *Token) lockKeygen(ctx context.Context, op string) error {
 	case <-t.keygen:
 		return nil
 	case <-ctx.Done():
-		return fault.Wrap(fault.Unavailable, op, "the request ended before the token was free", ctx.Err())
+		return fault.Wrap(fault.Unavailable, op, "the request was canceled while waiting for the HSM", ctx.Err())
 	case <-timer.C:
-		return fault.New(fault.HSMUnavailable, op, "the token is busy making another key; try again")
+		return fault.New(fault.HSMUnavailable, op, "the HSM is busy generating another key; retry later")
 	}
 }
 
@@ -161,7 +161,7 @@ func (t *Token) generateAndWrap(ctx context.Context, op string, s *session, tena
 		return nil, nil, err
 	}
 	if err := t.verifyWrapped(ctx, op, s, k, pub, blob, made); err != nil {
-		return nil, nil, fmt.Errorf("prove the wrapped key: %w", err)
+		return nil, nil, fmt.Errorf("verify wrapped key: %w", err)
 	}
 	return pub, blob, nil
 }
@@ -216,7 +216,7 @@ func (c *curve) parsePoint(b []byte) (*ecdsa.PublicKey, error) {
 	point := b
 	if len(b) != 1+2*c.bytes {
 		if rest, err := asn1.Unmarshal(b, &point); err != nil || len(rest) > 0 {
-			return nil, fmt.Errorf("CKA_EC_POINT of %d bytes is no octet string", len(b))
+			return nil, fmt.Errorf("CKA_EC_POINT of %d bytes is not a DER OCTET STRING", len(b))
 		}
 	}
 	pub, err := ecdsa.ParseUncompressedPublicKey(c.elliptic, point)
@@ -242,7 +242,8 @@ func readRSAKey(m p11.Module, s *session, bits int, h pkcs11.ObjectHandle) (*rsa
 	}
 	n, e := new(big.Int).SetBytes(modulus), new(big.Int).SetBytes(exponent)
 	if n.BitLen() != bits || n.Bit(0) == 0 || !e.IsInt64() || e.Int64() < rsaExponent || e.Int64() > 1<<31-1 || e.Bit(0) == 0 {
-		return nil, fmt.Errorf("an RSA key of %d bits with a public exponent of %d, not of %d with an odd one from 65537 to 2^31",
+		return nil, fmt.Errorf("RSA key has a %d-bit modulus and a %d-bit public exponent; expected a %d-bit "+
+			"modulus and an odd exponent from 65537 to 2^31",
 			n.BitLen(), e.BitLen(), bits)
 	}
 	return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
@@ -269,7 +270,7 @@ func (t *Token) verifyWrapped(ctx context.Context, op string, s *session, k *key
 }
 
 // errKeyMismatch means that an unwrapped key differs from the original or does not match its public key.
-var errKeyMismatch = errors.New("what was unwrapped is not what was wrapped")
+var errKeyMismatch = errors.New("the unwrapped key does not match the original key")
 
 func (t *Token) verifySigner(s *session, k *keyKind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
 	digest := sha256.Sum256([]byte("cryptoserve/kcv"))

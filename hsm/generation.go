@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNoGeneration means that the HSM lacks the requested generation of the cluster keys.
-var ErrNoGeneration = errors.New("the token has no master key of this generation")
+var ErrNoGeneration = errors.New("the HSM has no master key of this generation")
 
 // masterKeys holds the current handles of one generation of the keys that all nodes share.
 type masterKeys struct {
@@ -53,8 +53,8 @@ func (t *Token) generation(op string, k *keySet, generation uint32) (*masterKeys
 	if g := k.later[generation]; g != nil && t.hasExpectedKCV(generation, k.identity.later[generation].Master) {
 		return g, nil
 	}
-	return nil, fault.Wrap(fault.HSMUnavailable, op, fmt.Sprintf("the token of this node has no master key of generation %d; "+
-		"'cryptoserve cluster master-key' says why, and what to do", generation), ErrNoGeneration)
+	return nil, fault.Wrap(fault.HSMUnavailable, op, fmt.Sprintf("this node's HSM has no master key of generation "+
+		"%d; run 'cryptoserve cluster master-key' for the cause and the fix", generation), ErrNoGeneration)
 }
 
 // hasExpectedKCV reports whether a master key has the check value that the cluster recorded for its generation, if any.
@@ -132,7 +132,7 @@ func (t *Token) findLaterGenerations(s *session) (further map[uint32]*masterKeys
 			if class := classOf(err); class != classNone && class != classRequest {
 				return nil, nil, err
 			}
-			t.cfg.Log.Warn("a later master key in the token is not used", "token", t.cfg.TokenLabel, "generation", generation, "cause", err.Error())
+			t.cfg.Log.Warn("skipping unusable master key generation", "token", t.cfg.TokenLabel, "generation", generation, "cause", err.Error())
 			continue
 		}
 		if further == nil {
@@ -215,7 +215,7 @@ func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, er
 		rows := t.generationSpecs(generation)
 		for i := range rows {
 			if _, err := t.generate(s, &rows[i]); err != nil {
-				return operatorError(op, "the HSM did not generate "+rows[i].label, err)
+				return operatorError(op, "the HSM failed to generate "+rows[i].label, err)
 			}
 		}
 		return nil
@@ -259,7 +259,7 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 			_, err = t.find(s, &rows[i])
 		case creator == keys.UnknownCreator:
 			_, _, err = t.findGeneration(s, generation)
-			err = cmp.Or(err, error(fault.New(fault.Conflict, op, "it was created just now; retry")))
+			err = cmp.Or(err, error(fault.New(fault.Conflict, op, "the key was created concurrently; retry")))
 		default:
 			list = append(list, label)
 		}
@@ -281,7 +281,7 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 // keys are deleted.
 func (t *Token) addGeneration(ctx context.Context, op string, generation uint32, want *KCVs, make func(*session) error) (kcvs KCVs, err error) {
 	if generation < 2 {
-		return KCVs{}, fault.New(fault.Malformed, op, "the first generation comes with Provision or ReceiveKeys")
+		return KCVs{}, fault.New(fault.Malformed, op, "generation 1 can be created only by Provision or ReceiveKeys")
 	}
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return KCVs{}, err
@@ -320,7 +320,8 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		}
 		there, ok := t.Generations()[generation]
 		if !ok {
-			return errors.Join(fault.New(fault.HSMUnavailable, op, "the token did not keep the new keys; see that it has room, and try again"),
+			return errors.Join(fault.New(fault.HSMUnavailable, op, "the HSM did not persist the new keys; check "+
+				"its free storage and retry"),
 				t.deleteLabels(op, all[0], created...))
 		}
 		kcvs = there
@@ -361,8 +362,9 @@ func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 	if !differs {
 		return nil
 	}
-	return fault.Wrap(fault.Conflict, op, "the "+LabelOf(label, generation)+" in the token is not that of the cluster: its key check value is "+
-		"another one. It is not used; delete the keys of this generation with the vendor's tool, and they are brought again", ErrOtherMaster)
+	return fault.Wrap(fault.Conflict, op, "key "+LabelOf(label, generation)+" in the HSM cannot be used because "+
+		"its check value differs from the cluster's; "+
+		"delete the keys of this generation with the vendor utility so that they are transferred again", ErrOtherMaster)
 }
 
 // replaced returns the label of a later-generation key that was replaced by a different key. A missing generation does
@@ -413,7 +415,7 @@ func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 			}
 		}()
 		if _, err := t.generate(s, receiveSpec()); err != nil {
-			return fmt.Errorf("make %s: %w", LabelReceive, err)
+			return fmt.Errorf("generate %s: %w", LabelReceive, err)
 		}
 		keys, err = t.verifyJoinKeys(s, receiveSpec())
 		return err

@@ -26,11 +26,11 @@ func (h *health) down() bool { return !h.since.IsZero() }
 func (h *health) downError(op string) error {
 	switch {
 	case h.closed:
-		return fault.Wrap(fault.HSMUnavailable, op, "the token is closed", ErrClosed)
+		return fault.Wrap(fault.HSMUnavailable, op, "the HSM connection is closed", ErrClosed)
 	case h.pinRejected:
-		return fault.Wrap(fault.HSMUnavailable, op, "the token refused the PIN; correct it and restart", h.cause)
+		return fault.Wrap(fault.HSMUnavailable, op, "the HSM rejected the PIN; correct the PIN and restart", h.cause)
 	case h.down():
-		return fault.Wrap(fault.HSMUnavailable, op, "the token does not answer; try again", h.cause)
+		return fault.Wrap(fault.HSMUnavailable, op, "the HSM is not responding; retry later", h.cause)
 	default:
 		return nil
 	}
@@ -87,7 +87,7 @@ func (t *Token) markDown(cause error) {
 	if after == nil {
 		return
 	}
-	t.cfg.Log.Error("token is down", "token", t.cfg.TokenLabel, "cause", toFault("hsm", cause).Error())
+	t.cfg.Log.Error("HSM is unavailable", "token", t.cfg.TokenLabel, "cause", toFault("hsm", cause).Error())
 	select {
 	case t.wake <- struct{}{}:
 	default:
@@ -102,7 +102,7 @@ func (t *Token) markUp() {
 		return &health{}
 	})
 	if after != nil {
-		t.cfg.Log.Info("token is back", "token", t.cfg.TokenLabel, "outage", time.Since(before.since))
+		t.cfg.Log.Info("HSM recovered", "token", t.cfg.TokenLabel, "outage", time.Since(before.since))
 	}
 }
 
@@ -132,7 +132,7 @@ func (t *Token) checkHealth(s *session) error {
 		return err
 	}
 	if info.Label != t.cfg.TokenLabel {
-		return fmt.Errorf("the slot now holds the token %q", info.Label)
+		return fmt.Errorf("the slot now holds a different PKCS#11 token, %q", info.Label)
 	}
 	keys := t.keys.Load()
 	if keys == nil {
@@ -143,7 +143,7 @@ func (t *Token) checkHealth(s *session) error {
 		return err
 	}
 	if !bytes.Equal(kcv, keys.identity.master) {
-		return fmt.Errorf("%w: the key check value of the master key differs", ErrOtherMaster)
+		return fmt.Errorf("%w: the master key's check value changed", ErrOtherMaster)
 	}
 	return nil
 }
@@ -208,8 +208,8 @@ func (t *Token) runHealthCheck(ctx context.Context) {
 	case <-ctx.Done():
 	case <-t.closing:
 	case <-timer.C:
-		t.markDown(fmt.Errorf("no answer to the health check within %v", t.cfg.Wait))
-		t.killHelper("the health check did not return")
+		t.markDown(fmt.Errorf("the health check timed out after %v", t.cfg.Wait))
+		t.killHelper("the health check timed out")
 	}
 }
 
@@ -253,7 +253,7 @@ func (t *Token) killStuck(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			t.killHelper("calls to a token that is down did not return")
+			t.killHelper("calls did not return after the HSM went down")
 		case <-ctx.Done():
 			return
 		}
@@ -284,7 +284,7 @@ func (t *Token) reopen(ctx context.Context, all []*session) error {
 			return nil
 		}
 		if reason := err.Error(); reason != logged {
-			t.cfg.Log.Error("token is not back", "token", t.cfg.TokenLabel, "cause", reason)
+			t.cfg.Log.Error("failed to reconnect to HSM", "token", t.cfg.TokenLabel, "cause", reason)
 			logged = reason
 		}
 		if errors.Is(err, ErrPIN) {

@@ -30,7 +30,7 @@ func (t *Token) probe(s *session) error {
 	case generation == 1:
 		return fmt.Errorf("%w: %s was deleted or replaced", ErrOtherMaster, label)
 	}
-	t.cfg.Log.Error("a key was deleted from the HSM or replaced", "token", t.cfg.TokenLabel, "label", label)
+	t.cfg.Log.Error("key was deleted from the HSM or replaced", "token", t.cfg.TokenLabel, "label", label)
 	t.unloadGeneration(generation)
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // importPairKind describes the key pairs that unwrap imported keys. Its name is not an algorithm name.
-var importPairKind = rsaKind("import pair", 4096, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
+var importPairKind = rsaKind("import key pair", 4096, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
 // MaxWrapped is the maximum size of a wrapped key passed to ImportWrapped or UnwrapLegacy: 8 KiB.
 const MaxWrapped = 8 << 10
@@ -97,7 +97,7 @@ func (t *Token) strongestOAEP(s *session, pair pkcs11.ObjectHandle, pub *rsa.Pub
 			return "", err
 		}
 	}
-	return "", fault.New(fault.AlgorithmDisallowed, "hsm.ImportPair", "the token unwraps by RSA-OAEP neither with SHA-256 nor with SHA-1")
+	return "", fault.New(fault.AlgorithmDisallowed, "hsm.ImportPair", "the HSM does not support RSA-OAEP unwrapping with SHA-256 or SHA-1")
 }
 
 // transportTemplate returns the template of the ephemeral AES key of an import: a session object that can only unwrap.
@@ -148,7 +148,7 @@ func (t *Token) ImportWrapped(
 		}
 	}
 	if len(public) > 0 && !samePublic(pub, public) {
-		return nil, nil, fieldError(op, "public_key", "it is not the public half of the wrapped key")
+		return nil, nil, fieldError(op, "public_key", "the public key does not match the wrapped key")
 	}
 	return spki, blob, nil
 }
@@ -168,8 +168,8 @@ func (t *Token) checkImportSupported(op string, k *keyKind) error {
 		return err
 	}
 	if k.curve != nil && (!t.module.profile.AllowsReadableSecrets() || !(*t.mechanisms.Load())[pkcs11.CKM_ECDH1_DERIVE]) {
-		return fault.New(fault.AlgorithmDisallowed, op, "the token cannot import keys of algorithm "+string(k.name)+
-			": it has no "+profile.MechanismName(pkcs11.CKM_ECDH1_DERIVE)+" whose result can be read, to find the public half with")
+		return fault.New(fault.AlgorithmDisallowed, op, "the HSM cannot import "+string(k.name)+
+			" keys: computing the public key requires "+profile.MechanismName(pkcs11.CKM_ECDH1_DERIVE)+" with a readable result")
 	}
 	return t.checkSupported(op, k)
 }
@@ -210,12 +210,12 @@ func (k *keyKind) importTemplate() []*pkcs11.Attribute {
 func (t *Token) unwrapImported(ctx context.Context, op string, s *session, pairBlob, wrapped []byte, template []*pkcs11.Attribute) (
 	received pkcs11.ObjectHandle, err error) {
 	if len(wrapped) > MaxWrapped {
-		return 0, wrappedKeyError(op, errors.New("it is too long"))
+		return 0, wrappedKeyError(op, errors.New("wrapped key is too long"))
 	}
 	err = t.withWrapped(ctx, op, s, importPairKind, pairBlob, func(pair *cachedKey) (err error) {
 		block := importPairKind.bits / 8
 		if len(wrapped) < block {
-			return wrappedKeyError(op, errors.New("it is too short"))
+			return wrappedKeyError(op, errors.New("wrapped key is too short"))
 		}
 		transport, err := t.unwrapTransport(s, pair.handle, wrapped[:block])
 		if err != nil {
@@ -259,7 +259,7 @@ func (t *Token) classifyImportError(op string, s *session, err error) error {
 }
 
 func wrappedKeyError(op string, cause error) error {
-	const detail = "it is not a key of this algorithm that was wrapped for this import"
+	const detail = "the wrapped key is invalid; check that it matches the algorithm and was wrapped for this import"
 	return &fault.Error{Kind: fault.Malformed, Op: op, Detail: detail, Err: cause,
 		Fields: []fault.Field{{Name: "wrapped_key", Detail: detail}}}
 }
@@ -273,7 +273,7 @@ func (t *Token) checkImportedKey(s *session, k *keyKind, h pkcs11.ObjectHandle) 
 			return nil, err
 		}
 		if string(params) != string(k.curve.oid) {
-			return nil, errors.New("it is of another curve")
+			return nil, errors.New("key is on the wrong curve")
 		}
 		return t.computePublic(s, k.curve, h)
 	case k.isKeyPair():
@@ -333,7 +333,7 @@ func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err e
 	return len(wrapped) - added - odd, err
 }
 
-var errLength = errors.New("it is of another length")
+var errLength = errors.New("key has the wrong length")
 
 // computePublic computes the public key of an EC private key, which has no CKA_EC_POINT in PKCS#11 v2.40. ECDH with the
 // curve's base point yields the x-coordinate, and a test signature selects between the two points that share it.
@@ -357,7 +357,7 @@ func (t *Token) computePublic(s *session, c *curve, h pkcs11.ObjectHandle) (*ecd
 	for _, parity := range []byte{2, 3} {
 		x, y := elliptic.UnmarshalCompressed(c.elliptic, append([]byte{parity}, x...))
 		if x == nil {
-			return nil, errors.New("the token agreed on no point of the curve")
+			return nil, errors.New("the HSM's ECDH result is not a point on the curve")
 		}
 		point := append([]byte{4}, x.FillBytes(make([]byte, c.bytes))...)
 		pub, err := ecdsa.ParseUncompressedPublicKey(c.elliptic, append(point, y.FillBytes(make([]byte, c.bytes))...))

@@ -39,7 +39,7 @@ func InitTokenWith(c Config, soPIN secret.Bytes) error {
 func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
 	_, _, err := findToken(m, op, label)
 	if err == nil {
-		return fault.New(fault.Conflict, op, fmt.Sprintf("a token labelled %q exists; it was not touched", label))
+		return fault.New(fault.Conflict, op, fmt.Sprintf("a PKCS#11 token labeled %q already exists and was not modified", label))
 	}
 	if !errors.Is(err, ErrNoToken) {
 		return err
@@ -48,10 +48,10 @@ func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
 	if err != nil {
 		return err
 	}
-	for name, p := range map[string]secret.Bytes{"security officer's PIN": soPIN, "user PIN": pin} {
+	for name, p := range map[string]secret.Bytes{"security officer PIN": soPIN, "user PIN": pin} {
 		if n := uint(p.Len()); n < info.MinPinLen || n > info.MaxPinLen { // #nosec G115 -- a length
 			return fault.New(fault.Malformed, op,
-				fmt.Sprintf("the %s must have %d to %d bytes for this token", name, info.MinPinLen, info.MaxPinLen))
+				fmt.Sprintf("the %s must be %d to %d bytes for this HSM", name, info.MinPinLen, info.MaxPinLen))
 		}
 	}
 	if err := m.InitToken(slot, soPIN.Reveal(), label); err != nil {
@@ -86,5 +86,5 @@ func emptySlot(m p11.Module, op string) (uint, pkcs11.TokenInfo, error) {
 		}
 	}
 	return 0, pkcs11.TokenInfo{}, fault.New(fault.Conflict, op,
-		"every slot holds an initialized token; make the token with the vendor's tool, or erase one there")
+		"no free PKCS#11 slot; create the token with the vendor utility, or use the utility to erase an existing one")
 }

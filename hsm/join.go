@@ -85,7 +85,7 @@ func (t *Token) PrepareJoin(ctx context.Context) (JoinKeys, error) {
 }
 
 // ErrNoTransfer means that the HSM can neither send nor receive the cluster keys.
-var ErrNoTransfer = errors.New("the module does not transfer keys")
+var ErrNoTransfer = errors.New("the PKCS#11 module does not support key transfer")
 
 // CanReceiveKeys fails with ErrNoTransfer if the HSM's profile does not support key transfer. It changes nothing.
 func (t *Token) CanReceiveKeys() error { return t.checkTransferSupported("hsm.CanReceiveKeys") }
@@ -96,8 +96,10 @@ func (t *Token) checkTransferSupported(op string) error {
 	if p.SupportsTransfer() {
 		return nil
 	}
-	return fault.Wrap(fault.AlgorithmDisallowed, op, "keys cannot go from token to token with this module (profile "+p.Name+"): use one token for all "+
-		"nodes and join with --method shared, or copy the keys with the vendor's tool and join with --method preloaded", ErrNoTransfer)
+	return fault.Wrap(fault.AlgorithmDisallowed, op, "this PKCS#11 module (profile "+p.Name+") does not support key "+
+		"transfer between HSMs; share one HSM among all "+
+		"nodes and join with --method shared, or copy the keys with the vendor utility and join with --method "+
+		"preloaded", ErrNoTransfer)
 }
 
 func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error) {
@@ -119,11 +121,11 @@ func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error
 	if len(found) == 0 {
 		made = append(made, node.label) // not yet published, so safe to delete
 		if _, err := t.generate(s, node); err != nil {
-			return keys, fmt.Errorf("make %s: %w", node.label, err)
+			return keys, fmt.Errorf("generate %s: %w", node.label, err)
 		}
 	}
 	if _, err := t.generate(s, &joinSpec); err != nil {
-		return keys, fmt.Errorf("make %s: %w", LabelJoin, err)
+		return keys, fmt.Errorf("generate %s: %w", LabelJoin, err)
 	}
 	// Reconnect so that the keys are read from persistent storage, as in Provision.
 	if err := t.reconnect(all); err != nil {
@@ -147,7 +149,7 @@ func (t *Token) verifyJoinKeys(s *session, receiving *keySpec) (keys JoinKeys, e
 		return keys, err
 	}
 	if keys.OAEPHash, err = t.testJoinKey(s, receiving.label, h, pub); err != nil {
-		return keys, fmt.Errorf("prove %s: %w", receiving.label, err)
+		return keys, fmt.Errorf("verify %s: %w", receiving.label, err)
 	}
 	return keys, marshalKeys(&keys, node, pub)
 }
@@ -182,11 +184,11 @@ func (t *Token) testJoinKey(s *session, label string, pair pkcs11.ObjectHandle, 
 			return "", err
 		}
 		for what, wrong := range map[string]uint{
-			"a key of the session":      pkcs11.CKA_TOKEN,
-			"a public key":              pkcs11.CKA_PRIVATE,
-			"a readable key":            pkcs11.CKA_SENSITIVE,
-			"a key for any key to wrap": pkcs11.CKA_WRAP_WITH_TRUSTED,
-			"a non-extractable key":     pkcs11.CKA_EXTRACTABLE,
+			"a session key":                       pkcs11.CKA_TOKEN,
+			"a key with CKA_PRIVATE false":        pkcs11.CKA_PRIVATE,
+			"a readable key":                      pkcs11.CKA_SENSITIVE,
+			"a key without CKA_WRAP_WITH_TRUSTED": pkcs11.CKA_WRAP_WITH_TRUSTED,
+			"a non-extractable key":               pkcs11.CKA_EXTRACTABLE,
 		} {
 			if err := t.verifyUnwrapRejected(s, pair, o.mechanism(nil), wrapped, what, joinTestTemplate(label, wrong)); err != nil {
 				return "", err
@@ -195,7 +197,8 @@ func (t *Token) testJoinKey(s *session, label string, pair pkcs11.ObjectHandle, 
 		return o.name, nil
 	}
 	return "", fault.New(fault.AlgorithmDisallowed, "hsm.PrepareJoin",
-		"the token unwraps by RSA-OAEP neither with SHA-256 nor with SHA-1; use one of the modes shared and preloaded")
+		"the HSM does not support RSA-OAEP unwrapping with SHA-256 or SHA-1; join with --method shared or "+
+			"--method preloaded")
 }
 
 // joinTestTemplate returns the attributes that the cs-join unwrap template requires, with the attribute wrong negated.
@@ -233,7 +236,7 @@ func (t *Token) nodeSpec() *keySpec {
 			return &t.specs[i]
 		}
 	}
-	panic("the table of keys has no node key")
+	panic("key table has no node key")
 }
 
 // sharedLabels returns the labels of the keys that all nodes of a cluster share.
@@ -254,9 +257,10 @@ func (t *Token) clearJoin(op string, s *session) error {
 	}
 	present = slices.DeleteFunc(present, func(label string) bool { return label == t.cfg.NodeLabel })
 	if len(present) > 0 {
-		return fault.New(fault.Conflict, op, "the token already has "+strings.Join(present, ", ")+
-			": it belongs to a cluster. To join another one use an empty token; if this one shares its keys with the cluster, join in "+
-			"the mode shared or preloaded")
+		return fault.New(fault.Conflict, op, "the HSM already holds "+strings.Join(present, ", ")+
+			" and belongs to a cluster; use an empty PKCS#11 token, or, if these are the keys of the cluster you "+
+			"are joining, join with "+
+			"--method shared or --method preloaded")
 	}
 	return nil
 }
@@ -290,8 +294,8 @@ func (t *Token) deleteReceived(op string, s *session) error {
 				return err
 			}
 			if !attributeEquals(attribute{want: false}, local) {
-				return fault.New(fault.Conflict, op, "the token has a "+LabelJoin+" beside a "+label+" that was made in it; nothing was "+
-					"deleted. If this node belongs to a cluster, delete "+LabelJoin+" with the vendor's tool")
+				return fault.New(fault.Conflict, op, "the HSM holds both "+LabelJoin+" and a locally generated "+label+"; nothing was "+
+					"deleted. If this node belongs to a cluster, delete "+LabelJoin+" with the vendor utility")
 			}
 		}
 	}
@@ -336,7 +340,7 @@ func (t *Token) deleteLabel(s *session, label string) error {
 		return nil
 	}
 	if found, err = t.findLabel(s, label); err == nil && len(found) > 0 {
-		err = errors.New("the token says that it was deleted, and still has it")
+		err = errors.New("the HSM reported the object as deleted but still lists it")
 	}
 	return err
 }
@@ -347,5 +351,5 @@ func notDeletedError(op, label string, cause error) error {
 	if !ok {
 		row.kind = fault.Of(cause)
 	}
-	return fault.Wrap(row.kind, op, "the token may be left with "+label+"; it is not used, and the next try deletes it", cause)
+	return fault.Wrap(row.kind, op, "failed to delete "+label+" from the HSM; the object is unused and the next attempt deletes it", cause)
 }

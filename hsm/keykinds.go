@@ -161,13 +161,13 @@ func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
 	k := keyKindsByName[name]
 	if k == nil {
 		if _, known := algs.Lookup(name); !known {
-			return nil, fault.New(fault.AlgorithmDisallowed, op, "this algorithm is not known")
+			return nil, fault.New(fault.AlgorithmDisallowed, op, "unknown algorithm")
 		}
 		return nil, fault.New(fault.AlgorithmDisallowed, op,
-			"the token does not wrap keys of algorithm "+string(name)+", so they cannot have protection hsm")
+			"algorithm "+string(name)+" is not available with protection hsm")
 	}
 	if len(use) > 0 && !slices.Contains(use, k.mechanism) {
-		return nil, fault.New(fault.AlgorithmDisallowed, op, "a key of algorithm "+string(name)+" does not do this")
+		return nil, fault.New(fault.AlgorithmDisallowed, op, "algorithm "+string(name)+" does not support this operation")
 	}
 	return k, nil
 }
@@ -185,16 +185,16 @@ func (k *keyKind) missingMechanisms(has map[uint]bool) (lacks []string) {
 // checkSupported fails if the HSM has no wrapping keys or lacks a capability that k requires.
 func (t *Token) checkSupported(op string, k *keyKind) error {
 	if p := t.module.profile; !p.Wraps() {
-		return fault.New(fault.AlgorithmDisallowed, op, "this token keeps the master key and the node's key only (derive-only, profile "+
-			p.Name+"), so no other key can be in it; use protection host")
+		return fault.New(fault.AlgorithmDisallowed, op, "this HSM is derive-only (profile "+
+			p.Name+") and holds only the master key and the node key; use protection host")
 	}
 	if k.mechanism == pkcs11.CKM_ECDH1_DERIVE && !t.module.profile.AllowsReadableSecrets() {
-		return fault.New(fault.AlgorithmDisallowed, op, "the token cannot keep keys of algorithm "+string(k.name)+
-			": it does not give out the secret that was agreed; use protection host")
+		return fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support "+string(k.name)+
+			" keys because it does not release ECDH shared secrets; use protection host")
 	}
 	if lacks := k.missingMechanisms(*t.mechanisms.Load()); len(lacks) > 0 {
 		return fault.New(fault.AlgorithmDisallowed, op,
-			"the token cannot keep keys of algorithm "+string(k.name)+": it has no "+strings.Join(lacks, ", "))
+			"the HSM does not support "+string(k.name)+" keys because it lacks "+strings.Join(lacks, ", "))
 	}
 	return nil
 }

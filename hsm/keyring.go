@@ -246,9 +246,9 @@ func (t *Token) acquireKey(ctx context.Context, op string, s *session, id [sha25
 	keeper, taken := takeSession(ctx, t.pool.keySession, t.cfg.Wait, t.health.Load().changed)
 	if !taken {
 		if err := ctx.Err(); err != nil {
-			return nil, fault.Wrap(fault.Unavailable, op, "the request ended before the token was free", err)
+			return nil, fault.Wrap(fault.Unavailable, op, "the request was canceled while waiting for the HSM", err)
 		}
-		return nil, fault.New(fault.HSMUnavailable, op, "the token is busy unwrapping keys; try again")
+		return nil, fault.New(fault.HSMUnavailable, op, "the HSM is busy unwrapping keys; retry later")
 	}
 	defer keeper.release()
 	if k := t.ring.find(id); k != nil {
@@ -290,9 +290,10 @@ func (t *Token) renewKeySession(ctx context.Context, op string, keeper *session)
 		select {
 		case <-wait:
 		case <-ctx.Done():
-			return 0, fault.Wrap(fault.Unavailable, op, "the request ended before the token was free", ctx.Err())
+			return 0, fault.Wrap(fault.Unavailable, op, "the request was canceled while waiting for the HSM", ctx.Err())
 		case <-timer.C:
-			return 0, fault.New(fault.HSMUnavailable, op, "the token is busy with keys that it has lost; try again")
+			return 0, fault.New(fault.HSMUnavailable, op, "the HSM lost its cached keys and is waiting for "+
+				"operations that use them; retry later")
 		}
 	}
 	if err := t.replaceSession(keeper); err != nil {

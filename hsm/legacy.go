@@ -131,8 +131,9 @@ func (t *Token) storeLegacy(ctx context.Context, op string, s *session, n uint32
 	case err != nil:
 		return err
 	case !ok:
-		return fault.New(fault.Conflict, op, "the token already has another "+label+
-			"; it may belong to another deployment: take another number, or delete it with the vendor's tool")
+		return fault.New(fault.Conflict, op, "the HSM already holds a different "+label+
+			", which may belong to another deployment; choose another number, or delete the key with the vendor "+
+			"utility")
 	}
 	return t.syncFiles(op) // an earlier call may have been interrupted before syncing
 }
@@ -143,7 +144,7 @@ func (t *Token) syncFiles(op string) error {
 		return nil
 	}
 	if err := t.cfg.AfterLogin(); err != nil {
-		return fault.Wrap(fault.HSMUnavailable, op, "the new key could not be made durable", err)
+		return fault.Wrap(fault.HSMUnavailable, op, "failed to sync the HSM's files after a key change", err)
 	}
 	return nil
 }
@@ -159,8 +160,9 @@ func (t *Token) createLegacy(ctx context.Context, op string, s *session, n uint3
 			return
 		}
 		if derr := t.module.DestroyObject(s.handle, h); derr != nil {
-			err = fault.Wrap(fault.HSMUnavailable, op, "the token may be left with "+label+"; import the same key again, or delete it "+
-				"with the vendor's tool", errors.Join(err, derr))
+			err = fault.Wrap(fault.HSMUnavailable, op, "failed to delete "+label+" from the HSM after a failed "+
+				"import; import the same key again, or delete it "+
+				"with the vendor utility", errors.Join(err, derr))
 		}
 	}()
 	if _, ok, err := t.findLegacy(s, n, kcv); err != nil || !ok {
@@ -188,7 +190,7 @@ func (t *Token) findLegacy(s *session, n uint32, kcv []byte) (h pkcs11.ObjectHan
 		if class := classOf(err); class == classSession || class == classUnavailable || class == classPIN {
 			return 0, false, err
 		}
-		t.cfg.Log.Warn("an object in the token is not the imported key that it is labelled as", "token", t.cfg.TokenLabel, "label", label)
+		t.cfg.Log.Warn("HSM object does not match the imported key with its label", "token", t.cfg.TokenLabel, "label", label)
 	}
 	return 0, false, nil
 }
@@ -202,7 +204,7 @@ const MaxLegacyExpand = 64
 func (t *Token) LegacyExpand(ctx context.Context, n uint32, blob, kcv, info []byte, length int) (secret.Bytes, error) {
 	const op = "hsm.LegacyExpand"
 	if length < 1 || length > MaxLegacyExpand {
-		return secret.Bytes{}, fault.New(fault.Malformed, op, "the length is not between 1 and 64 bytes")
+		return secret.Bytes{}, fault.New(fault.Malformed, op, "length must be between 1 and 64 bytes")
 	}
 	if err := checkBlob(op, blob); err != nil {
 		return secret.Bytes{}, err
@@ -242,7 +244,7 @@ func (t *Token) openLegacy(op string, keeper *session, keys *keySet, n uint32, b
 	}
 	got, err := t.hmacKCV(keeper, h)
 	if err == nil && !bytes.Equal(got, kcv) {
-		err = fault.New(fault.Conflict, op, "the blob of the imported key and its key check value do not belong together")
+		err = fault.New(fault.Conflict, op, "the imported master key does not match its key check value")
 	}
 	if err != nil {
 		return 0, false, errors.Join(err, t.module.DestroyObject(keeper.handle, h))

@@ -116,11 +116,12 @@ func (t *Token) Provisioned(ctx context.Context) (bool, error) {
 	case len(missing) > 0 && !slices.ContainsFunc(present, t.module.profile.CanGenerate): // only keys created with the vendor utility exist
 		return false, nil
 	case slices.Equal(missing, []string{t.cfg.NodeLabel}):
-		return false, fault.Wrap(fault.Conflict, op, "the token has the keys of a cluster but no "+t.cfg.NodeLabel+": check the label of "+
-			"the node key; a new node joins with the keys shared or preloaded", ErrNotProvisioned)
+		return false, fault.Wrap(fault.Conflict, op, "the HSM holds cluster keys but no node key "+t.cfg.NodeLabel+"; check the node key label, "+
+			"or join a new node with --method shared or --method preloaded", ErrNotProvisioned)
 	case len(missing) > 0:
-		return false, fault.Wrap(fault.Conflict, op, "the token lacks "+strings.Join(missing, ", ")+" but has "+
-			strings.Join(present, ", ")+"; restore the token, or delete the rest if nothing was ever encrypted with it", ErrNotProvisioned)
+		return false, fault.Wrap(fault.Conflict, op, "the HSM lacks "+strings.Join(missing, ", ")+" but holds "+
+			strings.Join(present, ", ")+"; restore the HSM, or delete the remaining keys if they never protected "+
+			"any data", ErrNotProvisioned)
 	default:
 		return true, nil
 	}
@@ -175,7 +176,7 @@ func (t *Token) load(s *session) error {
 		return err
 	}
 	if len(joining) > 0 {
-		return fault.Wrap(fault.Unavailable, op, "the token has a "+LabelJoin+": it has not finished joining, so its keys are not used; "+
+		return fault.Wrap(fault.Unavailable, op, "the HSM holds "+LabelJoin+" from an incomplete join, so its keys cannot be used; "+
 			"join again", ErrNotProvisioned)
 	}
 	keys, err := t.findKeys(s)
@@ -184,8 +185,9 @@ func (t *Token) load(s *session) error {
 	}
 	if before := t.keys.Load(); before != nil {
 		if label, differs := before.identity.differs(keys.identity, t.cfg.NodeLabel); differs {
-			return fault.Wrap(fault.Conflict, op, "the token holds another "+label+" than before; put back the token that was "+
-				"here, or restart to use this one", ErrOtherMaster)
+			return fault.Wrap(fault.Conflict, op, "key "+label+" in the HSM changed since it "+
+				"was loaded; reconnect the original HSM, "+
+				"or restart to use this one", ErrOtherMaster)
 		}
 	}
 	t.keys.Store(keys)
@@ -238,7 +240,7 @@ func (t *Token) findNode(s *session, sp *keySpec) (pkcs11.ObjectHandle, *ecdsa.P
 	}
 	digest := sha256.Sum256([]byte("cryptoserve/kcv"))
 	if _, err := t.signNode(s, private, pub, digest[:]); err != nil {
-		return 0, nil, fmt.Errorf("prove %s: %w", sp.label, err)
+		return 0, nil, fmt.Errorf("verify %s: %w", sp.label, err)
 	}
 	return private, pub, nil
 }
@@ -255,11 +257,12 @@ func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 		want[sp.public.class] = sp.public
 	}
 	if len(found) == 0 {
-		return 0, fault.Wrap(fault.Unavailable, op, "the token has no "+sp.label, ErrNotProvisioned)
+		return 0, fault.Wrap(fault.Unavailable, op, "the HSM has no key "+sp.label, ErrNotProvisioned)
 	}
 	if len(found) != len(want) {
 		return 0, fault.New(fault.Conflict, op, fmt.Sprintf(
-			"the token has %d objects labelled %s where %d belong; none is used, because the right one is unknown",
+			"the HSM has %d objects labeled %s, expected %d; none is used because the correct one cannot be "+
+				"identified",
 			len(found), sp.label, len(want)))
 	}
 	var handle pkcs11.ObjectHandle
@@ -283,7 +286,7 @@ func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 		}
 	}
 	if len(want) > 0 {
-		return 0, fault.New(fault.Conflict, op, "an object labelled "+sp.label+" has the wrong CKA_CLASS")
+		return 0, fault.New(fault.Conflict, op, "an HSM object labeled "+sp.label+" has the wrong CKA_CLASS")
 	}
 	return handle, nil
 }
@@ -292,17 +295,17 @@ func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 // contain key material (a full disk can leave them empty) and that the HSM enforces the restrictions that it reports.
 func (t *Token) verifyGeneration(s *session, keys *masterKeys, generation uint32) (kcvs KCVs, err error) {
 	if kcvs.Master, err = t.hmacKCV(s, keys.master); err != nil {
-		return kcvs, fmt.Errorf("prove %s: %w", LabelOf(LabelMaster, generation), err)
+		return kcvs, fmt.Errorf("verify %s: %w", LabelOf(LabelMaster, generation), err)
 	}
 	if !t.module.profile.Wraps() {
 		kcvs.WrapPrivate, kcvs.WrapSecret = absentKeyKCV, absentKeyKCV
 		return kcvs, nil
 	}
 	if kcvs.WrapPrivate, err = t.verifyWrappingKey(s, keys.wrapPrivate, pkcs11.CKO_PRIVATE_KEY); err != nil {
-		return kcvs, fmt.Errorf("prove %s: %w", LabelOf(LabelWrapPrivate, generation), err)
+		return kcvs, fmt.Errorf("verify %s: %w", LabelOf(LabelWrapPrivate, generation), err)
 	}
 	if kcvs.WrapSecret, err = t.verifyWrappingKey(s, keys.wrapSecret, pkcs11.CKO_SECRET_KEY); err != nil {
-		return kcvs, fmt.Errorf("prove %s: %w", LabelOf(LabelWrapSecret, generation), err)
+		return kcvs, fmt.Errorf("verify %s: %w", LabelOf(LabelWrapSecret, generation), err)
 	}
 	return kcvs, nil
 }
@@ -321,7 +324,7 @@ func (t *Token) hmacKCV(s *session, key pkcs11.ObjectHandle) ([]byte, error) {
 		return nil, err
 	}
 	if len(mac) != sha256.Size {
-		return nil, fmt.Errorf("HMAC-SHA256 by the token has %d bytes", len(mac))
+		return nil, fmt.Errorf("the HSM returned an HMAC-SHA256 value of %d bytes", len(mac))
 	}
 	return mac[:kcvBytes], nil
 }
@@ -359,7 +362,7 @@ func (t *Token) verifyWrappingKey(s *session, key pkcs11.ObjectHandle, class uin
 	for name, template := range map[string][]*pkcs11.Attribute{
 		"an extractable key": secretTemplate(false, true, true),
 		"a readable key":     secretTemplate(false, false, false),
-		"a permanent key":    secretTemplate(true, true, false),
+		"a persistent key":   secretTemplate(true, true, false),
 	} {
 		if err := t.verifyUnwrapRejected(s, key, keyWrap(), wrapped, name, template); err != nil {
 			return nil, err
@@ -400,7 +403,7 @@ func (t *Token) wrappingKCV(s *session, key pkcs11.ObjectHandle) (kcv []byte, er
 }
 
 // kcvPairKind describes the temporary key pair used by unwrapZeros.
-var kcvPairKind = rsaKind("pair of a check value", 2048, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
+var kcvPairKind = rsaKind("check value key pair", 2048, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
 // unwrapZeros imports a key of 32 zero bytes through a temporary RSA-OAEP key pair. refused is the error from the
 // attempt to create the key directly.
@@ -433,8 +436,8 @@ func (t *Token) verifyUnwrapRejected(s *session, key pkcs11.ObjectHandle, mechan
 	template []*pkcs11.Attribute) error {
 	h, err := t.module.UnwrapKey(s.handle, mechanism, key, wrapped, template)
 	if err == nil {
-		return errors.Join(fault.New(fault.Conflict, "hsm.Load", "the token does not keep to CKA_UNWRAP_TEMPLATE: it unwrapped "+what+
-			"; this module cannot protect wrapped keys and is not used"), t.module.DestroyObject(s.handle, h))
+		return errors.Join(fault.New(fault.Conflict, "hsm.Load", "the HSM does not enforce CKA_UNWRAP_TEMPLATE: it unwrapped "+what+
+			"; this PKCS#11 module cannot protect wrapped keys"), t.module.DestroyObject(s.handle, h))
 	}
 	if classOf(err) != classRequest {
 		return err

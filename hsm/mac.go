@@ -29,7 +29,7 @@ func (t *Token) MAC(ctx context.Context, name algs.Name, blob, message []byte) (
 		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
 			mac, err = t.module.Sign(s.handle, p11.Mechanism{Type: k.mechanism}, held.handle, message)
 			if err == nil && len(mac) != k.macBytes() {
-				err = fmt.Errorf("the token made a MAC of %d bytes, not %d", len(mac), k.macBytes())
+				err = fmt.Errorf("the HSM returned a %d-byte MAC, expected %d", len(mac), k.macBytes())
 			}
 			return err
 		})

@@ -77,12 +77,12 @@ func leftmost(op string, digest []byte, opts crypto.SignerOpts) ([]byte, error) 
 	switch h := opts.HashFunc(); h {
 	case crypto.SHA256, crypto.SHA384, crypto.SHA512:
 		if len(digest) != h.Size() {
-			return nil, fault.New(fault.Malformed, op, fmt.Sprintf("a %v digest has %d bytes", h, h.Size()))
+			return nil, fault.New(fault.Malformed, op, fmt.Sprintf("a %v digest must be %d bytes", h, h.Size()))
 		}
 		return digest[:sha256.Size], nil
 	default:
-		return nil, fault.New(fault.AlgorithmDisallowed, op, "the key signs SHA-256, SHA-384 and SHA-512 digests only")
+		return nil, fault.New(fault.AlgorithmDisallowed, op, "this key signs only SHA-256, SHA-384 and SHA-512 digests")
 	}
 }
 
-var errBadSignature = fault.New(fault.Internal, "hsm.sign", "the token made a signature that does not verify")
+var errBadSignature = fault.New(fault.Internal, "hsm.sign", "the HSM produced an invalid signature")

@@ -60,7 +60,7 @@ func (t *Token) DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertex
 
 func (t *Token) decryptOAEP(ctx context.Context, op string, k *keyKind, blob, ciphertext, label []byte) (plaintext []byte, err error) {
 	if len(label) > maxLabelBytes {
-		return nil, fieldError(op, "label", "it is longer than 64 KiB")
+		return nil, fieldError(op, "label", "the label must be at most 64 KiB")
 	}
 	if len(ciphertext) != k.bits/8 {
 		return nil, fault.New(fault.DecryptFailed, op, publicDetails[fault.DecryptFailed])
@@ -134,7 +134,7 @@ func (t *Token) verifyOAEP(s *session, k *keyKind, pub crypto.PublicKey, h pkcs1
 		return err
 	}
 	if _, err := t.openOAEP(s, k, h, ciphertext, label); err == nil {
-		return errors.New("the token ignores the label of RSA-OAEP")
+		return errors.New("the HSM ignores the RSA-OAEP label")
 	}
 	return nil
 }
@@ -162,8 +162,8 @@ func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k
 		t.oaep.Store(&oaepSupport{err})
 	}
 	if t.oaep.Load().err != nil {
-		return fault.New(fault.AlgorithmDisallowed, op, "the token cannot keep keys of algorithm "+string(k.name)+
-			": it does not decrypt RSA-OAEP with SHA-256 and labels; use protection host")
+		return fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support "+string(k.name)+
+			" keys because it lacks RSA-OAEP with SHA-256 and labels; use protection host")
 	}
 	return nil
 }

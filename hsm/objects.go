@@ -213,7 +213,7 @@ func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, lab
 			if a.typ == pkcs11.CKA_ID && bytes.HasPrefix(got, []byte(label+tagSeparator)) {
 				continue
 			}
-			err = errors.New("it has another value")
+			err = errors.New("unexpected value")
 		}
 		if err := attributeError(label, a.name, err); err != nil {
 			return err
@@ -246,8 +246,8 @@ func attributeError(label, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fault.Wrap(fault.Conflict, "hsm.check", "the object "+label+" in the token has a wrong "+name+
-		": it was not made by this program, or was changed, and is not used", err)
+	return fault.Wrap(fault.Conflict, "hsm.check", "HSM object "+label+" cannot be used because it has the wrong "+name+
+		"; it was modified or was not created by the appliance", err)
 }
 
 func readAttribute(m p11.Module, s *session, h pkcs11.ObjectHandle, typ uint) ([]byte, error) {
@@ -256,7 +256,7 @@ func readAttribute(m p11.Module, s *session, h pkcs11.ObjectHandle, typ uint) ([
 		return nil, err
 	}
 	if len(got) != 1 {
-		return nil, errors.New("the token returned no value")
+		return nil, errors.New("the HSM returned no attribute value")
 	}
 	return got[0].Value, nil
 }
@@ -280,11 +280,11 @@ func sameShape(want []attribute, got []byte) error {
 		return err
 	}
 	if len(rows) != len(want) {
-		return fmt.Errorf("it has %d attributes, not %d", len(rows), len(want))
+		return fmt.Errorf("template has %d attributes, expected %d", len(rows), len(want))
 	}
 	for _, a := range encodeAttributes(want) {
 		if !slices.Contains(rows, p11.NestedShape{Type: a.Type, Length: uint(len(a.Value))}) {
-			return fmt.Errorf("it lacks attribute 0x%X", a.Type)
+			return fmt.Errorf("template lacks attribute 0x%X", a.Type)
 		}
 	}
 	return nil

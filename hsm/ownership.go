@@ -155,6 +155,6 @@ func (t *Token) deleteOwn(op string, s *session, labels ...string) error {
 }
 
 func (t *Token) logNotDeleted(label string) {
-	t.cfg.Log.Warn("an HSM object was not deleted because it may belong to another cluster; delete it with the vendor "+
+	t.cfg.Log.Warn("skipped deleting an HSM object that may belong to another cluster; delete it with the vendor "+
 		"utility if no cluster or backup needs it", "token", t.cfg.TokenLabel, "label", label)
 }

@@ -70,7 +70,7 @@ func (c *Config) checkPINAttempt(op string, countLow uint) error {
 	switch {
 	case s.rejected:
 		return fault.Wrap(fault.HSMUnavailable, op,
-			"the token has refused this PIN before, so it was not tried again; correct the PIN and restart", ErrPIN)
+			"login skipped because the HSM already rejected this PIN; correct the PIN and restart", ErrPIN)
 	case s.indeterminate && (!s.accepted || countLow != 0):
 		return indeterminateLoginError(op, nil)
 	default:
@@ -79,8 +79,8 @@ func (c *Config) checkPINAttempt(op string, countLow uint) error {
 }
 
 func indeterminateLoginError(op string, cause error) error {
-	return fault.Wrap(fault.HSMUnavailable, op, "the PKCS#11 module ended while the PIN was tried, which may have been wrong, so it is not "+
-		"tried again; log in once with the vendor's tool to prove the PIN, then restart", errors.Join(ErrPIN, cause))
+	return fault.Wrap(fault.HSMUnavailable, op, "the PKCS#11 module exited during login and the PIN may be wrong, "+
+		"so login is not retried; verify the PIN by logging in with the vendor utility, then restart", errors.Join(ErrPIN, cause))
 }
 
 // tryPIN calls login if checkPINAttempt allows it, and records the outcome. It also returns ErrPIN if the helper

@@ -64,7 +64,7 @@ func (x *prober) run(empty bool) Verdict {
 		sp, err := x.tryAll()
 		switch {
 		case err != nil && !x.adaptProfile(sp, err):
-			return Verdict{Why: fmt.Sprintf("%s cannot be had: %v", sp.label, err), Profile: x.profile}
+			return Verdict{Why: fmt.Sprintf("key %s is not supported: %v", sp.label, err), Profile: x.profile}
 		case err != nil:
 			changed = true
 			continue
@@ -80,7 +80,7 @@ func (x *prober) run(empty bool) Verdict {
 	}
 	if changed {
 		x.profile.Name, x.profile.Makers, x.profile.Sources = "my-token", nil, nil
-		x.profile.Module, x.profile.Tried = "the module that was probed", "by cryptoserved hsm probe"
+		x.profile.Module, x.profile.Tried = "the probed module", "with cryptoserved hsm probe"
 	}
 	return v
 }
@@ -104,7 +104,7 @@ func (x *prober) try(sp *keySpec) (err error) {
 			return err
 		}
 		if len(found) == 0 {
-			return errors.New("the module cannot make it, and the vendor's tool has not")
+			return errors.New("the module cannot generate this key; create it with the vendor utility")
 		}
 		h, err := x.t.find(x.s, sp)
 		if err != nil {
@@ -367,6 +367,6 @@ func (t *Token) diagnoseGeneration(s *session, sp *keySpec, err error) error {
 		names = append(names, r.What)
 	}
 	_, row, _ := lookUpCKR(err)
-	return fault.Wrap(row.kind, "hsm.Provision", "the token refuses "+strings.Join(names, ", ")+" of "+sp.label+
-		"; 'cryptoserved hsm probe' finds a profile that it takes", err)
+	return fault.Wrap(row.kind, "hsm.Provision", "the HSM rejects "+strings.Join(names, ", ")+" for key "+sp.label+
+		"; run 'cryptoserved hsm probe' to find a compatible profile", err)
 }

@@ -52,14 +52,14 @@ func (t *Token) provision(all []*session) error {
 		present = append(present, LabelJoin)
 	}
 	if present = slices.DeleteFunc(present, func(label string) bool { return !t.module.profile.CanGenerate(label) }); len(present) > 0 {
-		return fault.New(fault.Conflict, op, "the token already has "+strings.Join(present, ", ")+
-			"; nothing was made. Load them, or use an empty token")
+		return fault.New(fault.Conflict, op, "the HSM already holds "+strings.Join(present, ", ")+
+			", so no keys were generated; use the existing keys or an empty PKCS#11 token")
 	}
 	var handles []pkcs11.ObjectHandle
 	for i := range t.specs {
 		some, err := t.generate(s, &t.specs[i])
 		if err != nil {
-			return t.rollBackProvision(s, handles, fmt.Errorf("make %s: %w", t.specs[i].label, t.diagnoseGeneration(s, &t.specs[i], err)))
+			return t.rollBackProvision(s, handles, fmt.Errorf("generate %s: %w", t.specs[i].label, t.diagnoseGeneration(s, &t.specs[i], err)))
 		}
 		handles = append(handles, some...)
 	}
@@ -99,8 +99,8 @@ func (t *Token) leftoverObjectsError(cause error) error {
 	if !ok {
 		row.kind = fault.Of(cause)
 	}
-	return fault.Wrap(row.kind, "hsm.Provision", "the token may be left with some of "+strings.Join(labels(t.specs), ", ")+
-		"; nothing is encrypted with them: delete them with the vendor's tool, then start again", cause)
+	return fault.Wrap(row.kind, "hsm.Provision", "setup failed and may have left these keys in the HSM: "+strings.Join(labels(t.specs), ", ")+
+		"; they protect no data, so delete them with the vendor utility and retry", cause)
 }
 
 // generate generates one key and returns its object handles. If the profile reserves the key for the vendor utility,
@@ -135,6 +135,6 @@ func vendorKeyError(p *Profile, label string) error {
 	if strings.HasPrefix(label, profile.MasterPrefix) {
 		fix = strings.ReplaceAll(fix, LabelMaster, label)
 	}
-	detail := "the token has no " + label + ", and its module cannot make one: " + fix
+	detail := "the HSM has no key " + label + ", and its PKCS#11 module cannot generate one: " + fix
 	return fault.Wrap(fault.Unavailable, "hsm.Provision", detail, ErrNotProvisioned)
 }

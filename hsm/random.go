@@ -22,7 +22,7 @@ const (
 func (t *Token) Random(ctx context.Context, n int) ([]byte, error) {
 	const op = "hsm.Random"
 	if n < 0 || n > maxRandom {
-		return nil, fault.New(fault.Malformed, op, "the length is not between 0 and 1048576 bytes")
+		return nil, fault.New(fault.Malformed, op, "length must be between 0 and 1048576 bytes")
 	}
 	out := make([]byte, 0, n)
 	err := t.do(ctx, op, func(s *session) error {
@@ -34,7 +34,7 @@ func (t *Token) Random(ctx context.Context, n int) ([]byte, error) {
 				return err
 			}
 			if len(b) != want {
-				return fmt.Errorf("the token gave %d random bytes, not %d", len(b), want)
+				return fmt.Errorf("the HSM returned %d random bytes, expected %d", len(b), want)
 			}
 			out = append(out, b[:min(want, n-len(out))]...)
 			clear(b)

@@ -29,7 +29,7 @@ func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 			return t.receiveKeys(op, all, &transfer)
 		}
 		if len(present) < len(t.specs) {
-			return fault.Wrap(fault.Conflict, op, "the token has no "+LabelJoin+": it was not made ready to receive keys; begin to join again",
+			return fault.Wrap(fault.Conflict, op, "the HSM is not prepared to receive keys because it has no "+LabelJoin+"; start the join again",
 				ErrNotProvisioned)
 		}
 		keys, err := t.findMatchingKeys(op, all[0], transfer.KeyCheckValues)
@@ -43,8 +43,8 @@ func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 
 func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err error) {
 	if t.keys.Load() != nil {
-		return fault.New(fault.Conflict, op, "the keys of the token are in use and it has a "+LabelJoin+
-			" beside them; nothing was done. Delete it with the vendor's tool")
+		return fault.New(fault.Conflict, op, "the HSM's keys are in use, but it also holds "+LabelJoin+
+			"; nothing was changed. Delete that key pair with the vendor utility")
 	}
 	if err := t.deleteReceived(op, all[0]); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving *keySpec, rows []keySpec) error {
 	at := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == transfer.OAEPHash })
 	if at < 0 {
-		return fieldError(op, "transfer", "its hash is neither SHA-256 nor SHA-1")
+		return fieldError(op, "transfer", "the transfer's OAEP hash must be SHA-256 or SHA-1")
 	}
 	pair, err := t.find(s, receiving)
 	if err != nil {
@@ -93,13 +93,14 @@ func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving 
 	for i := range rows {
 		sp, blob := &rows[i], blobs[i]
 		if len(blob) != joinKeyBits/8 {
-			return fieldError(op, "transfer", fmt.Sprintf("its %s has %d bytes, not %d", sp.label, len(blob), joinKeyBits/8))
+			return fieldError(op, "transfer", fmt.Sprintf("transferred key %s is %d bytes, expected %d", sp.label, len(blob), joinKeyBits/8))
 		}
 		if err := t.unwrapKey(s, importOAEP[at], pair, blob, sp); err != nil {
 			if t.causedByBlob(s, err) {
-				return &fault.Error{Kind: fault.Malformed, Op: op, Err: err, Detail: "the " + sp.label + " of the transfer is not wrapped for the " +
-					receiving.label + " of this token: it was damaged, or is of an earlier try. No key was kept; begin to join again",
-					Fields: []fault.Field{{Name: "transfer", Detail: "it is not wrapped for this token"}}}
+				return &fault.Error{Kind: fault.Malformed, Op: op, Err: err, Detail: "transferred key " + sp.label + " cannot be unwrapped with this HSM's " +
+					receiving.label + " key; it is corrupt or from an earlier attempt. No keys were stored; start " +
+					"the join again",
+					Fields: []fault.Field{{Name: "transfer", Detail: "the keys are not wrapped for this HSM"}}}
 			}
 			return fmt.Errorf("receive %s: %w", sp.label, err)
 		}
@@ -147,8 +148,8 @@ func (t *Token) findMatchingKeys(op string, s *session, want KCVs) (*keySet, err
 
 func checkKeysMatch(op string, keys *keySet, want KCVs) error {
 	if label, differs := want.differs(keys.identity.kcvs()); differs {
-		return fault.Wrap(fault.Conflict, op, "the "+label+" in the token is not that of the cluster: its key check value is another one. "+
-			"It is not used", ErrOtherMaster)
+		return fault.Wrap(fault.Conflict, op, "key "+label+" in the HSM cannot be used because its check value "+
+			"differs from the cluster's", ErrOtherMaster)
 	}
 	return nil
 }
@@ -177,7 +178,8 @@ func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 		return err
 	}
 	if joining {
-		return fault.New(fault.Conflict, op, "the token has a "+LabelJoin+": it waits for keys by transfer. Use an empty token or finish that")
+		return fault.New(fault.Conflict, op, "the HSM holds "+LabelJoin+" from an incomplete key transfer; "+
+			"finish that join or use an empty PKCS#11 token")
 	}
 	keys, err := t.findSharedKeys(s)
 	if err != nil {
@@ -198,11 +200,11 @@ func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 			}
 		}()
 		if _, err := t.generate(s, node); err != nil {
-			return fmt.Errorf("make %s: %w", node.label, err)
+			return fmt.Errorf("generate %s: %w", node.label, err)
 		}
 	case node.label == LabelNode:
-		return fault.New(fault.Conflict, op, "the token already has a "+LabelNode+", which may be that of another node; give the key of this "+
-			"node a label of its own")
+		return fault.New(fault.Conflict, op, "the HSM already holds "+LabelNode+", which may belong to another node; configure a unique "+
+			"key label for this node")
 	}
 	if err := t.reconnect(all); err != nil {
 		return err

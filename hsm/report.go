@@ -192,28 +192,28 @@ func (r Report) WriteTo(w io.Writer) (int64, error) {
 	row("module\t%s", r.Module)
 	row("library\t%s, PKCS#11 %s", r.Library, r.Cryptoki)
 	row("token\t%s", r.Label)
-	row("maker\t%s, model %s, serial number %s", r.Maker, r.Model, r.Serial)
+	row("manufacturer\t%s, model %s, serial number %s", r.Maker, r.Model, r.Serial)
 	row("flags\t%s", strings.Join(r.Flags, " "))
-	row("sessions\t%s open, %s at most", formatCount(r.Sessions.Open), formatCount(r.Sessions.Most))
+	row("sessions\t%s open, maximum %s", formatCount(r.Sessions.Open), formatCount(r.Sessions.Most))
 	row("PIN\t%d to %d bytes", r.PIN[0], r.PIN[1])
 	switch {
 	case !r.LoggedIn:
-		row("keys\tnot looked for: no PIN was given")
+		row("keys\tnot checked: no PIN was given")
 	default:
 		for _, o := range r.Objects {
 			row("key %s\t%d", o.Label, o.Count)
 		}
 	}
 	if len(r.Missing) > 0 {
-		row("missing\t%s: the appliance cannot use this token", strings.Join(r.Missing, " "))
+		row("missing\t%s: the appliance cannot use this HSM", strings.Join(r.Missing, " "))
 	} else {
-		row("missing\tnothing: the token has every mechanism that is needed")
+		row("missing\tnone: the HSM supports all required mechanisms")
 	}
 	for _, k := range r.Kinds {
 		if len(k.Missing) > 0 {
-			row("keys of %s\tcannot be kept in this token: it has no %s", k.Algorithm, strings.Join(k.Missing, " "))
+			row("%s keys\tnot supported: the HSM lacks %s", k.Algorithm, strings.Join(k.Missing, " "))
 		} else {
-			row("keys of %s\tcan be kept in this token", k.Algorithm)
+			row("%s keys\tsupported", k.Algorithm)
 		}
 	}
 	row("")
@@ -237,28 +237,28 @@ func (r *Report) writeVerdict(b *strings.Builder) {
 	say := func(format string, a ...any) { _, _ = fmt.Fprintf(b, format+"\n", a...) } // Builder writes cannot fail
 	say("")
 	for _, f := range r.Refused {
-		say("refused: %s of %s (%s)", f.What, f.Key, f.Answer)
+		say("rejected: %s for key %s (%s)", f.What, f.Key, f.Answer)
 	}
 	v := &r.Verdict
 	switch v.Keys {
 	case KeysFull:
 		say("verdict: full")
 	case KeysDeriveOnly:
-		say("verdict: derive-only: keys of protection hsm and joins by transfer are refused, all else works")
+		say("verdict: derive-only: everything works except HSM-protected keys and joining by key transfer")
 	default:
 		say("verdict: not usable: %s", v.Why)
 	}
 	switch {
 	case v.Keys == "":
 	case v.Known:
-		say("profile: %s, chosen by the module's maker", v.Profile.Name)
+		say("profile: %s, selected by manufacturer", v.Profile.Name)
 	case len(r.Refused) == 0:
 		say("profile: %s, as configured", v.Profile.Name)
 	default:
-		say("profile: save these lines as a file and name it in hsm.profile\n\n%s", v.Profile)
+		say("profile: save the following lines to a file and set hsm.profile to its path\n\n%s", v.Profile)
 	}
 	if fix := r.profile.Mend; fix != "" {
-		say("vendor's tools: %s", fix)
+		say("vendor setup: %s", fix)
 	}
 }
 

@@ -57,7 +57,7 @@ func (t *Token) removeGeneration(
 	ctx context.Context, op string, generation uint32, remove func(s *session, labels []string) error,
 ) error {
 	if generation < 2 || generation == t.Generation("") {
-		return fault.New(fault.Conflict, op, "the first master key and the active one stay in the token")
+		return fault.New(fault.Conflict, op, "the first and the active master key cannot be deleted from the HSM")
 	}
 	t.unloadGeneration(generation) // even if the HSM is down
 	if err := t.lockKeygen(ctx, op); err != nil {

@@ -20,7 +20,7 @@ func (t *Transfer) Rewrap(key *rsa.PrivateKey, to *JoinKeys) (Transfer, error) {
 	from := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == t.OAEPHash })
 	into := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == to.OAEPHash })
 	if from < 0 || into < 0 {
-		return Transfer{}, fieldError(op, "oaep_hash", "it is neither SHA-256 nor SHA-1")
+		return Transfer{}, fieldError(op, "oaep_hash", "the OAEP hash must be SHA-256 or SHA-1")
 	}
 	next := Transfer{OAEPHash: to.OAEPHash, KeyCheckValues: t.KeyCheckValues}
 	for _, k := range []struct {
@@ -30,7 +30,7 @@ func (t *Transfer) Rewrap(key *rsa.PrivateKey, to *JoinKeys) (Transfer, error) {
 	}{{LabelMaster, t.Master, &next.Master}, {LabelWrapPrivate, t.WrapPrivate, &next.WrapPrivate}, {LabelWrapSecret, t.WrapSecret, &next.WrapSecret}} {
 		clearKey, err := rsa.DecryptOAEP(importOAEP[from].host.New(), nil, key, k.from, nil)
 		if err != nil {
-			return Transfer{}, fault.Wrap(fault.DecryptFailed, op, "the "+k.label+" is not wrapped for this key, or was damaged", err)
+			return Transfer{}, fault.Wrap(fault.DecryptFailed, op, "key "+k.label+" is corrupt or was wrapped for a different key", err)
 		}
 		*k.to, err = importOAEP[into].encrypt(pub, clearKey, nil)
 		clear(clearKey)

@@ -81,7 +81,7 @@ func takeSession(ctx context.Context, from chan *session, wait time.Duration, st
 // borrow acquires an idle session. It fails immediately if the HSM is down.
 func (t *Token) borrow(ctx context.Context, op string) (*session, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, fault.Wrap(fault.Unavailable, op, "the request ended before it reached the token", err)
+		return nil, fault.Wrap(fault.Unavailable, op, "the request was canceled before it reached the HSM", err)
 	}
 	var s *session
 	for taken := false; !taken; {
@@ -105,9 +105,9 @@ func (t *Token) borrow(ctx context.Context, op string) (*session, error) {
 		return s, nil
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, fault.Wrap(fault.Unavailable, op, "the request ended before the token was free", err)
+		return nil, fault.Wrap(fault.Unavailable, op, "the request was canceled while waiting for the HSM", err)
 	}
-	return nil, fault.New(fault.HSMUnavailable, op, "every session of the token is busy; try again")
+	return nil, fault.New(fault.HSMUnavailable, op, "all HSM sessions are busy; retry later")
 }
 
 // do calls f with a session from the pool. f may be called a second time with a new session, so everything before its
@@ -184,7 +184,7 @@ func (t *Token) exclusively(ctx context.Context, op string, f func(all []*sessio
 	select {
 	case <-t.pool.exclusive:
 	case <-ctx.Done():
-		return fault.Wrap(fault.Unavailable, op, "the request ended before the token was free", ctx.Err())
+		return fault.Wrap(fault.Unavailable, op, "the request was canceled while waiting for the HSM", ctx.Err())
 	}
 	defer func() { t.pool.exclusive <- struct{}{} }()
 	t.pool.held.Store(true)
@@ -209,7 +209,7 @@ func (t *Token) exclusively(ctx context.Context, op string, f func(all []*sessio
 		case s := <-keeper:
 			all = append(all, s)
 		case <-ctx.Done():
-			return fault.Wrap(fault.HSMUnavailable, op, "a call to the token has not returned", ctx.Err())
+			return fault.Wrap(fault.HSMUnavailable, op, "timed out waiting for a running HSM call to return", ctx.Err())
 		}
 	}
 	return f(all)

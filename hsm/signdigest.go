@@ -56,15 +56,15 @@ func (t *Token) SignDigest(ctx context.Context, name algs.Name, blob, public []b
 	}
 	h := hashes[hashName]
 	if h == nil || k.mechanism == pkcs11.CKM_RSA_PKCS_PSS && h.mechanism == 0 {
-		return nil, fault.New(fault.AlgorithmDisallowed, op, "the token does not sign digests of this hash with "+string(name))
+		return nil, fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support this hash with "+string(name))
 	}
 	if len(digest) != h.host.Size() {
-		return nil, fieldError(op, "digest", fmt.Sprintf("a %s digest has %d bytes", hashName, h.host.Size()))
+		return nil, fieldError(op, "digest", fmt.Sprintf("a %s digest must be %d bytes", hashName, h.host.Size()))
 	}
 	return t.signDigest(ctx, op, k, blob, h, digest, func(held *cachedKey) (crypto.PublicKey, error) {
 		pub, err := held.public(public)
 		if err != nil || !k.matchesPublicKey(pub) {
-			return nil, fieldError(op, "public_key", "it is not the public key of a pair of "+string(name))
+			return nil, fieldError(op, "public_key", "the public key is not valid for algorithm "+string(name))
 		}
 		return pub, nil
 	})

@@ -146,5 +146,5 @@ func (t *Token) loadedKeys(op string) (*keySet, error) {
 	if k := t.keys.Load(); k != nil {
 		return k, nil
 	}
-	return nil, fault.Wrap(fault.Unavailable, op, "the keys of the token are not loaded", ErrNotProvisioned)
+	return nil, fault.Wrap(fault.Unavailable, op, "the HSM keys are not loaded", ErrNotProvisioned)
 }

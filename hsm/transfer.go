@@ -63,22 +63,24 @@ func trustedAttribute(is bool) attribute { return attribute{"CKA_TRUSTED", pkcs1
 // parseJoinKey parses another HSM's RSA-4096 join key. It rejects other sizes, exponents that FIPS 186-5 section 5.1
 // forbids, and non-DER encodings, which would give one key several fingerprints.
 func parseJoinKey(op string, public []byte) (*rsa.PublicKey, error) {
-	wrong := func(why string) error { return fieldError(op, "join_key", "it is not an RSA-4096 public key: "+why) }
+	wrong := func(why string) error {
+		return fieldError(op, "join_key", "the join key is not a valid RSA-4096 public key: "+why)
+	}
 	key, err := x509.ParsePKIXPublicKey(public)
 	if err != nil {
-		return nil, wrong("it is no SubjectPublicKeyInfo")
+		return nil, wrong("invalid SubjectPublicKeyInfo")
 	}
 	pub, ok := key.(*rsa.PublicKey)
 	switch {
 	case !ok:
-		return nil, wrong("it is of another algorithm")
+		return nil, wrong("wrong algorithm")
 	case pub.N.BitLen() != joinKeyBits || pub.N.Bit(0) == 0:
-		return nil, wrong("its modulus is not an odd number of 4096 bits")
+		return nil, wrong("the modulus must be an odd 4096-bit number")
 	case pub.E < rsaExponent || pub.E > 1<<31-1 || pub.E%2 == 0:
-		return nil, wrong("its public exponent is not an odd number from 65537 to 2^31")
+		return nil, wrong("the public exponent must be an odd number from 65537 to 2^31")
 	}
 	if again, err := x509.MarshalPKIXPublicKey(pub); err != nil || !bytes.Equal(again, public) {
-		return nil, wrong("it is not DER")
+		return nil, wrong("the encoding must be DER")
 	}
 	return pub, nil
 }
@@ -117,7 +119,7 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	}
 	strongest := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == oaepHash })
 	if strongest < 0 {
-		return Transfer{}, fieldError(op, "oaep_hash", "it is neither SHA-256 nor SHA-1")
+		return Transfer{}, fieldError(op, "oaep_hash", "the OAEP hash must be SHA-256 or SHA-1")
 	}
 	// Serialize transfers, or a second one would delete this join key as a crash leftover.
 	if err := t.lockKeygen(ctx, op); err != nil {
@@ -137,7 +139,7 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 		return Transfer{}, err
 	}
 	if err := t.withOfficerLogin(ctx, op, func() error { return trust(ctx, label) }); err != nil {
-		const step = "the security officer did not mark the join key as trusted, so no key left the token"
+		const step = "no keys were transferred because the security officer could not mark the join key as trusted"
 		return Transfer{}, operatorError(op, step, err)
 	}
 	err = t.do(ctx, op, func(s *session) error {
@@ -172,8 +174,8 @@ func (t *Token) DeleteJoinKeys(ctx context.Context) error {
 func (t *Token) deleteJoinKeys(ctx context.Context, op string) error {
 	err := t.do(ctx, op, func(s *session) error { return t.sweepJoinKeys(op, s) })
 	if err != nil {
-		return fault.Wrap(fault.Of(err), op, "a join key may be left in the token, and trusted; the next start or transfer deletes it, or "+
-			"delete every object labelled "+joinPrefix+"... with the vendor's tool", err)
+		return fault.Wrap(fault.Of(err), op, "a trusted join key may remain in the HSM; the next restart or "+
+			"transfer deletes it, or you can delete every object labeled "+joinPrefix+"... with the vendor utility", err)
 	}
 	return nil
 }
@@ -226,8 +228,8 @@ func (t *Token) importJoinKey(ctx context.Context, op, label string, pub *rsa.Pu
 		for _, hash := range hashes {
 			_, err := t.module.WrapKey(s.handle, hash.mechanism(nil), h, keys.master)
 			if err == nil {
-				return fault.New(fault.Conflict, op, "the token wraps the master key for a key that its security officer does not trust; this "+
-					"module does not keep to CKA_WRAP_WITH_TRUSTED and cannot protect keys that another token shall receive")
+				return fault.New(fault.Conflict, op, "the HSM wrapped the master key under an untrusted key; this "+
+					"PKCS#11 module does not enforce CKA_WRAP_WITH_TRUSTED and cannot transfer keys safely")
 			}
 			if classOf(err) != classRequest {
 				return err
@@ -252,7 +254,7 @@ func (t *Token) wrapFor(op string, s *session, generation uint32, label string, 
 		return transfer, err
 	}
 	if len(found) != 1 {
-		return transfer, fault.New(fault.Conflict, op, fmt.Sprintf("the token has %d objects labelled %s where one belongs; try again",
+		return transfer, fault.New(fault.Conflict, op, fmt.Sprintf("the HSM has %d objects labeled %s, expected 1; retry the transfer",
 			len(found), label))
 	}
 	o := joinPublicKeyObject(pub)
@@ -267,7 +269,7 @@ func (t *Token) wrapFor(op string, s *session, generation uint32, label string, 
 		var wrapped []byte
 		wrapped, err = t.module.WrapKey(s.handle, hash.mechanism(nil), found[0], key)
 		if err == nil && len(wrapped) != joinKeyBits/8 {
-			err = fmt.Errorf("the token wrapped to %d bytes, not %d", len(wrapped), joinKeyBits/8)
+			err = fmt.Errorf("the HSM returned a %d-byte wrapped key, expected %d", len(wrapped), joinKeyBits/8)
 		}
 		return wrapped
 	}

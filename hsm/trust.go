@@ -27,7 +27,7 @@ import (
 func Trust(c Config, label string, fingerprint [sha256.Size]byte) error {
 	const op = "hsm.Trust"
 	if label != JoinLabel(fingerprint) {
-		return fault.New(fault.Malformed, op, "the label is not that of the join key with this fingerprint")
+		return fault.New(fault.Malformed, op, "the label does not match the join key's fingerprint")
 	}
 	c, err := c.withDefaults()
 	if err != nil {
@@ -73,7 +73,7 @@ func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256
 		return err
 	}
 	if err := markTrusted(m, s, key, label, pub); err != nil {
-		return fmt.Errorf("mark %s: %w", label, err)
+		return fmt.Errorf("mark %s as trusted: %w", label, err)
 	}
 	_, _, err = findJoinKey(m, s, label, fingerprint, true)
 	return err
@@ -109,15 +109,15 @@ func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha25
 	case err != nil:
 		return 0, nil, err
 	case len(found) == 0:
-		return 0, nil, fault.New(fault.Unavailable, op, "the token has no "+label+"; begin the transfer again")
+		return 0, nil, fault.New(fault.Unavailable, op, "the HSM has no key "+label+"; start the transfer again")
 	case len(found) > 1:
-		return 0, nil, fault.New(fault.Conflict, op, fmt.Sprintf("the token has %d objects labelled %s; none is trusted", len(found), label))
+		return 0, nil, fault.New(fault.Conflict, op, fmt.Sprintf("the HSM has %d objects labeled %s, so none was marked as trusted", len(found), label))
 	}
 	var pub *rsa.PublicKey
 	if pub, err = readRSAKey(m, s, joinKeyBits, found[0]); err == nil {
 		var der []byte
 		if der, err = x509.MarshalPKIXPublicKey(pub); err == nil && JoinFingerprint(der) != fingerprint {
-			err = errors.New("it has another fingerprint")
+			err = errors.New("fingerprint mismatch")
 		}
 	}
 	switch classOf(err) {
@@ -126,7 +126,7 @@ func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha25
 		return 0, nil, err
 	}
 	if err != nil {
-		return 0, nil, fault.Wrap(fault.Conflict, op, label+" is not the key that was to be trusted", err)
+		return 0, nil, fault.Wrap(fault.Conflict, op, label+" is not the approved join key", err)
 	}
 	o := joinPublicKeyObject(pub)
 	o.attributes = append(o.attributes, trustedAttribute(is))
@@ -140,16 +140,16 @@ func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) er
 	officer := Config{Module: c.Module, Env: c.Env, TokenLabel: c.TokenLabel + "\x00officer", PIN: c.PIN}
 	switch {
 	case flags&pkcs11.CKF_SO_PIN_LOCKED != 0:
-		return fault.Wrap(fault.HSMUnavailable, op, "the token has locked the PIN of its security officer; see the vendor's manual", ErrPIN)
+		return fault.Wrap(fault.HSMUnavailable, op, "the HSM security officer PIN is locked; see the vendor documentation", ErrPIN)
 	case flags&pkcs11.CKF_SO_PIN_FINAL_TRY != 0:
-		return fault.Wrap(fault.HSMUnavailable, op, "one more wrong PIN of the security officer locks the token, so none was tried; log in once "+
-			"with the vendor's tool to prove the PIN", ErrPIN)
+		return fault.Wrap(fault.HSMUnavailable, op, "login skipped because one more wrong security officer PIN "+
+			"would lock the HSM; verify the PIN by logging in with the vendor utility", ErrPIN)
 	}
 	err := officer.tryPIN(op, flags&pkcs11.CKF_SO_PIN_COUNT_LOW, func() error { return m.Login(s.handle, pkcs11.CKU_SO, c.PIN.Reveal()) })
 	_, row, _ := lookUpCKR(err)
 	if row.class != classPIN {
 		return err
 	}
-	return fault.Wrap(fault.HSMUnavailable, op, "the token refused the PIN of the security officer ("+row.name+
-		"); it was tried once: correct it before the next transfer", errors.Join(ErrPIN, err))
+	return fault.Wrap(fault.HSMUnavailable, op, "the HSM rejected the security officer PIN ("+row.name+
+		"); login is not retried, so correct the PIN before the next transfer", errors.Join(ErrPIN, err))
 }

@@ -53,7 +53,7 @@ func (w *wrappedSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts)
 // derSignature converts a fixed-length r || s signature (PKCS#11 v2.40 mechanisms, section 2.3.1) to ASN.1 DER.
 func (c *curve) derSignature(raw []byte) ([]byte, error) {
 	if len(raw) != 2*c.bytes {
-		return nil, fmt.Errorf("the token made a signature of %d bytes, not %d", len(raw), 2*c.bytes)
+		return nil, fmt.Errorf("the HSM returned a %d-byte signature, expected %d", len(raw), 2*c.bytes)
 	}
 	r, s := new(big.Int).SetBytes(raw[:c.bytes]), new(big.Int).SetBytes(raw[c.bytes:])
 	return asn1.Marshal(struct{ R, S *big.Int }{r, s})

@@ -21,7 +21,7 @@ const (
 
 // ErrCopy is wrapped by a Sync error when the token files are durable but the backup copy of token.object could not be
 // written.
-var ErrCopy = errors.New("the tokens are safe, but not the copy of what a login rewrites")
+var ErrCopy = errors.New("token files were synced, but backing up token.object failed")
 
 // Sync flushes the store to disk. SoftHSM2 never calls fsync, so a power failure can leave empty files. Call Sync after
 // each login and after creating objects, before relying on them. Sync also backs up token.object, which Open restores

@@ -51,13 +51,13 @@ func install(ctx context.Context, w io.Writer, find func() (string, error), look
 		}
 		if err := run(ctx, w, command); err != nil {
 			if m.root && uid != 0 {
-				return fmt.Errorf("install SoftHSM2: %v: %w; install the package by hand as root, then try again", command, err)
+				return fmt.Errorf("install SoftHSM2: %v: %w; install the package manually as root and retry", command, err)
 			}
 			return fmt.Errorf("install SoftHSM2: %v: %w", command, err)
 		}
 	}
 	if path, err = find(); err != nil {
-		return fmt.Errorf("SoftHSM2 was installed but its module is in no known place: set %s: %w", LibraryEnv, err)
+		return fmt.Errorf("SoftHSM2 was installed but its module was not found in a standard location; set %s: %w", LibraryEnv, err)
 	}
 	_, err = fmt.Fprintf(w, "SoftHSM2 is installed: %s\n", path)
 	return err
@@ -69,8 +69,8 @@ func choosePackageManager(look func(string) (string, error)) (packageManager, er
 			return m, nil
 		}
 	}
-	return packageManager{}, fmt.Errorf("install SoftHSM2: none of apt-get, dnf and brew is here; install it by hand, and set %s if"+
-		" it is in an unusual place", LibraryEnv)
+	return packageManager{}, fmt.Errorf("install SoftHSM2: apt-get, dnf and brew were not found; install SoftHSM2 "+
+		"manually, and set %s if it is in a nonstandard location", LibraryEnv)
 }
 
 func run(ctx context.Context, w io.Writer, command []string) error {

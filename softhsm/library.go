@@ -38,14 +38,14 @@ func library(fromEnv string, patterns []string) (string, error) {
 			_, err = os.Stat(path)
 		}
 		if err != nil {
-			return "", fmt.Errorf("%s does not name a SoftHSM2 module: %w", LibraryEnv, err)
+			return "", fmt.Errorf("%s does not point to a SoftHSM2 module: %w", LibraryEnv, err)
 		}
 		return path, nil
 	}
 	for _, pattern := range patterns {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
-			return "", fmt.Errorf("look for SoftHSM2: %w", err)
+			return "", fmt.Errorf("search for SoftHSM2: %w", err)
 		}
 		if len(found) > 0 {
 			return found[0], nil

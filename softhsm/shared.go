@@ -32,7 +32,7 @@ func SyncShared() error {
 		return nil
 	}
 	if err := syncTree(tokens, fs.ErrPermission); err != nil {
-		return fmt.Errorf("sync the shared tokens of SoftHSM2: %w", err)
+		return fmt.Errorf("sync shared SoftHSM2 token directory: %w", err)
 	}
 	return nil
 }

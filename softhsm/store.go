@@ -126,7 +126,7 @@ func newStore(dir string) (*Store, error) {
 	}
 	if strings.ContainsAny(abs, "\n\r#") {
 		// The SoftHSM2 configuration is line-based, treats # as a comment and has no quoting.
-		return nil, fmt.Errorf("SoftHSM2 store: the path %q has a character that its configuration cannot hold", abs)
+		return nil, fmt.Errorf("SoftHSM2 store: path %q must not contain a line break or #", abs)
 	}
 	return &Store{dir: abs}, nil
 }
