@@ -15,33 +15,33 @@ import (
 const (
 	nonceBytes = 12
 	tagBytes   = 16
-	blockBytes = 16 // of AES, and so the IV of CBC
-	macBytes   = 32 // HMAC-SHA256: its tag, and the key we give it
+	blockBytes = 16 // AES block and CBC IV
+	macBytes   = 32 // HMAC-SHA256 tag and key
 )
 
-// CCMMaxPlaintext is the longest plaintext of AES-256-CCM: a limit of the appliance.
+// CCMMaxPlaintext is the appliance's plaintext size limit for AES-256-CCM.
 const CCMMaxPlaintext = 64 << 10
 
-// ErrOpen is the one answer for every message that does not open: cut, changed, under another key or with other associated
+// ErrOpen is returned for every decryption failure: a truncated or modified ciphertext, a wrong key or wrong associated
 // data.
 var ErrOpen = errors.New("aead: authentication failed")
 
-// suite is one construction. seal appends nonce || ciphertext || tag; open takes the same and appends the plaintext. Both
-// get a key of the right length, and open at least nonce and tag.
+// suite implements one AEAD algorithm. seal appends nonce || ciphertext || tag, and open appends the plaintext. Callers
+// must pass a key of the correct length and, to open, at least a nonce and a tag.
 type suite struct {
 	key      int
 	nonce    int
 	tag      int
-	padding  int // most bytes that padding adds
+	padding  int // maximum padding
 	max      uint64
-	tooLarge string // detail of the answer to a longer plaintext
+	tooLarge string // error detail for a plaintext longer than max
 	seal     func(dst, key, plaintext, associated []byte) ([]byte, error)
 	open     func(dst, key, sealed, associated []byte) ([]byte, error)
 }
 
 func (s *suite) overhead() int { return s.nonce + s.padding + s.tag }
 
-// aes256GCM is what nearly every message is sealed with: find does not look it up.
+// aes256GCM is the most common suite, so find returns it without a map lookup.
 var aes256GCM = gcmSuite(32)
 
 var suites = map[algs.Name]*suite{
@@ -70,18 +70,18 @@ var suites = map[algs.Name]*suite{
 	},
 }
 
-// withRandomNonce returns seal with a random nonce of n bytes.
+// withRandomNonce wraps seal so that each call uses a new random nonce of n bytes.
 func withRandomNonce(
 	n int, seal func(dst, key, nonce, plaintext, associated []byte) ([]byte, error),
 ) func(dst, key, plaintext, associated []byte) ([]byte, error) {
 	return func(dst, key, plaintext, associated []byte) ([]byte, error) {
 		var nonce [blockBytes]byte
-		_, _ = rand.Read(nonce[:n]) // never returns an error: crypto/rand documents that it ends the program instead
+		_, _ = rand.Read(nonce[:n]) // crypto/rand.Read never returns an error
 		return seal(dst, key, nonce[:n], plaintext, associated)
 	}
 }
 
-// KeyBytes returns the length in bytes of the key that Seal and Open take, 0 for a name they do not know.
+// KeyBytes returns the key length in bytes for Seal and Open, or 0 for an unknown algorithm.
 func KeyBytes(name algs.Name) int {
 	if s := suites[name]; s != nil {
 		return s.key
@@ -89,8 +89,8 @@ func KeyBytes(name algs.Name) int {
 	return 0
 }
 
-// Overhead returns the most bytes by which a sealed message is longer than its plaintext, 0 for an unknown name. It is exact
-// but for AES-256-CBC, whose padding is 1 to 16 bytes of it.
+// Overhead returns the maximum difference between ciphertext and plaintext length, or 0 for an unknown algorithm. It is
+// exact except for AES-256-CBC, which adds 1 to 16 bytes of padding.
 func Overhead(name algs.Name) int {
 	if s := suites[name]; s != nil {
 		return s.overhead()
@@ -98,9 +98,9 @@ func Overhead(name algs.Name) int {
 	return 0
 }
 
-// Seal appends nonce || ciphertext || tag to dst and returns it; the nonce is random. dst must not overlap the plaintext or
-// the associated data. A plaintext over the algorithm's limit is fault.TooLarge; a name without a construction, or a key
-// that has not KeyBytes bytes, is a mistake of the program.
+// Seal encrypts plaintext with a random nonce, appends nonce || ciphertext || tag to dst and returns the result. dst
+// must not overlap plaintext or associated. Seal returns fault.TooLarge if plaintext exceeds the algorithm's limit. An
+// unknown algorithm or a wrong key length is a programming error.
 func Seal(dst []byte, name algs.Name, key, plaintext, associated []byte) ([]byte, error) {
 	s, err := find(name, key)
 	if err != nil {
@@ -112,8 +112,8 @@ func Seal(dst []byte, name algs.Name, key, plaintext, associated []byte) ([]byte
 	return s.seal(slices.Grow(dst, len(plaintext)+s.overhead()), key, plaintext, associated)
 }
 
-// Open appends the plaintext of what Seal made to dst and returns it. Whatever does not open is ErrOpen and leaves no
-// plaintext behind. dst must not overlap the other arguments. Name and key are as for Seal.
+// Open decrypts the output of Seal, appends the plaintext to dst and returns the result. If authentication fails, it
+// returns ErrOpen and leaves no plaintext in dst. dst must not overlap the other arguments.
 func Open(dst []byte, name algs.Name, key, sealed, associated []byte) ([]byte, error) {
 	s, err := find(name, key)
 	if err != nil {

@@ -10,11 +10,11 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// The limits of a message in bytes.
+// Maximum plaintext sizes in bytes.
 const (
 	gcmMaxPlaintext    = (1<<32 - 2) * 16                      // SP 800-38D section 5.2.1.1; a counter of 32 bits
 	chachaMaxPlaintext = (1<<32 - 1) * 64                      // RFC 8439 section 2.8
-	gcmSIVMaxPlaintext = math.MaxInt32 - nonceBytes - tagBytes // of the library; RFC 8452 section 6 allows 2^36 bytes
+	gcmSIVMaxPlaintext = math.MaxInt32 - nonceBytes - tagBytes // library limit; RFC 8452 section 6 allows 2^36 bytes
 )
 
 func gcmSuite(key int) *suite {
@@ -44,8 +44,9 @@ func openGCM(dst, key, sealed, associated []byte) ([]byte, error) {
 	return out, nil
 }
 
-// NewGCM returns AES-GCM that draws its own nonce and puts it before the ciphertext: the form that stays approved in FIPS 140-3 (SP 800-38D
-// section 8.2.2). It is for many messages under one key, which Seal prepares for each.
+// NewGCM returns an AES-GCM AEAD that generates a random nonce and prepends it to the ciphertext, the construction
+// approved under FIPS 140-3 (SP 800-38D section 8.2.2). Use it instead of Seal to avoid repeating the key setup for
+// each message.
 func NewGCM(key []byte) (cipher.AEAD, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -62,7 +63,7 @@ func sealCCM(dst, key, nonce, plaintext, associated []byte) ([]byte, error) {
 	return a.Seal(append(dst, nonce...), nonce, plaintext, associated), nil
 }
 
-// openCCM takes a key of any AES length: the original also wrote CCM with 16 bytes.
+// openCCM accepts any AES key length, because upstream CryptoServe also used CCM with 16-byte keys.
 func openCCM(dst, key, sealed, associated []byte) ([]byte, error) {
 	if len(sealed) > nonceBytes+CCMMaxPlaintext+tagBytes {
 		return nil, ErrOpen
@@ -86,7 +87,7 @@ func newCCM(key []byte, tag, nonce int) (cipher.AEAD, error) {
 	return ccm.NewCCM(block, tag, nonce)
 }
 
-// sealGCMSIV leaves the nonce to the library, which draws it from crypto/rand and offers no other way.
+// sealGCMSIV takes no nonce, because the library always generates one with crypto/rand.
 func sealGCMSIV(dst, key, plaintext, associated []byte) ([]byte, error) {
 	a, err := subtle.NewAESGCMSIV(key)
 	if err != nil {

@@ -1,7 +1,7 @@
-// Package aead is the authenticated encryption of data under a symmetric key: one construction for each algorithm of class
-// aead. It knows no frame, no context and no key hierarchy; package envelope brings it the keys.
+// Package aead implements authenticated symmetric encryption for each algorithm of class aead. Framing and key
+// derivation are left to package envelope.
 //
-// Seal draws a nonce and returns, for every algorithm (sizes in bytes):
+// For every algorithm, Seal generates a nonce and returns (sizes in bytes):
 //
 //	nonce || ciphertext || tag
 //
@@ -15,17 +15,18 @@
 //	AES-256-CBC        64 = enc||mac   16     32   SP 800-38A section 6.2, PKCS#7 padding (RFC 5652 section 6.3), then the MAC
 //	AES-256-CTR        64 = enc||mac   12     32   SP 800-38A section 6.5, then the MAC; counter block = nonce || uint32 from 0
 //
-// The tag of CBC and CTR is HMAC-SHA256(mac, uint64 big-endian length of the associated data || associated data || nonce ||
-// ciphertext). It is checked in constant time before anything is decrypted, and so before any padding is looked at. Both
-// keys must come from one secret: the tag says nothing about the encryption key (a frame's key commitment does).
+// For CBC and CTR, the tag is HMAC-SHA256(mac, uint64 big-endian length of the associated data || associated data ||
+// nonce || ciphertext). It is verified in constant time before decryption, and therefore before the padding is checked.
+// Both keys must be derived from one secret, because the tag does not commit to the encryption key; the envelope's key
+// commitment does.
 //
-// AES-GCM comes from the Go Cryptographic Module and draws its own nonce there, which keeps it approved in FIPS mode. All
-// other nonces come from crypto/rand. A random 12-byte nonce bounds a key to 2^32 messages (SP 800-38D section 8.3), which
-// the callers observe: they use a key once, or count.
+// AES-GCM nonces are generated inside the Go Cryptographic Module, as FIPS mode requires. All other nonces come from
+// crypto/rand. A random 12-byte nonce limits a key to 2^32 messages (SP 800-38D section 8.3), so callers must use each
+// key once or count its uses.
 //
 // # Formats 1 to 3
 //
-// The public original of the system had bodies of its own, which SealUpstream and OpenUpstream know: CBC and CTR without
-// associated data in the MAC, and XTS (SP 800-38E, with a MAC), which is only read. Their key is one that the caller has
-// already split. See Construction.
+// SealUpstream and OpenUpstream implement the constructions of upstream CryptoServe. These include CBC and CTR with a
+// MAC that omits the associated data, and decrypt-only XTS (SP 800-38E) with a MAC. The caller must already have split
+// the key into encryption and MAC keys. See Construction.
 package aead

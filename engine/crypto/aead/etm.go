@@ -10,8 +10,8 @@ import (
 	"hash"
 )
 
-// Encrypt-then-MAC: the key is enc || mac, the mac key its last 32 bytes. What both algorithms share is sealMAC and openMAC;
-// what they differ in is the cipher, and the associated data that formats 1 to 3 do not authenticate.
+// CBC and CTR use encrypt-then-MAC through sealMAC and openMAC. The key is enc || mac, where mac is the last 32 bytes.
+// Formats 1 to 3 use the same code but leave the associated data out of the MAC.
 
 func sealCBC(dst, key, nonce, plaintext, associated []byte) ([]byte, error) {
 	return sealMAC(dst, key, nonce, plaintext, boundMAC(macKey(key), associated), encryptCBC)
@@ -32,10 +32,11 @@ func openCTR(dst, key, sealed, associated []byte) ([]byte, error) {
 func encKey(key []byte) []byte { return key[:len(key)-macBytes] }
 func macKey(key []byte) []byte { return key[len(key)-macBytes:] }
 
-// crypt appends the encryption, or the decryption, of in to dst.
+// crypt encrypts or decrypts in and appends the result to dst.
 type crypt func(dst, key, nonce, in []byte) ([]byte, error)
 
-// sealMAC appends nonce || ciphertext || MAC over what mac has already seen, nonce and ciphertext.
+// sealMAC appends nonce || ciphertext || tag to dst. The tag covers any data already written to mac, the nonce and the
+// ciphertext.
 func sealMAC(dst, key, nonce, plaintext []byte, mac hash.Hash, encrypt crypt) ([]byte, error) {
 	start := len(dst)
 	dst, err := encrypt(append(dst, nonce...), encKey(key), nonce, plaintext)
@@ -59,8 +60,8 @@ func openMAC(dst, key, sealed []byte, nonce int, mac hash.Hash, decrypt crypt) (
 	return decrypt(dst, encKey(key), message[:nonce], message[nonce:])
 }
 
-// boundMAC returns HMAC-SHA256 that has seen uint64 big-endian length of associated || associated. The length keeps the
-// associated data and the nonce apart.
+// boundMAC returns an HMAC-SHA256 initialized with uint64 big-endian len(associated) || associated. The length prefix
+// separates the associated data from the nonce.
 func boundMAC(key, associated []byte) hash.Hash {
 	h := hmac.New(sha256.New, key)
 	var length [8]byte
@@ -84,8 +85,8 @@ func encryptCBC(dst, key, iv, plaintext []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// decryptCBC also removes the padding. It runs only on what a MAC has authenticated, so that the padding tells nothing to
-// anybody without the key.
+// decryptCBC decrypts and removes the padding. To avoid a padding oracle, it must be called only on authenticated
+// ciphertext.
 func decryptCBC(dst, key, iv, ciphertext []byte) ([]byte, error) {
 	if len(ciphertext) == 0 || len(ciphertext)%blockBytes != 0 {
 		return nil, ErrOpen
@@ -106,8 +107,8 @@ func decryptCBC(dst, key, iv, ciphertext []byte) ([]byte, error) {
 	return dst[:len(dst)-pad], nil
 }
 
-// cryptCTR encrypts and decrypts with the counter block nonce || uint32 from 0; a nonce of 16 bytes is the counter block
-// itself. Messages are bounded so that 32 bits of counter suffice.
+// cryptCTR encrypts or decrypts with the initial counter block nonce || uint32(0). A 16-byte nonce is used as the
+// counter block. The message size limit keeps the counter within 32 bits.
 func cryptCTR(dst, key, nonce, in []byte) ([]byte, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {

@@ -15,15 +15,15 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Construction is how a body of formats 1 to 3 is protected. The zero value is unknown and refused.
+// Construction identifies the encryption scheme of a format 1 to 3 ciphertext. The zero value is invalid.
 type Construction uint8
 
-// The constructions. Nonces have 12 bytes, but 16 for CBC. Keys in bytes: "AES" is 16, 24 or 32.
+// Upstream constructions. Nonces are 12 bytes, or 16 for CBC. Key sizes are in bytes, and "AES" means 16, 24 or 32.
 const (
 	ConstructionUnknown Construction = iota
-	UpstreamGCM                      // key AES; the same bytes as AES-GCM here
-	UpstreamCCM                      // key AES; the same bytes as AES-256-CCM here
-	UpstreamChaCha                   // key 32; the same bytes as ChaCha20-Poly1305 here
+	UpstreamGCM                      // key AES; compatible with AES-GCM
+	UpstreamCCM                      // key AES; compatible with AES-256-CCM
+	UpstreamChaCha                   // key 32; compatible with ChaCha20-Poly1305
 	UpstreamCBC                      // key AES || mac 32; tag = HMAC-SHA256(mac, IV || ciphertext), no associated data
 	UpstreamCTR                      // key 32 || mac 32; tag = HMAC-SHA256(mac, nonce || ciphertext), no associated data
 	UpstreamXTS                      // key 64 || mac 32; tag = HMAC-SHA256(mac, tweak || ciphertext), tweak = nonce || 0^4; read only
@@ -46,9 +46,9 @@ func (c Construction) Authenticates() bool {
 	return c == UpstreamGCM || c == UpstreamCCM || c == UpstreamChaCha
 }
 
-// SealUpstream returns nonce || ciphertext || tag with a random nonce. A plaintext over the limit is fault.TooLarge. XTS is
-// not written. Associated data for a construction that does not authenticate it is refused: the caller has told its own
-// caller before.
+// SealUpstream encrypts with a random nonce and returns nonce || ciphertext || tag. It returns fault.TooLarge if
+// plaintext exceeds the limit, and does not support XTS. Passing associated data to a construction that cannot
+// authenticate it is an error; the caller must reject such requests first.
 func SealUpstream(c Construction, key, plaintext, associated []byte) ([]byte, error) {
 	if len(associated) > 0 && !c.Authenticates() {
 		return nil, fmt.Errorf("aead: construction %d does not authenticate associated data", c)
@@ -65,11 +65,11 @@ func SealUpstream(c Construction, key, plaintext, associated []byte) ([]byte, er
 	dst := make([]byte, 0, c.NonceBytes()+len(plaintext)+blockBytes+macBytes)
 	var nonce [blockBytes]byte
 	n := c.NonceBytes()
-	_, _ = rand.Read(nonce[:n]) // never returns an error: crypto/rand documents that it ends the program instead
+	_, _ = rand.Read(nonce[:n]) // crypto/rand.Read never returns an error
 	return sealUpstream(dst, c, key, nonce[:n], plaintext, associated)
 }
 
-// limit returns the suite whose limit of plaintext the construction shares; CBC has none.
+// limit returns the suite whose plaintext size limit applies to c, or nil for CBC, which has no limit.
 func (c Construction) limit() *suite {
 	switch c {
 	case UpstreamGCM:
@@ -100,8 +100,9 @@ func sealUpstream(dst []byte, c Construction, key, nonce, plaintext, associated 
 	}
 }
 
-// OpenUpstream appends the plaintext of body = ciphertext || tag to dst and returns it. Constructions that do not
-// authenticate associated data ignore it: what that means is for the caller to decide. Whatever does not open is ErrOpen.
+// OpenUpstream decrypts body, which is ciphertext || tag, appends the plaintext to dst and returns the result. It
+// returns ErrOpen if authentication fails. Constructions that cannot authenticate associated data ignore it, so the
+// caller must decide whether that is acceptable.
 func OpenUpstream(dst []byte, c Construction, key, nonce, body, associated []byte) ([]byte, error) {
 	if !c.validKey(key) || len(nonce) != c.NonceBytes() {
 		return nil, fmt.Errorf("aead: construction %d has no key of %d and nonce of %d bytes", c, len(key), len(nonce))
@@ -123,7 +124,7 @@ func OpenUpstream(dst []byte, c Construction, key, nonce, body, associated []byt
 	}
 }
 
-// validKey reports whether key has a length that the construction takes.
+// validKey reports whether key has a valid length for c.
 func (c Construction) validKey(key []byte) bool {
 	switch c {
 	case UpstreamGCM, UpstreamCCM:
@@ -145,10 +146,12 @@ func (c Construction) validKey(key []byte) bool {
 // xtsMaxBytes is the longest data unit: 2^20 blocks, SP 800-38E section 4.
 const xtsMaxBytes = 1 << 20 * blockBytes
 
-// decryptXTS appends the plaintext of one XTS data unit of 16 bytes or more: IEEE 1619-2018 section 5.4. The library knows
-// neither ciphertext stealing nor a tweak of 16 bytes. The tweak goes in through the cipher that it encrypts the tweak with.
-// Stealing needs the last whole block decrypted with the next tweak, which is what a unit longer by one block has in its
-// last place.
+// decryptXTS decrypts one XTS data unit of at least 16 bytes (IEEE 1619-2018 section 5.4) and appends the plaintext to
+// dst.
+//
+// x/crypto/xts supports neither 16-byte tweaks nor ciphertext stealing. The tweak is injected through tweakBlock.
+// Stealing requires decrypting the last full block with the next block's tweak, which is done by placing it at the end
+// of a data unit that is one block longer.
 func decryptXTS(dst, key, tweak, ciphertext []byte) ([]byte, error) {
 	if len(ciphertext) < blockBytes || len(ciphertext) > xtsMaxBytes {
 		return nil, ErrOpen
@@ -178,14 +181,14 @@ func newXTS(key, tweak []byte) (*xts.Cipher, error) {
 	made := 0
 	return xts.NewCipher(func(half []byte) (cipher.Block, error) {
 		block, err := aes.NewCipher(half)
-		if made++; made == 1 || err != nil { // the cipher of the data comes first, then that of the tweak
+		if made++; made == 1 || err != nil { // the data cipher is created first, then the tweak cipher
 			return block, err
 		}
 		return tweakBlock{Block: block, tweak: tweak}, nil
 	}, key)
 }
 
-// tweakBlock encrypts the same tweak, whatever sector number it is asked for.
+// tweakBlock is a cipher.Block that ignores the sector number and always encrypts a fixed tweak.
 type tweakBlock struct {
 	cipher.Block
 	tweak []byte

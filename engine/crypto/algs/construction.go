@@ -2,10 +2,10 @@ package algs
 
 import "strings"
 
-// construction is what encrypts the data in an algorithm of ClassAEAD or ClassHybrid.
+// construction is the cipher and mode of a ClassAEAD or ClassHybrid algorithm.
 type construction struct{ cipher, mode string }
 
-// The ciphers and modes by which policies name algorithms.
+// Cipher and mode names used in policies.
 const (
 	CipherAES      = "AES"
 	CipherChaCha20 = "ChaCha20"
@@ -37,16 +37,17 @@ var constructions = map[Name]construction{
 	ChaCha20Poly1305MLKEM768: {CipherChaCha20, ModePoly1305},
 }
 
-// Cipher returns what encrypts the data, such as AES; empty for algorithms of other classes than ClassAEAD and ClassHybrid.
+// Cipher returns the data cipher, such as AES. It is empty unless the class is ClassAEAD or ClassHybrid.
 func (r Row) Cipher() string { return constructions[r.Name].cipher }
 
-// Mode returns the mode of the cipher, such as gcm; empty where Cipher is.
+// Mode returns the cipher mode, such as gcm. It is empty if Cipher is empty.
 func (r Row) Mode() string { return constructions[r.Name].mode }
 
-// ParseCipher returns a cipher as the table writes it, whatever the case. A cipher that nothing protects with is not known.
+// ParseCipher returns the canonical spelling of a cipher name, ignoring case. Ciphers used only by read-only algorithms
+// are not recognized.
 func ParseCipher(s string) (string, bool) { return canonicalValue(s, Row.Cipher) }
 
-// ParseCipherMode does the same for a mode of a cipher.
+// ParseCipherMode is like ParseCipher for a cipher mode.
 func ParseCipherMode(s string) (string, bool) { return canonicalValue(s, Row.Mode) }
 
 func canonicalValue(s string, of func(Row) string) (string, bool) {

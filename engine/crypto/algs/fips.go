@@ -2,14 +2,15 @@ package algs
 
 import "fmt"
 
-// Mode is how the appliance treats algorithms that are not approved. The zero Mode is Disabled, which restricts nothing.
+// Mode is the FIPS mode, which controls the use of non-approved algorithms. The zero value is Disabled, which allows
+// all algorithms.
 type Mode uint8
 
-// The FIPS modes: appliance/docs/reference/algorithms.md.
+// FIPS modes; see appliance/docs/reference/algorithms.md.
 const (
 	Disabled  Mode = iota
-	Preferred      // chooses approved algorithms where it may choose, and warns of others
-	Enabled        // refuses others
+	Preferred      // defaults to approved algorithms and warns about others
+	Enabled        // rejects non-approved algorithms
 )
 
 func (m Mode) String() string {
@@ -37,30 +38,30 @@ func ParseMode(s string) (Mode, error) {
 	}
 }
 
-// sourceModule is what crypto/fips140 calls a module that is not a frozen version but the source of the toolchain.
+// sourceModule is the version that crypto/fips140 reports for the toolchain's own, unfrozen module source.
 const sourceModule = "latest"
 
 // FrozenModule reports whether a version of the Go Cryptographic Module is one that was frozen for validation.
 func FrozenModule(version string) bool { return version != sourceModule && version != "" }
 
-// Validated reports whether a module of this version, in its FIPS mode or not, computes an algorithm as it was frozen for
-// validation. Whether its certificate is valid today is for the list of the CMVP to say.
+// Validated reports whether the algorithm runs entirely in a frozen Go Cryptographic Module with FIPS mode enabled. It
+// does not check the current status of the module's CMVP certificate.
 func (r Row) Validated(enabled bool, version string) bool {
 	return r.Runs == RunsModule && enabled && FrozenModule(version)
 }
 
-// Use is what an algorithm is wanted for: to apply protection, or to process what is already protected. The zero Use is
-// unknown and asks for both.
+// Use distinguishes applying protection (encrypting, signing) from processing protected data (decrypting, verifying).
+// The zero value requires approval for both.
 type Use uint8
 
-// The uses.
+// Values of Use.
 const (
 	UseUnknown Use = iota
 	Protect
 	Process
 )
 
-// Allows reports whether the mode lets an algorithm be used so.
+// Allows reports whether the mode permits algorithm r for use u.
 func (m Mode) Allows(r Row, u Use) bool {
 	switch {
 	case m != Enabled:
@@ -72,8 +73,8 @@ func (m Mode) Allows(r Row, u Use) bool {
 	}
 }
 
-// Choose returns the algorithm to take where the caller named none and name is the default: an approved one unless the mode
-// is Disabled.
+// Choose returns the algorithm to use in place of the default name. Unless the mode is Disabled, it substitutes an
+// approved algorithm if one is defined.
 func (m Mode) Choose(name Name) Name {
 	if r, ok := Lookup(name); ok && m != Disabled && r.Approval != Approved && r.Instead != "" {
 		return r.Instead
@@ -81,7 +82,7 @@ func (m Mode) Choose(name Name) Name {
 	return name
 }
 
-// Warning returns what the mode has to say about an algorithm that it lets pass, empty when nothing.
+// Warning returns a warning for a non-approved algorithm in Preferred mode, and "" otherwise.
 func (m Mode) Warning(r Row) string {
 	if m == Preferred && r.Approval != Approved {
 		return string(r.Name) + " is not a FIPS-approved algorithm"

@@ -1,6 +1,6 @@
 package algs
 
-// Name is an algorithm's name as it stands in requests, records and ciphertext headers.
+// Name is an algorithm name as it appears in requests, records and ciphertext headers.
 type Name string
 
 // Authenticated encryption of data under a context's key.
@@ -16,7 +16,7 @@ const (
 	AES256XTS        Name = "AES-256-XTS" // with HMAC-SHA256; read from imported ciphertexts only
 )
 
-// Encryption of data under a key that a key encapsulation gives for each message.
+// Hybrid encryption, with a new encapsulated key for each message.
 const (
 	AES256GCMMLKEM768        Name = "AES-256-GCM+ML-KEM-768"
 	AES256GCMMLKEM1024       Name = "AES-256-GCM+ML-KEM-1024"
@@ -25,7 +25,7 @@ const (
 	ChaCha20Poly1305MLKEM768 Name = "ChaCha20-Poly1305+ML-KEM-768"
 )
 
-// Hash functions. The SHAKE functions give as many bytes as they are asked for.
+// Hash functions. The SHAKE functions have variable output length.
 const (
 	SHA224     Name = "SHA-224"
 	SHA256     Name = "SHA-256"
@@ -113,7 +113,7 @@ const (
 	ECDHP384 Name = "ECDH-P384"
 )
 
-// Encryption to a public key.
+// Public-key encryption.
 const (
 	HPKEX25519AES256GCM        Name = "HPKE-X25519-SHA256-AES256GCM"
 	HPKEX25519ChaCha20Poly1305 Name = "HPKE-X25519-SHA256-CHACHA20POLY1305"
@@ -130,10 +130,10 @@ const (
 	RSAOAEP4096                Name = "RSA-OAEP-4096"
 )
 
-// Class groups algorithms by what they do. The zero Class is unknown and refused.
+// Class groups algorithms by purpose. The zero value is invalid.
 type Class uint8
 
-// The classes.
+// Algorithm classes.
 const (
 	ClassUnknown Class = iota
 	ClassAEAD
@@ -141,7 +141,7 @@ const (
 	ClassHash   // hash and extendable-output functions
 	ClassMAC
 	ClassKDF      // key derivation from secrets
-	ClassPassword // key derivation from passwords, and their storage
+	ClassPassword // password-based key derivation and password hashing
 	ClassSignature
 	ClassKEM
 	ClassAgreement
@@ -159,18 +159,18 @@ func (c Class) String() string {
 	return classNames[c]
 }
 
-// Runs says which implementation computes an algorithm. The zero value is unknown.
+// Runs identifies the implementation of an algorithm. The zero value is unknown.
 type Runs uint8
 
-// Where an algorithm runs when its key is not in the token.
+// Implementations for keys that are not HSM-protected.
 const (
 	RunsUnknown Runs = iota
-	// RunsModule: the Go Cryptographic Module computes all of it.
+	// RunsModule means that the algorithm runs entirely in the Go Cryptographic Module.
 	RunsModule
-	// RunsLibrary: at least a part comes from circl, tink-go, pion, x/crypto or a part of the standard library outside the
-	// module, or uses the module in a way that it does not count as approved. No validation covers it.
+	// RunsLibrary means that no FIPS validation covers the algorithm. It uses circl, tink-go, pion, x/crypto or
+	// standard library code outside the module, or uses the module in a non-approved way.
 	RunsLibrary
-	// RunsComposed: its primitives come from the module, and what combines them does not.
+	// RunsComposed means that the module provides the primitives and code outside the module combines them.
 	RunsComposed
 )
 
@@ -187,11 +187,11 @@ func (r Runs) String() string {
 	}
 }
 
-// Approval reports whether the algorithm, whoever computes it, may be used where only approved algorithms may. The zero value
-// refuses.
+// Approval is the FIPS approval status of an algorithm, independent of its implementation. The zero value is
+// NotApproved.
 type Approval uint8
 
-// The approvals.
+// Values of Approval.
 const (
 	NotApproved Approval = iota
 	ApprovedProcess

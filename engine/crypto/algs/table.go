@@ -1,38 +1,37 @@
-// Package algs is the table of algorithms: one row each, and every decision about an algorithm reads a row. It also holds
-// the FIPS modes, which are a rule over the rows.
+// Package algs defines the table of supported algorithms and the FIPS modes that restrict them. Every decision about an
+// algorithm is based on its row in the table.
 package algs
 
 import "strings"
 
-// Row describes one algorithm. Approval is about the algorithm; Runs tells which implementation computes it: the two are
-// different claims.
+// Row describes one algorithm. Approval applies to the algorithm itself, whereas Runs identifies its implementation.
 type Row struct {
 	Name         Name
 	Class        Class
-	KeyBits      uint16 // of the secret key that the algorithm takes; 0 where its key is a pair or comes with the request
+	KeyBits      uint16 // secret key size; 0 for key pairs and caller-supplied keys
 	SecurityBits uint16 // against classical computers
 	QuantumSafe  bool
 	Source       string
 	Approval     Approval
 	Runs         Runs
-	// Instead is the approved algorithm that FIPS mode preferred takes where it may choose.
+	// Instead is the approved algorithm that replaces this one as a default in FIPS mode.
 	Instead Name
-	// ReadOnly algorithms only process what an imported deployment has written.
+	// ReadOnly algorithms can only decrypt data from an imported deployment.
 	ReadOnly bool
 	// MaxPlaintext is the longest message in bytes; 0 means that only memory limits it.
 	MaxPlaintext uint64
 }
 
-// The limits of a message, in bytes.
+// Maximum plaintext sizes in bytes.
 const (
 	gcmMaxPlaintext    = (1<<32 - 2) * 16 // SP 800-38D section 5.2.1.1
-	sivMaxPlaintext    = 1<<31 - 1        // of the library; RFC 8452 section 6 allows 2^36
+	sivMaxPlaintext    = 1<<31 - 1        // library limit; RFC 8452 section 6 allows 2^36
 	chachaMaxPlaintext = (1<<32 - 1) * 64 // RFC 8439 section 2.8
-	ccmMaxPlaintext    = 64 << 10         // a limit of the appliance; SP 800-38C with a 12-byte nonce allows 2^24-1
+	ccmMaxPlaintext    = 64 << 10         // appliance limit; SP 800-38C with a 12-byte nonce allows 2^24-1
 )
 
 var rows = []Row{
-	// Data under a context's key. AES-GCM is limited to 2^32-2 blocks a message: SP 800-38D section 5.2.1.1.
+	// Authenticated encryption. AES-GCM is limited to 2^32-2 blocks per message (SP 800-38D section 5.2.1.1).
 	{Name: AES128GCM, Class: ClassAEAD, KeyBits: 128, SecurityBits: 128, Source: "SP 800-38D", Approval: Approved, Runs: RunsModule, MaxPlaintext: gcmMaxPlaintext},
 	{Name: AES192GCM, Class: ClassAEAD, KeyBits: 192, SecurityBits: 192, QuantumSafe: true, Source: "SP 800-38D", Approval: Approved, Runs: RunsModule, MaxPlaintext: gcmMaxPlaintext},
 	{Name: AES256GCM, Class: ClassAEAD, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "SP 800-38D", Approval: Approved, Runs: RunsModule, MaxPlaintext: gcmMaxPlaintext},
@@ -43,14 +42,14 @@ var rows = []Row{
 	{Name: ChaCha20Poly1305, Class: ClassAEAD, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "RFC 8439", Runs: RunsLibrary, Instead: AES256GCM, MaxPlaintext: chachaMaxPlaintext},
 	{Name: AES256XTS, Class: ClassAEAD, KeyBits: 512, SecurityBits: 256, QuantumSafe: true, Source: "SP 800-38E", Runs: RunsLibrary, ReadOnly: true},
 
-	// Data under an encapsulated key.
+	// Hybrid encryption.
 	{Name: AES256GCMMLKEM768, Class: ClassHybrid, KeyBits: 256, SecurityBits: 192, QuantumSafe: true, Source: "FIPS 203, SP 800-38D", Approval: Approved, Runs: RunsComposed, MaxPlaintext: gcmMaxPlaintext},
 	{Name: AES256GCMMLKEM1024, Class: ClassHybrid, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "FIPS 203, SP 800-38D", Approval: Approved, Runs: RunsComposed, MaxPlaintext: gcmMaxPlaintext},
 	{Name: X25519MLKEM768AES256GCM, Class: ClassHybrid, KeyBits: 256, SecurityBits: 192, QuantumSafe: true, Source: "draft-connolly-cfrg-xwing-kem-10, SP 800-38D", Runs: RunsLibrary, Instead: P256MLKEM768AES256GCM, MaxPlaintext: gcmMaxPlaintext},
 	{Name: P256MLKEM768AES256GCM, Class: ClassHybrid, KeyBits: 256, SecurityBits: 192, QuantumSafe: true, Source: "draft-ietf-hpke-pq, FIPS 203, SP 800-56A, SP 800-38D", Approval: Approved, Runs: RunsComposed, MaxPlaintext: gcmMaxPlaintext},
 	{Name: ChaCha20Poly1305MLKEM768, Class: ClassHybrid, KeyBits: 256, SecurityBits: 192, QuantumSafe: true, Source: "FIPS 203, RFC 8439", Runs: RunsLibrary, ReadOnly: true, MaxPlaintext: chachaMaxPlaintext},
 
-	// Hashes. Security bits are those of collisions.
+	// Hashes. SecurityBits is the collision resistance.
 	{Name: SHA224, Class: ClassHash, SecurityBits: 112, Source: "FIPS 180-4", Approval: Approved, Runs: RunsModule},
 	{Name: SHA256, Class: ClassHash, SecurityBits: 128, QuantumSafe: true, Source: "FIPS 180-4", Approval: Approved, Runs: RunsModule},
 	{Name: SHA384, Class: ClassHash, SecurityBits: 192, QuantumSafe: true, Source: "FIPS 180-4", Approval: Approved, Runs: RunsModule},
@@ -87,7 +86,7 @@ var rows = []Row{
 	{Name: Argon2id, Class: ClassPassword, SecurityBits: 256, QuantumSafe: true, Source: "RFC 9106", Runs: RunsLibrary, Instead: PBKDF2SHA256},
 	{Name: Scrypt, Class: ClassPassword, SecurityBits: 256, QuantumSafe: true, Source: "RFC 7914", Runs: RunsLibrary, Instead: PBKDF2SHA256},
 
-	// Signatures. RSA strength is that of SP 800-57 part 1, table 2.
+	// Signatures. RSA strengths are from SP 800-57 part 1, table 2.
 	{Name: Ed25519, Class: ClassSignature, SecurityBits: 128, Source: "FIPS 186-5, RFC 8032", Approval: Approved, Runs: RunsModule},
 	{Name: ECDSAP256, Class: ClassSignature, SecurityBits: 128, Source: "FIPS 186-5", Approval: Approved, Runs: RunsModule},
 	{Name: ECDSAP384, Class: ClassSignature, SecurityBits: 192, Source: "FIPS 186-5", Approval: Approved, Runs: RunsModule},
@@ -115,7 +114,7 @@ var rows = []Row{
 	{Name: SLHDSASHAKE256f, Class: ClassSignature, SecurityBits: 256, QuantumSafe: true, Source: "FIPS 205", Approval: Approved, Runs: RunsLibrary},
 	{Name: Ed25519MLDSA65, Class: ClassSignature, SecurityBits: 192, QuantumSafe: true, Source: "FIPS 186-5, FIPS 204", Approval: Approved, Runs: RunsLibrary},
 
-	// Key encapsulation, key agreement and encryption to a public key.
+	// Key encapsulation, key agreement and public-key encryption.
 	{Name: MLKEM512, Class: ClassKEM, SecurityBits: 128, QuantumSafe: true, Source: "FIPS 203", Approval: Approved, Runs: RunsLibrary},
 	{Name: MLKEM768, Class: ClassKEM, SecurityBits: 192, QuantumSafe: true, Source: "FIPS 203", Approval: Approved, Runs: RunsModule},
 	{Name: MLKEM1024, Class: ClassKEM, SecurityBits: 256, QuantumSafe: true, Source: "FIPS 203", Approval: Approved, Runs: RunsModule},
@@ -147,10 +146,10 @@ var byName = func() map[Name]*Row {
 	return m
 }()
 
-// Rows returns the table in its order. The caller must not change it.
+// Rows returns all algorithms in table order. The caller must not modify the result.
 func Rows() []Row { return rows }
 
-// Lookup returns the row of a name. An unknown name is refused by every caller.
+// Lookup returns the row for name. Callers must reject unknown names.
 func Lookup(name Name) (Row, bool) {
 	if r, ok := byName[name]; ok {
 		return *r, true
@@ -158,8 +157,8 @@ func Lookup(name Name) (Row, bool) {
 	return Row{}, false
 }
 
-// Canonical returns the name of the table that a text means: people and programs also write sha256, AES_256_GCM or argon2id. A text
-// that means none comes back as it is.
+// Canonical returns the canonical name for an alternative spelling such as sha256, AES_256_GCM or argon2id.
+// Unrecognized text is returned unchanged.
 func Canonical(text string) Name {
 	if _, ok := byName[Name(text)]; ok {
 		return Name(text)
@@ -170,7 +169,7 @@ func Canonical(text string) Name {
 	return Name(text)
 }
 
-// byFolded has what a text may be once fold has made it comparable.
+// byFolded maps folded names and aliases to canonical names.
 var byFolded = func() map[string]Name {
 	m := map[string]Name{"blake2b": BLAKE2b512, "pbkdf2": PBKDF2SHA256}
 	for i := range rows {
@@ -179,12 +178,12 @@ var byFolded = func() map[string]Name {
 	return m
 }()
 
-// fold removes what names of algorithms are written with in one place and without in another.
+// fold lowercases a name and removes separators.
 func fold(text string) string {
 	return strings.NewReplacer("-", "", "_", "", "/", "", " ", "").Replace(strings.ToLower(text))
 }
 
-// Of returns the row of a name that must be of one of the classes.
+// Of returns the row for name if the algorithm belongs to one of the classes.
 func Of(name Name, classes ...Class) (Row, bool) {
 	r, ok := Lookup(name)
 	if !ok {

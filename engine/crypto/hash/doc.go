@@ -1,4 +1,4 @@
-// Package hash computes the hash and extendable-output functions of the algorithm table.
+// Package hash implements the hash and extendable-output functions in the algorithm table.
 //
 //	SHA-224, SHA-256, SHA-384, SHA-512, SHA-512/256    28, 32, 48, 64, 32 bytes    FIPS 180-4       crypto/sha256, crypto/sha512
 //	SHA3-224, SHA3-256, SHA3-384, SHA3-512             28, 32, 48, 64 bytes        FIPS 202         crypto/sha3
@@ -6,7 +6,6 @@
 //	                                                   32 and 64
 //	BLAKE2b-256, BLAKE2b-512                           32, 64 bytes, without key   RFC 7693         golang.org/x/crypto/blake2b
 //
-// The usual lengths of the SHAKE functions, twice the security strength, are those at which they resist collisions as well
-// as they can (FIPS 202 table 4). What a SHAKE function gives for one length is the beginning of what it gives for a
-// greater one. Whether FIPS mode allows an algorithm is for the caller to ask of package algs.
+// The default SHAKE output length is twice the security strength, which gives full collision resistance (FIPS 202 table
+// 4). A shorter SHAKE output is a prefix of a longer one. The caller must check FIPS mode with package algs.
 package hash

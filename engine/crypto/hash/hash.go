@@ -12,11 +12,11 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// MaxOutputBytes is the longest output that the SHAKE functions are asked for.
+// MaxOutputBytes is the maximum SHAKE output length.
 const MaxOutputBytes = 64 << 10
 
-// OutputBytes returns the length of an algorithm's digest in bytes, for a SHAKE function the usual one, and whether the
-// caller may ask for another. It is 0 for a name that is not a hash function.
+// OutputBytes returns the default digest length in bytes and reports whether the length is variable. It returns 0 if
+// name is not a hash function.
 func OutputBytes(name algs.Name) (n int, variable bool) {
 	switch name {
 	case algs.SHA224, algs.SHA3_224:
@@ -36,15 +36,15 @@ func OutputBytes(name algs.Name) (n int, variable bool) {
 	}
 }
 
-// Sum returns the digest of data. outputBytes is the digest's length, 0 for that of OutputBytes; only the SHAKE functions
-// have others, 1 to MaxOutputBytes. It returns fault.Malformed for a name that is not a hash function and for a length
-// that the function does not have.
+// Sum returns the digest of data. outputBytes selects the length, and 0 means the default. Only the SHAKE functions
+// accept other lengths, from 1 to MaxOutputBytes. Sum returns fault.Malformed for an unknown algorithm or an
+// unsupported length.
 func Sum(name algs.Name, data []byte, outputBytes int) ([]byte, error) {
 	n, err := length(name, outputBytes)
 	if err != nil {
 		return nil, err
 	}
-	// The fixed functions have calls that need no state on the heap.
+	// The one-shot functions avoid allocating hash state on the heap.
 	switch name {
 	case algs.SHA224:
 		d := sha256.Sum224(data)
@@ -88,7 +88,7 @@ func Sum(name algs.Name, data []byte, outputBytes int) ([]byte, error) {
 	}
 }
 
-// length returns how many bytes of output are meant.
+// length validates the requested output length and applies the default.
 func length(name algs.Name, asked int) (int, error) {
 	n, variable := OutputBytes(name)
 	switch {

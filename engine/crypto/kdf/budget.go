@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// DefaultMemoryBytes is the memory that all computations share. The largest permitted computation must fit.
+	// DefaultMemoryBytes is the memory budget shared by concurrent computations. The largest permitted computation must
+	// fit.
 	DefaultMemoryBytes int64 = MaxMemoryKiB << 10
-	// maxWait is how long a computation waits for its turn.
+	// maxWait is the maximum time that a computation waits in the queue.
 	maxWait = 10 * time.Second
 )
 
-// gcThresholdBytes is how much memory a computation holds for which the collector is run at its end: that takes a few milliseconds, the
-// computation far more.
+// gcThresholdBytes is the memory use at which a computation triggers a garbage collection when it finishes. A
+// collection takes a few milliseconds, far less than the computation.
 const gcThresholdBytes = 32 << 20
 
-// budget is what the computations on passwords share. Those that sign people in have a queue of their own, so that no application
-// keeps anybody out.
+// budget limits concurrent password hashing. User logins have their own queue, so that applications cannot starve them.
 type budget struct{ signIns, others *quota.Queue }
 
 var shared = newBudget(DefaultMemoryBytes, runtime.GOMAXPROCS(0))
@@ -36,13 +36,15 @@ func newBudget(memoryBytes int64, calls int) *budget {
 
 type signInKey struct{}
 
-// ForSignIn returns a context whose computations are for the password of a person who uses the appliance.
+// ForSignIn returns a context whose password computations use the queue reserved for user logins.
 func ForSignIn(ctx context.Context) context.Context { return context.WithValue(ctx, signInKey{}, true) }
 
-// Acquire waits for the turn of a computation on a password that will hold so many bytes, at most DefaultMemoryBytes. Derive
-// calls it; others call it for algorithms that Derive does not have. The caller calls release when the computation has ended. Whose
-// turn it is, quota.WithCaller says. It returns fault.RateLimited when the caller has too many computations waiting, and
-// fault.Unavailable when the context ended before, or after 10 seconds.
+// Acquire reserves capacity for a password computation that uses memoryBytes, at most DefaultMemoryBytes. The caller
+// must call release when the computation finishes. Derive calls Acquire itself; call it directly only for algorithms
+// that Derive does not implement. Waiting is attributed to the caller set by quota.WithCaller.
+//
+// Acquire returns fault.RateLimited if the caller has too many queued computations, and fault.Unavailable if ctx is
+// canceled or 10 seconds pass.
 func Acquire(ctx context.Context, memoryBytes int64) (release func(), err error) {
 	return shared.acquire(ctx, memoryBytes, maxWait)
 }
@@ -53,7 +55,7 @@ func (b *budget) acquire(ctx context.Context, memoryBytes int64, wait time.Durat
 		queue = b.signIns
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, busyError(err) // nobody waits for the result
+		return nil, busyError(err) // the caller has already given up
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -66,7 +68,7 @@ func (b *budget) acquire(ctx context.Context, memoryBytes int64, wait time.Durat
 	}
 	return func() {
 		if memoryBytes >= gcThresholdBytes {
-			// What the computation held is garbage by now, and would count against nobody until it is collected.
+			// Free the computation's memory before returning it to the budget.
 			runtime.GC()
 		}
 		end()

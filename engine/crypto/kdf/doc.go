@@ -1,5 +1,5 @@
-// Package kdf derives keys: from secrets that nobody can guess (HKDF, KBKDF) and from passwords, which takes time and memory
-// on purpose (PBKDF2, Argon2id, scrypt).
+// Package kdf derives keys from high-entropy secrets (HKDF, KBKDF) and from passwords (PBKDF2, Argon2id, scrypt).
+// Password-based derivation is deliberately expensive.
 //
 //	HKDF-SHA256, -SHA384, -SHA512         RFC 5869, crypto/hkdf: extract with the salt, expand with the info
 //	KBKDF-HMAC-SHA256, -SHA384, -SHA512   SP 800-108r1 section 4.1 over crypto/hmac, see below
@@ -7,12 +7,12 @@
 //	Argon2id                              RFC 9106, version 0x13, without secret and associated data, golang.org/x/crypto/argon2
 //	scrypt                                RFC 7914, golang.org/x/crypto/scrypt
 //
-// KBKDF is the counter mode with a 32-bit counter before the fixed input, all integers big-endian:
+// KBKDF uses counter mode with a 32-bit counter before the fixed input. All integers are big-endian:
 //
 //	K(i)        = HMAC(secret, uint32(i) || fixed input)    i = 1, 2, ...
 //	fixed input = label || 0x00 || context || uint32(bits of output)
 //
-// A label with a zero byte is refused, so that no two pairs of label and context have the same fixed input.
+// Labels must not contain a zero byte, so that the fixed input is unambiguous.
 //
 // # Limits
 //
@@ -34,13 +34,13 @@
 //	                p                                   1          16
 //	                128 x N x r x p in bytes            -          256 MiB
 //
-// A computation that has begun cannot be stopped, which is why the products are bounded. At the bound one call took, on one
-// core of a 2-core machine: PBKDF2-SHA256 2.1 s, PBKDF2-SHA512 3.1 s, Argon2id 1.6 s, scrypt 1.8 s. On machines without
-// SHA instructions PBKDF2-SHA256 takes about four times as long.
+// A running computation cannot be canceled, so the products of cost parameters are also limited. At the limits, one
+// call on one core of a 2-core host took 2.1 s for PBKDF2-SHA256, 3.1 s for PBKDF2-SHA512, 1.6 s for Argon2id and 1.8 s
+// for scrypt. PBKDF2-SHA256 takes about four times as long without SHA instructions.
 //
-// # All calls together
+// # Concurrency
 //
-// The calls of a process that work on passwords share two budgets: as many run at once as there are processors for Go
-// (GOMAXPROCS), and Argon2id and scrypt together hold 256 MiB. A call waits for its turn as long as
-// its context lasts, 10 seconds at most, and is refused with fault.Unavailable after that. Goroutines may share the package.
+// The package is safe for concurrent use. Password-based derivations share two process-wide limits: at most GOMAXPROCS
+// run concurrently, and Argon2id and scrypt use at most 256 MiB in total. A queued call fails with fault.Unavailable
+// after 10 seconds or when its context is canceled.
 package kdf

@@ -17,15 +17,15 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Derive returns OutputBytes of key. It returns fault.Malformed, naming the field, for parameters that are out of the
-// package's limits, and fault.Unavailable when a password's turn did not come in time. Waiting ends with the context; a
-// computation that has begun does not.
+// Derive derives a key of p.OutputBytes bytes. It returns fault.Malformed, with the field name, if a parameter is out
+// of range, and fault.Unavailable if a password-based derivation times out in the queue. Canceling ctx stops the wait
+// but not a running computation.
 func Derive(ctx context.Context, name algs.Name, p *Params) ([]byte, error) {
 	return deriveWithBudget(ctx, name, p, minCostNew)
 }
 
-// DeriveExisting computes a password's hash again, to compare it with one that exists. It is Derive, but takes costs down to the least that
-// the algorithm is defined for.
+// DeriveExisting is like Derive but accepts costs down to the algorithm's own minimum. It is for verifying existing
+// password hashes.
 func DeriveExisting(ctx context.Context, name algs.Name, p *Params) ([]byte, error) {
 	return deriveWithBudget(ctx, name, p, minCostExisting(p.Cost))
 }
@@ -48,7 +48,7 @@ func deriveWithBudget(ctx context.Context, name algs.Name, p *Params, least minC
 	return key, nil
 }
 
-// derive computes without limits.
+// derive runs the algorithm without checking limits.
 func derive(name algs.Name, p *Params) ([]byte, error) {
 	switch name {
 	case algs.HKDFSHA256, algs.HKDFSHA384, algs.HKDFSHA512:
@@ -79,7 +79,7 @@ func hashOf(name algs.Name) func() hash.Hash {
 	}
 }
 
-// hashBytes returns the length of the hash inside.
+// hashBytes returns the output size of the underlying hash function.
 func hashBytes(name algs.Name) int {
 	switch name {
 	case algs.HKDFSHA256, algs.KBKDFHMACSHA256, algs.PBKDF2SHA256:
@@ -112,7 +112,7 @@ func kbkdf(newHash func() hash.Hash, key, fixed []byte, n int) []byte {
 	return out[:n:n]
 }
 
-// memoryBytes returns what a computation holds besides a few kilobytes.
+// memoryBytes returns the memory that a computation uses, to within a few kilobytes.
 func memoryBytes(name algs.Name, c Cost) int64 {
 	switch name {
 	case algs.Argon2id:

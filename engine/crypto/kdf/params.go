@@ -9,16 +9,16 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// The limits of the package comment.
+// Parameter limits; see the package documentation.
 const (
 	MinSecretBytes   = 16
 	MaxSecretBytes   = 4096
 	MinPasswordBytes = 1
 	MaxPasswordBytes = 4096
-	MinSaltBytes     = 8 // of passwords
+	MinSaltBytes     = 8 // password-based algorithms only
 	MaxSaltBytes     = 1024
-	MaxInfoBytes     = 1024 // of info, label and context
-	MaxOutputBytes   = 1024 // HKDF gives more: MaxOutput tells
+	MaxInfoBytes     = 1024 // applies to info, label and context
+	MaxOutputBytes   = 1024 // HKDF allows more; see MaxOutput
 
 	MinIterations     = 1_000
 	MaxIterations     = 10_000_000
@@ -36,17 +36,17 @@ const (
 	maxScryptBytes    = 256 << 20 // 128 x N x r x p
 )
 
-// minCost is the least that a password may cost.
+// minCost holds the minimum cost parameters for password-based derivation.
 type minCost struct{ iterations, memoryKiB, n int }
 
-// minCostNew holds for what is derived now.
+// minCostNew applies to new derivations.
 var minCostNew = minCost{MinIterations, MinMemoryKiB, MinN}
 
-// minCostExisting is what the algorithms themselves are defined for (RFC 9106 section 3.1, RFC 7914 section 2): a weak hash that exists
-// must be verified, or nobody could be moved off it.
+// minCostExisting returns the minimum costs that the algorithms define (RFC 9106 section 3.1, RFC 7914 section 2). Weak
+// existing hashes must remain verifiable so that they can be upgraded.
 func minCostExisting(c Cost) minCost { return minCost{1, 8 * max(1, c.Parallelism), 2} }
 
-// Cost is how much work a password costs. Each algorithm uses its own fields and refuses the others unless they are 0.
+// Cost holds the work factors of a password-based algorithm. Fields that the algorithm does not use must be 0.
 type Cost struct {
 	Iterations  int // PBKDF2
 	MemoryKiB   int // Argon2id: m
@@ -59,18 +59,18 @@ type Cost struct {
 
 // Params are the input of a derivation. A field that the algorithm does not use must be empty.
 type Params struct {
-	Secret      []byte // HKDF and KBKDF: the input key. Passwords: the password
+	Secret      []byte // input key for HKDF and KBKDF, or the password
 	Salt        []byte // HKDF, passwords
 	Info        []byte // HKDF
-	Label       []byte // KBKDF: what the key is for
-	Context     []byte // KBKDF: whose it is
+	Label       []byte // KBKDF: purpose of the key
+	Context     []byte // KBKDF: party that the key belongs to
 	Cost        Cost   // passwords
 	OutputBytes int
 }
 
-// DefaultCost returns the cost of a password where the caller does not choose: OWASP's advice for PBKDF2, the second
-// recommended option of RFC 9106 section 4 for Argon2id (64 MiB, 3 passes, 4 lanes), and 128 MiB for scrypt. It is zero for
-// what does not work on passwords.
+// DefaultCost returns the default cost of a password-based algorithm: the OWASP recommendation for PBKDF2, the second
+// recommended option of RFC 9106 section 4 for Argon2id (64 MiB, 3 passes, 4 lanes), and 128 MiB for scrypt. It returns
+// zero for other algorithms.
 func DefaultCost(name algs.Name) Cost {
 	switch name {
 	case algs.PBKDF2SHA256:
@@ -86,7 +86,7 @@ func DefaultCost(name algs.Name) Cost {
 	}
 }
 
-// MaxOutput returns the most bytes that an algorithm derives, 0 for a name that derives none.
+// MaxOutput returns the maximum output length in bytes, or 0 if name is not a key derivation function.
 func MaxOutput(name algs.Name) int {
 	switch name {
 	case algs.HKDFSHA256, algs.HKDFSHA384, algs.HKDFSHA512:
@@ -99,8 +99,8 @@ func MaxOutput(name algs.Name) int {
 	}
 }
 
-// Approved reports whether these parameters are approved, given that the algorithm is: SP 800-131Ar2 asks for secrets and
-// outputs of 112 bits, SP 800-132 section 5.1 for salts of 128 bits. FIPS mode needs both answers.
+// Approved reports whether both the algorithm and its parameters are FIPS-approved. SP 800-131Ar2 requires secrets and
+// outputs of at least 112 bits, and SP 800-132 section 5.1 requires salts of at least 128 bits.
 func Approved(name algs.Name, p *Params) bool {
 	row, ok := algs.Of(name, algs.ClassKDF, algs.ClassPassword)
 	if !ok || row.Approval != algs.Approved || p.OutputBytes < 14 {
@@ -112,7 +112,7 @@ func Approved(name algs.Name, p *Params) bool {
 	return len(p.Secret) >= 14
 }
 
-// Check returns fault.Malformed with the field at fault when Derive would refuse the parameters.
+// Check returns fault.Malformed, with the field name, if Derive would reject the parameters.
 func Check(name algs.Name, p *Params) error {
 	return invalidParams(check(name, p, minCostNew))
 }
@@ -126,7 +126,7 @@ func invalidParams(bad *fault.Field) error {
 	}
 }
 
-// CheckExisting returns fault.Malformed when Repeat would refuse a cost, for outputs of so many bytes.
+// CheckExisting returns fault.Malformed if DeriveExisting would reject the cost for the given output length.
 func CheckExisting(name algs.Name, c Cost, outputBytes int) error {
 	p := Params{Secret: make([]byte, 1), Salt: make([]byte, MinSaltBytes), Cost: c, OutputBytes: outputBytes}
 	return invalidParams(check(name, &p, minCostExisting(c)))
@@ -177,12 +177,12 @@ func checkPassword(name algs.Name, p *Params, least minCost) *fault.Field {
 		checkRange("info", len(p.Info), 0, 0, "bytes"),
 		checkRange("label", len(p.Label), 0, 0, "bytes"),
 		checkRange("context", len(p.Context), 0, 0, "bytes"),
-		checkRange("output_bytes", p.OutputBytes, 1, MaxOutput(name)), // before it is multiplied
+		checkRange("output_bytes", p.OutputBytes, 1, MaxOutput(name)), // before checkCost multiplies it
 		checkCost(name, p.Cost, p.OutputBytes, least),
 	)
 }
 
-// checkCost wants each field within its limits, and 0 where the algorithm has none.
+// checkCost checks that each cost field is within its limits, or 0 if the algorithm does not use it.
 func checkCost(name algs.Name, c Cost, outputBytes int, from minCost) *fault.Field {
 	pbkdf2 := name == algs.PBKDF2SHA256 || name == algs.PBKDF2SHA512
 	argon2id, scrypt := name == algs.Argon2id, name == algs.Scrypt
@@ -228,7 +228,7 @@ func checkCost(name algs.Name, c Cost, outputBytes int, from minCost) *fault.Fie
 	return nil
 }
 
-// checkRange returns the field when n is out of its limits. A most of 0 means that the algorithm does not use the field.
+// checkRange returns a field error if n is out of range. A maximum of 0 means that the algorithm does not use the field.
 func checkRange(field string, n, least, most int, unit ...string) *fault.Field {
 	switch {
 	case n >= least && n <= most:

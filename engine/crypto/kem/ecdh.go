@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 )
 
-// curve is a group for Diffie-Hellman with its sizes in bytes. It does what agreement and ECIES have in common.
+// curve is a Diffie-Hellman group and its sizes in bytes. It implements the methods shared by key agreement and ECIES.
 type curve struct {
 	ecdh    ecdh.Curve
 	private int
@@ -39,7 +39,7 @@ func (c curve) point(b []byte) (*ecdh.PublicKey, error) {
 
 func (c curve) fromPKCS8(k pkcs8Key) ([]byte, error) { return k.scalar(c) }
 
-// agreement is Diffie-Hellman as it stands.
+// agreement is plain Diffie-Hellman without a KDF.
 type agreement struct{ curve }
 
 func (s agreement) size() Size {

@@ -19,7 +19,7 @@ const (
 	gcmOverhead   = 12 + 16 // nonce and tag
 )
 
-// ecies encrypts under a key agreed between an ephemeral key and the recipient's; doc.go has the bytes.
+// ecies implements ECIES; the package documentation describes the format.
 type ecies struct {
 	curve
 	name algs.Name
@@ -48,7 +48,7 @@ func (s ecies) parsePublic(b []byte) (publicKey, error) {
 	return eciesPublic{s, key}, nil
 }
 
-// aead derives the key of one message from the shared secret, which it overwrites.
+// aead derives the message key from the shared secret and zeroizes the secret.
 func (s ecies) aead(secret, ephemeral, recipient, info []byte) (cipher.AEAD, error) {
 	defer clear(secret)
 	bound := make([]byte, 0, 5*2+len(eciesLabel)+len(s.name)+len(ephemeral)+len(recipient)+len(info))
@@ -69,7 +69,8 @@ func (s ecies) aead(secret, ephemeral, recipient, info []byte) (cipher.AEAD, err
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// open finishes a decryption. ephemeral is the beginning of the ciphertext, which is long enough.
+// open decrypts ciphertext given the shared secret. ciphertext starts with ephemeral, and the caller has checked its
+// length.
 func (s ecies) open(op string, secret, ephemeral, recipient, ciphertext, info, aad []byte) ([]byte, error) {
 	aead, err := s.aead(secret, ephemeral, recipient, info)
 	if err != nil {
@@ -82,7 +83,7 @@ func (s ecies) open(op string, secret, ephemeral, recipient, ciphertext, info, a
 	return plaintext, nil
 }
 
-// ephemeral returns the sender's public key of a ciphertext.
+// ephemeral parses the sender's ephemeral public key from a ciphertext.
 func (s ecies) ephemeral(op string, ciphertext []byte) (*ecdh.PublicKey, error) {
 	if len(ciphertext) < s.size().Overhead || len(ciphertext) > s.size().Overhead+MaxPlaintext {
 		return nil, decryptFailed(op, causeFrame)
@@ -138,8 +139,8 @@ func (k eciesPrivate) decrypt(ciphertext, info, aad []byte) ([]byte, error) {
 	return k.scheme.open(op, secret, ephemeral.Bytes(), k.public(), ciphertext, info, aad)
 }
 
-// ECIESEphemeral returns the sender's ephemeral public key of an ECIES ciphertext: what a token that holds the private key
-// needs to compute the shared secret. The point is on the curve. A ciphertext without one is fault.DecryptFailed.
+// ECIESEphemeral returns the ephemeral public key in an ECIES ciphertext, so that an HSM can compute the shared secret.
+// It returns fault.DecryptFailed unless the key is a point on the curve.
 func ECIESEphemeral(name algs.Name, ciphertext []byte) ([]byte, error) {
 	const op = "kem.ECIESEphemeral"
 	s, err := lookupECIES(op, name)
@@ -153,9 +154,9 @@ func ECIESEphemeral(name algs.Name, ciphertext []byte) ([]byte, error) {
 	return key.Bytes(), nil
 }
 
-// ECIESOpen finishes the decryption of a ciphertext whose raw shared secret a token has computed, from the recipient's
-// private key and ECIESEphemeral: 32 bytes, or 48 for P-384. It overwrites the secret. A secret of another length is
-// fault.Internal; every failure that depends on the ciphertext or its key is fault.DecryptFailed.
+// ECIESOpen decrypts a ciphertext given the raw shared secret that an HSM computed from the private key and the result
+// of ECIESEphemeral. The secret is 32 bytes, or 48 for P-384, and is zeroized. ECIESOpen returns fault.Internal for a
+// secret of another length, and fault.DecryptFailed for every failure that depends on the ciphertext or key.
 func ECIESOpen(name algs.Name, sharedSecret, recipientPublic, ciphertext, info, aad []byte) ([]byte, error) {
 	const op = "kem.ECIESOpen"
 	s, err := lookupECIES(op, name)
@@ -176,7 +177,7 @@ func ECIESOpen(name algs.Name, sharedSecret, recipientPublic, ciphertext, info, 
 	if err != nil {
 		return nil, err
 	}
-	if allZero(sharedSecret) { // an X25519 key of low order, which a token need not refuse
+	if allZero(sharedSecret) { // low-order X25519 key, which an HSM might not reject
 		return nil, decryptFailed(op, causePoint)
 	}
 	return s.open(op, sharedSecret, ephemeral.Bytes(), recipient.Bytes(), ciphertext, info, aad)

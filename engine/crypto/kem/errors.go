@@ -7,20 +7,20 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Why a decryption failed, for the auditor. The caller gets one answer for all of them.
+// Causes of a decryption failure, for the audit log. Callers see the same error for all of them.
 const (
-	causeFrame   fault.Cause = "frame"   // too short, too long
-	causePoint   fault.Cause = "point"   // the sender's public key is not one
-	causeTag     fault.Cause = "tag"     // not authentic under this key, info and aad
+	causeFrame   fault.Cause = "frame"   // invalid length
+	causePoint   fault.Cause = "point"   // invalid ephemeral public key
+	causeTag     fault.Cause = "tag"     // authentication failed
 	causePadding fault.Cause = "padding" // RSA-OAEP
 )
 
-// reason is what is wrong with a key, in words that a caller may read. It holds nothing of the key.
+// reason describes why a key is invalid. It contains no key material and is safe to return to callers.
 type reason string
 
 func (r reason) Error() string { return string(r) }
 
-// The reasons that several schemes have.
+// Reasons shared by several schemes.
 const (
 	errPoint   reason = "it is not a point on the curve"
 	errScalar  reason = "it is not a private key of the curve"
@@ -34,7 +34,7 @@ func malformed(op, field, detail string) error {
 	}
 }
 
-// badKey reports what a scheme has found. Errors of a library are not passed on: they could name values.
+// badKey returns the error for an invalid key. Library error text is dropped because it could contain key material.
 func badKey(op, field string, err error) error {
 	var r reason
 	if errors.As(err, &r) {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-const aeadTag = 16 // of every AEAD in RFC 9180 section 7.3
+const aeadTag = 16 // same for every AEAD in RFC 9180 section 7.3
 
 // hpkeKEM is a KEM of RFC 9180 section 7.1 or draft-ietf-hpke-pq with its sizes in bytes.
 type hpkeKEM struct {
@@ -15,9 +15,9 @@ type hpkeKEM struct {
 	private int
 	public  int
 	enc     int
-	x25519  bool   // a public key of the KEM may turn out to be of low order
-	curve   curve  // of a DHKEM
-	seedOID string // of a hybrid whose seed has a form in PKCS #8
+	x25519  bool   // public keys may have low order
+	curve   curve  // DHKEM only
+	seedOID string // hybrid KEMs whose seed has a PKCS #8 encoding
 }
 
 func (k hpkeKEM) generate() (public, private []byte, err error) {
@@ -55,7 +55,7 @@ func (k hpkeKEM) fromPKCS8(p pkcs8Key) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// X25519 is serialised clamped: RFC 9180 section 7.1.2.
+	// X25519 keys are serialized in clamped form (RFC 9180 section 7.1.2).
 	key, err := k.parse(scalar)
 	if err != nil {
 		return nil, err
@@ -138,11 +138,11 @@ func (k hpkePrivate) decrypt(ciphertext, info, aad []byte) ([]byte, error) {
 	return plaintext, nil
 }
 
-// hpkeExport encapsulates keys: the secret is what a context of the KEM exports, and nothing is encrypted.
+// hpkeExport uses HPKE as a KEM. The shared secret is exported from the HPKE context, and nothing is encrypted.
 type hpkeExport struct {
 	hpkeKEM
 	kdf     hpke.KDF
-	info    []byte // empty in ours
+	info    []byte // empty except in tests
 	context string
 }
 

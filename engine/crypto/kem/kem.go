@@ -9,25 +9,24 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Limits in bytes of what goes into an encryption to a public key. Longer data is for a cipher whose key is encapsulated.
+// Input size limits for public-key encryption, in bytes. Use hybrid encryption for larger data.
 const (
 	MaxPlaintext = 16 << 20
 	MaxInfo      = 1<<16 - 1
 	MaxAAD       = 1 << 20
 )
 
-// Size tells the sizes in bytes that belong to an algorithm. Zero means that there is no such thing; for the keys of RSA,
-// that it differs from key to key by some bytes.
+// Size holds an algorithm's sizes in bytes. Zero means not applicable or, for RSA keys, that the encoded size varies.
 type Size struct {
 	Public       int
 	Private      int
-	Ciphertext   int // of an encapsulation, or of RSA-OAEP
-	Secret       int // encapsulated or agreed
-	Overhead     int // how much longer an HPKE or ECIES ciphertext is than its plaintext
-	MaxPlaintext int // of one encryption
+	Ciphertext   int // KEM or RSA-OAEP ciphertext
+	Secret       int // shared secret
+	Overhead     int // HPKE or ECIES ciphertext length minus plaintext length
+	MaxPlaintext int // per message
 }
 
-// scheme is one algorithm. What its methods say about a bad key is a reason.
+// scheme implements one algorithm. Its methods report an invalid key with an error of type reason.
 type scheme interface {
 	size() Size
 	generate() (public, private []byte, err error)
@@ -42,7 +41,7 @@ type expander interface {
 	parseExpanded(b []byte) (privateKey, error)
 }
 
-// A privateKey also is a decapsulator, an agreer or a decrypter.
+// A privateKey also implements decapsulator, agreer or decrypter.
 type privateKey interface {
 	public() []byte
 }
@@ -59,7 +58,7 @@ type decrypter interface {
 	decrypt(ciphertext, info, aad []byte) ([]byte, error)
 }
 
-// A publicKey is an encapsulator, an encrypter, or only checked.
+// A publicKey implements encapsulator or encrypter, except for key agreement, where it is only validated.
 type publicKey any
 
 type encapsulator interface {
@@ -70,8 +69,8 @@ type encrypter interface {
 	encrypt(plaintext, info, aad []byte) ([]byte, error)
 }
 
-// Generate returns a new key pair in canonical form. RSA takes up to some seconds. An algorithm that is read only is
-// fault.AlgorithmDisallowed.
+// Generate returns a new key pair in canonical form. RSA generation can take several seconds. It returns
+// fault.AlgorithmDisallowed for a read-only algorithm.
 func Generate(name algs.Name) (public, private []byte, err error) {
 	const op = "kem.Generate"
 	s, err := lookupProtect(op, name)
@@ -84,7 +83,7 @@ func Generate(name algs.Name) (public, private []byte, err error) {
 	return public, private, nil
 }
 
-// CheckPublic reports whether a public key may be used with the algorithm: fault.Malformed if not.
+// CheckPublic returns fault.Malformed if public is not a valid public key for the algorithm.
 func CheckPublic(name algs.Name, public []byte) error {
 	s, err := lookup("kem.CheckPublic", name)
 	if err != nil {
@@ -94,7 +93,7 @@ func CheckPublic(name algs.Name, public []byte) error {
 	return err
 }
 
-// PublicKey is a checked public key, ready for use. Goroutines may share it.
+// PublicKey is a validated public key. It is safe for concurrent use.
 type PublicKey struct {
 	name    algs.Name
 	size    Size
@@ -102,8 +101,7 @@ type PublicKey struct {
 	encoded []byte
 }
 
-// ParsePublic checks a public key and readies it for many uses. An algorithm that is read only is
-// fault.AlgorithmDisallowed.
+// ParsePublic parses and validates a public key. It returns fault.AlgorithmDisallowed for a read-only algorithm.
 func ParsePublic(name algs.Name, public []byte) (*PublicKey, error) {
 	const op = "kem.ParsePublic"
 	s, err := lookupProtect(op, name)
@@ -117,11 +115,11 @@ func ParsePublic(name algs.Name, public []byte) (*PublicKey, error) {
 	return &PublicKey{name: name, size: s.size(), key: key, encoded: bytes.Clone(public)}, nil
 }
 
-// Bytes returns the public key as it was parsed. The caller may keep and change it.
+// Bytes returns a copy of the encoded public key.
 func (p *PublicKey) Bytes() []byte { return bytes.Clone(p.encoded) }
 
-// Encapsulate makes a secret that only the private key gets out of the ciphertext again. fault.Malformed when the algorithm
-// is not a key encapsulation.
+// Encapsulate generates a shared secret and the ciphertext that encapsulates it. It returns fault.Malformed if the
+// algorithm is not a KEM.
 func (p *PublicKey) Encapsulate() (ciphertext, secret []byte, err error) {
 	const op = "kem.Encapsulate"
 	key, ok := p.key.(encapsulator)
@@ -134,9 +132,9 @@ func (p *PublicKey) Encapsulate() (ciphertext, secret []byte, err error) {
 	return ciphertext, secret, nil
 }
 
-// Encrypt encrypts to the public key. info binds the purpose, aad the circumstances; both may be empty, and decryption needs
-// the same. fault.TooLarge for a plaintext longer than the algorithm's MaxPlaintext, fault.Malformed when the algorithm
-// does not encrypt, or is RSA-OAEP and info is not empty.
+// Encrypt encrypts plaintext to the public key. info and aad may be empty and must match on decryption. Encrypt returns
+// fault.TooLarge if plaintext exceeds the algorithm's MaxPlaintext, and fault.Malformed if the algorithm does not
+// support encryption or info is set with RSA-OAEP.
 func (p *PublicKey) Encrypt(plaintext, info, aad []byte) ([]byte, error) {
 	const op = "kem.Encrypt"
 	key, ok := p.key.(encrypter)
@@ -152,7 +150,7 @@ func (p *PublicKey) Encrypt(plaintext, info, aad []byte) ([]byte, error) {
 	return key.encrypt(plaintext, info, aad)
 }
 
-// Encapsulate is ParsePublic and PublicKey.Encapsulate for a key that is used once.
+// Encapsulate is shorthand for ParsePublic followed by PublicKey.Encapsulate.
 func Encapsulate(name algs.Name, public []byte) (ciphertext, secret []byte, err error) {
 	key, err := ParsePublic(name, public)
 	if err != nil {
@@ -161,7 +159,7 @@ func Encapsulate(name algs.Name, public []byte) (ciphertext, secret []byte, err 
 	return key.Encapsulate()
 }
 
-// Encrypt is ParsePublic and PublicKey.Encrypt for a key that is used once.
+// Encrypt is shorthand for ParsePublic followed by PublicKey.Encrypt.
 func Encrypt(name algs.Name, public, plaintext, info, aad []byte) ([]byte, error) {
 	key, err := ParsePublic(name, public)
 	if err != nil {
@@ -170,7 +168,7 @@ func Encrypt(name algs.Name, public, plaintext, info, aad []byte) ([]byte, error
 	return key.Encrypt(plaintext, info, aad)
 }
 
-// PrivateKey is a private key, ready for many uses. Goroutines may share it, also beside Destroy.
+// PrivateKey is a parsed private key. All methods, including Destroy, are safe for concurrent use.
 type PrivateKey struct {
 	name   algs.Name
 	size   Size
@@ -195,10 +193,10 @@ func ParsePrivate(name algs.Name, private []byte) (*PrivateKey, error) {
 	return newPrivateKey(name, s, key), nil
 }
 
-// ParseExpanded reads an ML-KEM decapsulation key in the expanded form of FIPS 203 section 6.1: s || ek || H(ek) || z, of
-// 1632, 2400 or 3168 bytes. It does the checks of section 7.3 (length and hash), those of section 7.2 on the encapsulation
-// key inside, and a pairwise test, so that a damaged key is refused rather than giving wrong secrets. The name may be ML-KEM
-// or a hybrid with ML-KEM alone.
+// ParseExpanded parses an ML-KEM decapsulation key in the expanded form of FIPS 203 section 6.1: s || ek || H(ek) || z,
+// of 1632, 2400 or 3168 bytes. To reject corrupt keys, it runs the length and hash checks of section 7.3, the
+// encapsulation key checks of section 7.2 and a pairwise consistency test. name must be ML-KEM or a hybrid algorithm
+// whose only KEM is ML-KEM.
 func ParseExpanded(name algs.Name, expanded []byte) (*PrivateKey, error) {
 	const op = "kem.ParseExpanded"
 	s, err := lookup(op, name)
@@ -222,11 +220,11 @@ func newPrivateKey(name algs.Name, s scheme, key privateKey) *PrivateKey {
 	return k
 }
 
-// Destroy makes the key unusable and lets go of it; an operation that has begun goes on to its end. The parsed form belongs to
-// the libraries and is left to the garbage collector: they give no way to overwrite it.
+// Destroy makes the key unusable; running operations still complete. The libraries cannot zeroize a parsed key, so it
+// is left to the garbage collector.
 func (k *PrivateKey) Destroy() { k.key.Store(nil) }
 
-// use returns the key as a T, one of the things that private keys do. unfit tells what an algorithm without it lacks.
+// use returns the key as the interface T. detail is the error text if the algorithm does not implement T.
 func use[T any](k *PrivateKey, op, detail string) (T, error) {
 	var none T
 	p := k.key.Load()
@@ -240,17 +238,17 @@ func use[T any](k *PrivateKey, op, detail string) (T, error) {
 	return key, nil
 }
 
-// Public returns the public key in canonical form, also after Destroy. The caller may keep and change it.
+// Public returns a copy of the canonical public key. It works after Destroy.
 func (k *PrivateKey) Public() []byte { return bytes.Clone(k.public) }
 
-// Format writes the algorithm for every verb, never the key.
+// Format implements fmt.Formatter. It prints the algorithm and never the key.
 func (k *PrivateKey) Format(f fmt.State, _ rune) {
 	_, _ = f.Write([]byte("private key of " + string(k.name)))
 }
 
-// Decapsulate returns the secret that the ciphertext encapsulates. A ciphertext of another length is fault.Malformed; one of
-// the right length that was not made for this key gives another secret and no error, except that P256MLKEM768 answers
-// fault.DecryptFailed to a point that is not on its curve.
+// Decapsulate returns the shared secret in ciphertext. It returns fault.Malformed if the length is wrong. An invalid
+// ciphertext of the correct length yields an unrelated secret and no error, except that P256MLKEM768 returns
+// fault.DecryptFailed for a point that is not on the curve.
 func (k *PrivateKey) Decapsulate(ciphertext []byte) ([]byte, error) {
 	const op = "kem.Decapsulate"
 	key, err := use[decapsulator](k, op, "does not encapsulate keys")
@@ -267,8 +265,8 @@ func (k *PrivateKey) Decapsulate(ciphertext []byte) ([]byte, error) {
 	return secret, nil
 }
 
-// Agree returns the secret shared with the owner of a public key of the same algorithm; fault.Malformed when that key is
-// malformed, off the curve or of low order. The secret must go through a key derivation before it is a key.
+// Agree returns the raw shared secret, which must be passed through a KDF before use as a key. It returns
+// fault.Malformed if the peer's public key is malformed, not on the curve or of low order.
 func (k *PrivateKey) Agree(peerPublic []byte) ([]byte, error) {
 	const op = "kem.Agree"
 	key, err := use[agreer](k, op, "does not agree on keys")
@@ -285,8 +283,8 @@ func (k *PrivateKey) Agree(peerPublic []byte) ([]byte, error) {
 	return secret, nil
 }
 
-// Decrypt opens what Encrypt made with the same info and aad. Every failure that depends on the ciphertext or its key is
-// fault.DecryptFailed.
+// Decrypt decrypts the output of Encrypt, given the same info and aad. It returns fault.DecryptFailed for every failure
+// that depends on the ciphertext or key.
 func (k *PrivateKey) Decrypt(ciphertext, info, aad []byte) ([]byte, error) {
 	const op = "kem.Decrypt"
 	key, err := use[decrypter](k, op, "does not encrypt to a public key")

@@ -52,7 +52,7 @@ var (
 	xwingScheme = circlScheme{xwing.Scheme(), oidXWing}
 )
 
-// circlScheme is a key encapsulation of circl whose private key is its seed.
+// circlScheme is a KEM implemented by circl whose private key is a seed.
 type circlScheme struct {
 	kem kem.Scheme
 	oid string
@@ -90,7 +90,7 @@ func (s circlScheme) parsePublic(b []byte) (publicKey, error) {
 	return circlPublic{s.kem, key}, nil
 }
 
-// fromPKCS8 reads X-Wing; expandable does ML-KEM.
+// fromPKCS8 parses an X-Wing key. expandable overrides it for ML-KEM.
 func (s circlScheme) fromPKCS8(k pkcs8Key) ([]byte, error) { return k.rawSeed(s.oid, s.kem.SeedSize()) }
 
 type circlPrivate struct {
@@ -101,7 +101,7 @@ type circlPrivate struct {
 func (k circlPrivate) public() []byte {
 	b, err := k.key.Public().MarshalBinary()
 	if err != nil {
-		return nil // cannot be: circl packs into an array
+		return nil // unreachable: circl marshals into a fixed-size array
 	}
 	return b
 }
@@ -119,11 +119,11 @@ func (k circlPublic) encapsulate() (ciphertext, secret []byte, err error) {
 	return k.kem.Encapsulate(k.key)
 }
 
-// expandable is an ML-KEM of circl, which also reads and writes the expanded private key.
+// expandable is a circl ML-KEM scheme that also supports expanded private keys.
 type expandable struct{ circlScheme }
 
-// parseExpanded does the checks that circl leaves out: that the encapsulation key and the secret vector are reduced (what was
-// packed packs to the same bytes again) and that both belong together.
+// parseExpanded adds two checks that circl omits: re-encoding verifies that the coefficients are reduced, and a round
+// trip verifies that the encapsulation key matches the secret vector.
 func (s expandable) parseExpanded(b []byte) (privateKey, error) {
 	const damaged reason = "it is not a decapsulation key of FIPS 203"
 	key, err := s.kem.UnmarshalBinaryPrivateKey(b)
@@ -148,13 +148,14 @@ func (s expandable) parseExpanded(b []byte) (privateKey, error) {
 
 func (s expandable) fromPKCS8(k pkcs8Key) ([]byte, error) { return k.mlkemSeed(s.oid, s.expand) }
 
-// expand gives the expanded form of the key that a seed of 64 bytes makes: FIPS 203 algorithm 16.
+// expand returns the expanded private key for a 64-byte seed (FIPS 203 algorithm 16).
 func (s expandable) expand(seed []byte) ([]byte, error) {
 	_, key := s.kem.DeriveKeyPair(seed)
 	return key.MarshalBinary()
 }
 
-// moduleScheme is an ML-KEM of the Go module. Only expanded keys, which the module does not read, are circl's.
+// moduleScheme is ML-KEM from the Go Cryptographic Module. Expanded keys, which the module cannot parse, fall back to
+// circl.
 type moduleScheme struct {
 	expandable
 	newKey  func() (key crypto.Decapsulator, seed []byte, err error)

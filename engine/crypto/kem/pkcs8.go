@@ -31,10 +31,11 @@ const (
 	errMismatch       reason = "its parts do not belong together"
 )
 
-// ImportPKCS8 reads an unencrypted PKCS #8 private key in DER (RFC 5958) and returns both keys in canonical form: RSA, NIST
-// curves (RFC 5915) and X25519 (RFC 8410) for each algorithm that uses such keys, ML-KEM (RFC 9935), and X-Wing and HPKE with
-// MLKEM768-X25519 (draft-connolly-cfrg-xwing-kem-10 section 5.8). MLKEM768-P256 has no such form. An ML-KEM key must hold the
-// seed; where the expanded key comes with it, both must agree. Where a public key comes with the private one, it must be its.
+// ImportPKCS8 parses an unencrypted DER PKCS #8 private key (RFC 5958) and returns the key pair in canonical form. It
+// supports RSA, the NIST curves (RFC 5915), X25519 (RFC 8410), ML-KEM (RFC 9935), and X-Wing and HPKE with
+// MLKEM768-X25519 (draft-connolly-cfrg-xwing-kem-10 section 5.8). MLKEM768-P256 has no PKCS #8 encoding.
+//
+// An ML-KEM key must include the seed. An included expanded key or public key must match the private key.
 func ImportPKCS8(name algs.Name, der []byte) (public, private []byte, err error) {
 	const op, field = "kem.ImportPKCS8", "private_key"
 	s, err := lookupProtect(op, name)
@@ -68,7 +69,7 @@ type pkcs8Key struct {
 	oid        string
 	parameters cryptobyte.String
 	key        cryptobyte.String
-	public     []byte // nil when there is none
+	public     []byte // nil if absent
 }
 
 func parsePKCS8(der []byte) (pkcs8Key, error) {
@@ -96,7 +97,7 @@ func parsePKCS8(der []byte) (pkcs8Key, error) {
 	return k, nil
 }
 
-// bitString returns the bytes in the contents of a BIT STRING of whole bytes.
+// bitString returns the bytes of a BIT STRING that has no unused bits.
 func bitString(contents []byte) ([]byte, bool) {
 	if len(contents) < 2 || contents[0] != 0 {
 		return nil, false
@@ -104,7 +105,8 @@ func bitString(contents []byte) ([]byte, bool) {
 	return contents[1:], true
 }
 
-// rsa returns the RSAPrivateKey inside. Its public key, which is part of it, leaves none to compare.
+// rsa returns the embedded RSAPrivateKey. That structure includes the public key, so there is no separate one to
+// compare.
 func (k pkcs8Key) rsa() ([]byte, error) {
 	if k.oid != oidRSA {
 		return nil, errOtherAlgorithm
@@ -115,7 +117,7 @@ func (k pkcs8Key) rsa() ([]byte, error) {
 	return k.key, nil
 }
 
-// scalar returns the private key of a curve.
+// scalar returns the private scalar for curve c.
 func (k pkcs8Key) scalar(c curve) ([]byte, error) {
 	switch {
 	case k.oid == oidX25519 && c.ecdh == ecdh.X25519():
@@ -155,7 +157,7 @@ func (k pkcs8Key) ec(c curve) ([]byte, error) {
 	return key.Bytes(), nil
 }
 
-// checkECPublic compares the public key in an ECPrivateKey of RFC 5915 section 3, where there is one. x509 ignores it.
+// checkECPublic checks the optional public key in an ECPrivateKey (RFC 5915 section 3), which crypto/x509 ignores.
 func checkECPublic(der cryptobyte.String, want []byte) error {
 	var seq, public cryptobyte.String
 	var version int
@@ -191,8 +193,8 @@ func (k pkcs8Key) rawSeed(oid string, n int) ([]byte, error) {
 	return bytes.Clone(k.key), nil
 }
 
-// mlkemSeed reads the choice of RFC 9935 section 6: the seed, the expanded key, or both. expand gives the expanded key of a
-// seed.
+// mlkemSeed returns the seed from the CHOICE in RFC 9935 section 6, which holds a seed, an expanded key or both. expand
+// computes the expanded key from a seed.
 func (k pkcs8Key) mlkemSeed(oid string, expand func(seed []byte) ([]byte, error)) ([]byte, error) {
 	if k.oid != oid {
 		return nil, errOtherAlgorithm

@@ -29,7 +29,7 @@ func (s oaep) generate() (public, private []byte, err error) {
 	return x509.MarshalPKCS1PublicKey(&key.PublicKey), x509.MarshalPKCS1PrivateKey(key), nil
 }
 
-// check reports whether the key may be used with the algorithm.
+// check validates the key's size and exponent.
 func (s oaep) check(key *rsa.PublicKey) error {
 	if key.N.BitLen() != s.bits {
 		return reason("its modulus is not of the size that the algorithm names")
@@ -40,7 +40,7 @@ func (s oaep) check(key *rsa.PublicKey) error {
 	return nil
 }
 
-// parsePublic compares with what x509 writes: its parser overlooks what stands behind the known fields.
+// parsePublic re-encodes the key and compares, because crypto/x509 ignores trailing fields.
 func (s oaep) parsePublic(b []byte) (publicKey, error) {
 	const notDER reason = "it is not an RSAPublicKey in DER"
 	if len(b) > s.bits/8+64 {

@@ -63,7 +63,7 @@ func lookup(op string, name algs.Name) (scheme, error) {
 	return s, nil
 }
 
-// lookupProtect is lookup for what protects, which read-only algorithms do not.
+// lookupProtect is like lookup but rejects read-only algorithms.
 func lookupProtect(op string, name algs.Name) (scheme, error) {
 	s, err := lookup(op, name)
 	if err != nil {

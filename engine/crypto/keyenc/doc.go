@@ -1,6 +1,6 @@
-// Package keyenc writes public keys as PEM and JWK and reads them from PEM.
+// Package keyenc encodes public keys as PEM and JWK and decodes them from PEM.
 //
-// The canonical public key of an algorithm, which goes in and comes out here, and its forms:
+// Its functions take and return public keys in the canonical form of each algorithm:
 //
 //	algorithm                            canonical                  SubjectPublicKeyInfo      JWK
 //	Ed25519                              32 bytes, RFC 8032 5.1.2   RFC 8410                  OKP, RFC 8037
@@ -15,12 +15,13 @@
 //	Ed25519+ML-DSA-65, X-Wing, hybrid    as their packages say      none                      none
 //	HPKE
 //
-// What is written is one text only, and reading accepts only that text (PEM may have other line breaks): DER that is not
-// canonical, parameters that a form does not have, compressed points and RSA keys with the identifiers of PSS or OAEP are
-// refused. Whatever goes in or comes out is checked: the length, that an EC point is on its curve, that the coefficients of
-// ML-KEM are reduced, that an RSA modulus has the bits of the name and an odd exponent of at least 65537. Keys of Curve25519
-// and Ed25519 are checked by length here; whether they are good points is for the packages that use them.
+// Each key has exactly one encoding, and parsing accepts only that encoding, apart from PEM line breaks. It rejects
+// non-canonical DER, unexpected parameters, compressed points and RSA keys with PSS or OAEP identifiers.
 //
-// A JWK has "use" (sig or enc) and, where the key type wants it, "alg". An RSA or EC key can serve several values of "alg", so
-// none is claimed.
+// Keys are validated in both directions. The length must be correct, an EC point must be on its curve, ML-KEM
+// coefficients must be reduced, and an RSA key must have the named size and an odd exponent of at least 65537.
+// Curve25519 and Ed25519 keys are checked only for length; the packages that use them validate the point.
+//
+// A JWK includes "use" (sig or enc), and "alg" if the key type requires it. RSA and EC keys omit "alg" because they can
+// be used with several algorithms.
 package keyenc

@@ -14,8 +14,8 @@ import (
 
 const maxKid = 1024
 
-// jwkMembers are those of a public JWK, in the order in which they are written. A thumbprint takes those without omission that
-// RFC 7638 section 3.2 names, in lexicographic order, which is the order here.
+// jwkMembers holds the members of a public JWK in output order. The required members are in lexicographic order, as a
+// thumbprint needs (RFC 7638 section 3.2).
 type jwkMembers struct {
 	Alg string `json:"alg,omitzero"`
 	Crv string `json:"crv,omitzero"`
@@ -29,9 +29,9 @@ type jwkMembers struct {
 	Use string `json:"use,omitzero"`
 }
 
-// JWK returns a canonical public key as a JSON Web Key (RFC 7517 section 4), with "kid" unless it is empty, and "use".
-// Algorithms without a registered form, what is not a key of the algorithm, and a kid that is not UTF-8 or longer than 1024
-// bytes are fault.Malformed.
+// JWK encodes a canonical public key as a JSON Web Key (RFC 7517 section 4) with "use" and, if kid is not empty, "kid".
+// It returns fault.Malformed if the algorithm has no JWK form, the key is invalid, or kid is not valid UTF-8 of at most
+// 1024 bytes.
 func JWK(name algs.Name, kid string, public []byte) ([]byte, error) {
 	const op = "keyenc.JWK"
 	m, err := requiredMembers(op, name, public)
@@ -56,7 +56,7 @@ func encode(op string, m jwkMembers) ([]byte, error) {
 	return text, nil
 }
 
-// requiredMembers returns the members that make up the key, which are also those of its thumbprint.
+// requiredMembers returns the JWK members that define the key and its thumbprint.
 func requiredMembers(op string, name algs.Name, public []byte) (jwkMembers, error) {
 	k, err := find(op, name)
 	if err != nil {

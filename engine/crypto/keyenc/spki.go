@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// maxInput bounds what is parsed. The longest key, of ML-DSA-87, has 3.6 KiB as PEM.
+	// maxInput limits the input size. The largest key, ML-DSA-87, is 3.6 KiB as PEM.
 	maxInput = 16 << 10
 
 	pemType  = "PUBLIC KEY" // RFC 7468 section 13
 	pemBegin = "-----BEGIN "
 )
 
-// MarshalSPKI returns a canonical public key as the DER of a SubjectPublicKeyInfo (RFC 5280 section 4.1). Algorithms without
-// that form, and what is not a key of the algorithm, are fault.Malformed.
+// MarshalSPKI encodes a canonical public key as a DER SubjectPublicKeyInfo (RFC 5280 section 4.1). It returns
+// fault.Malformed if the key is invalid or the algorithm has no such encoding.
 func MarshalSPKI(name algs.Name, public []byte) ([]byte, error) {
 	const op = "keyenc.MarshalSPKI"
 	k, err := findSPKIKind(op, name)
@@ -53,8 +53,8 @@ func MarshalSPKI(name algs.Name, public []byte) ([]byte, error) {
 	return out, nil
 }
 
-// ParseSPKI returns the canonical public key in the DER of a SubjectPublicKeyInfo, which must be one of the algorithm. For
-// what it accepts MarshalSPKI gives the same DER. Everything else is fault.Malformed.
+// ParseSPKI returns the canonical public key in a DER SubjectPublicKeyInfo. It accepts only the exact encoding that
+// MarshalSPKI produces for the algorithm and otherwise returns fault.Malformed.
 func ParseSPKI(name algs.Name, spki []byte) ([]byte, error) {
 	const op = "keyenc.ParseSPKI"
 	k, err := findSPKIKind(op, name)
@@ -114,7 +114,7 @@ func (k kind) parse(name algs.Name, spki []byte) ([]byte, error) {
 	return bytes.Clone(public), nil
 }
 
-// PEM returns a canonical public key as one PEM block of type PUBLIC KEY (RFC 7468 section 13). Errors are those of
+// PEM encodes a canonical public key as a PUBLIC KEY block (RFC 7468 section 13). It returns the same errors as
 // MarshalSPKI.
 func PEM(name algs.Name, public []byte) ([]byte, error) {
 	spki, err := MarshalSPKI(name, public)
@@ -124,8 +124,8 @@ func PEM(name algs.Name, public []byte) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: spki}), nil
 }
 
-// ParsePEM returns the canonical public key in a PEM text that holds exactly one block of type PUBLIC KEY, without headers,
-// and nothing else but white space around it. Everything else is fault.Malformed.
+// ParsePEM returns the canonical public key in text, which must be exactly one PUBLIC KEY block without headers,
+// surrounded only by whitespace. Otherwise it returns fault.Malformed.
 func ParsePEM(name algs.Name, text []byte) ([]byte, error) {
 	const op = "keyenc.ParsePEM"
 	k, err := findSPKIKind(op, name)
@@ -136,7 +136,7 @@ func ParsePEM(name algs.Name, text []byte) ([]byte, error) {
 	if len(text) > maxInput {
 		return reject("is longer than 16 KiB")
 	}
-	// pem.Decode looks for the first block that it understands, so what is around that one is looked at here.
+	// pem.Decode skips anything before the first valid block, so check for surrounding data here.
 	text = bytes.TrimSpace(text)
 	if !bytes.HasPrefix(text, []byte(pemBegin)) || bytes.Count(text, []byte(pemBegin)) != 1 {
 		return reject("is not exactly one PEM block")

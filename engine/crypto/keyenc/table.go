@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// family is what the forms of a key have in common.
+// family groups algorithms whose public keys are encoded alike.
 type family uint8
 
 const (
@@ -24,17 +24,17 @@ const (
 	familyRSA              // RSAPublicKey
 	familyLattice          // ML-DSA and ML-KEM
 	familyHashBased        // SLH-DSA
-	familyRawOnly          // no form but the canonical one
+	familyRawOnly          // canonical form only
 )
 
-// kind is how the public keys of an algorithm are written.
+// kind describes how an algorithm's public keys are encoded.
 type kind struct {
 	family family
-	oid    asn1.ObjectIdentifier // of the AlgorithmIdentifier
-	curve  asn1.ObjectIdentifier // its parameters, with familyEC
-	crv    string                // of a JWK, with familyEC and familyOctet
-	alg    string                // of a JWK; where it is empty with familyLattice there is no JWK
-	size   int                   // bytes of the canonical key, bits of the modulus with familyRSA
+	oid    asn1.ObjectIdentifier // AlgorithmIdentifier OID
+	curve  asn1.ObjectIdentifier // curve OID for familyEC
+	crv    string                // JWK "crv" for familyEC and familyOctet
+	alg    string                // JWK "alg"; a familyLattice key without one has no JWK form
+	size   int                   // canonical key size in bytes, or modulus bits for familyRSA
 }
 
 var (
@@ -51,7 +51,7 @@ var (
 	rawOnly = kind{family: familyRawOnly}
 )
 
-// kinds has a row for each algorithm of the classes that have public keys.
+// kinds lists every algorithm that has public keys.
 var kinds = map[algs.Name]kind{
 	algs.Ed25519:         {family: familyOctet, oid: asn1.ObjectIdentifier{1, 3, 101, 112}, crv: "Ed25519", size: 32},
 	algs.ECDSAP256:       p256,
@@ -102,13 +102,12 @@ var kinds = map[algs.Name]kind{
 	algs.RSAOAEP4096:                rsa4096,
 }
 
-// nist returns an identifier of the arc nistAlgorithms: 3 for signatures (RFC 9881 section 2, RFC 9909 section 3), 4 for key
-// encapsulation (RFC 9935 section 3).
+// nist returns an OID under nistAlgorithms. arc is 3 for signatures (RFC 9881 section 2, RFC 9909 section 3) and 4 for
+// KEMs (RFC 9935 section 3).
 func nist(arc, last int) asn1.ObjectIdentifier {
 	return asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, arc, last}
 }
 
-// find returns the row of an algorithm.
 func find(op string, name algs.Name) (kind, error) {
 	k, ok := kinds[name]
 	if !ok {
@@ -117,7 +116,7 @@ func find(op string, name algs.Name) (kind, error) {
 	return k, nil
 }
 
-// check refuses what is not a canonical public key.
+// check validates a canonical public key.
 func (k kind) check(name algs.Name, public []byte) error {
 	if k.family == familyRSA {
 		return k.checkRSA(public)

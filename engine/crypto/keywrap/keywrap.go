@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// SHA1 names the hash of RSA-OAEP in tokens that have no other. It is no algorithm of the appliance.
+// SHA1 is the RSA-OAEP hash for HSMs that support no other. The appliance does not offer it as an algorithm.
 const SHA1 algs.Name = "SHA-1"
 
 const (
@@ -39,8 +39,8 @@ func hashOf(name algs.Name) (func() hash.Hash, bool) {
 	}
 }
 
-// Wrap wraps a key of MinKey to MaxKey bytes for an RSA key of 2048 to 16384 bits. fault.Malformed when one of the two has
-// another size, fault.AlgorithmDisallowed when the hash is neither SHA-256 nor SHA1.
+// Wrap wraps a key of MinKey to MaxKey bytes under an RSA key of 2048 to 16384 bits. It returns fault.Malformed if
+// either size is out of range, and fault.AlgorithmDisallowed unless the hash is SHA-256 or SHA-1.
 func Wrap(pub *rsa.PublicKey, hashName algs.Name, key []byte) ([]byte, error) {
 	const op = "keywrap.Wrap"
 	newHash, ok := hashOf(hashName)
@@ -71,8 +71,8 @@ func Wrap(pub *rsa.PublicKey, hashName algs.Name, key []byte) ([]byte, error) {
 	return append(wrapped, body...), nil
 }
 
-// Unwrap returns the key that Wrap was given, or any program that follows the standard, if it has most bytes or fewer. Whatever
-// does not unwrap is one error: fault.Malformed with the field wrapped_key.
+// Unwrap unwraps a key of up to most bytes that Wrap or another conforming implementation wrapped. Every invalid input
+// yields the same fault.Malformed error for the field wrapped_key.
 func Unwrap(private *rsa.PrivateKey, hashName algs.Name, wrapped []byte, most int) ([]byte, error) {
 	const op = "keywrap.Unwrap"
 	if _, ok := hashOf(hashName); !ok {
@@ -101,7 +101,7 @@ func Unwrap(private *rsa.PrivateKey, hashName algs.Name, wrapped []byte, most in
 	return key, nil
 }
 
-// openBlock is RSA-OAEP decryption with a hash that hashOf knows.
+// openBlock decrypts an RSA-OAEP block. hashName must be supported by hashOf.
 func openBlock(private *rsa.PrivateKey, hashName algs.Name, block []byte) ([]byte, error) {
 	newHash, _ := hashOf(hashName)
 	return rsa.DecryptOAEP(newHash(), nil, private, block, nil)

@@ -8,15 +8,16 @@ import (
 	prf "github.com/tink-crypto/tink-go/v2/prf/subtle"
 )
 
-// cmac is AES-CMAC of a message that arrives in parts, as the package comment derives it.
+// cmac computes AES-CMAC incrementally, as described in the package documentation.
 type cmac struct {
 	last  *prf.AESCMACPRF
-	chain cipher.BlockMode // CBC from a zero block over everything before tail
+	chain cipher.BlockMode // CBC with a zero IV over everything before tail
 	state [aes.BlockSize]byte
-	// tail holds the end of the message: all of it up to two blocks, then always more than one block.
+	// tail buffers the end of the message. It holds the whole message up to two blocks, and more than one block after
+	// that.
 	tail [2 * aes.BlockSize]byte
 	n    int
-	// scratch takes CBC's output, of which only the last block counts. Short messages need none.
+	// scratch receives the CBC output, of which only the last block is used. It is allocated on first use.
 	scratch []byte
 }
 
@@ -41,7 +42,7 @@ func (c *cmac) write(p []byte) {
 			copy(c.tail[:], c.tail[aes.BlockSize:])
 			c.n -= aes.BlockSize
 		}
-		// With one whole block in the tail, blocks of p take the same way in bulk, so long as two stay behind.
+		// When the tail holds exactly one block, process p in bulk and keep its last two blocks for the tail.
 		if c.n == aes.BlockSize && len(p) > 2*aes.BlockSize {
 			c.encrypt(c.tail[:aes.BlockSize])
 			bulk := (len(p) - aes.BlockSize - 1) / aes.BlockSize * aes.BlockSize
@@ -54,7 +55,7 @@ func (c *cmac) write(p []byte) {
 	}
 }
 
-// encrypt runs the chain over whole blocks.
+// encrypt advances the CBC chain over whole blocks.
 func (c *cmac) encrypt(blocks []byte) {
 	if c.scratch == nil {
 		c.scratch = make([]byte, 64*aes.BlockSize)
@@ -70,6 +71,6 @@ func (c *cmac) encrypt(blocks []byte) {
 func (c *cmac) sum() []byte {
 	// Before the first step of the chain the state is zero and the tail is the whole message.
 	subtle.XORBytes(c.tail[:aes.BlockSize], c.tail[:aes.BlockSize], c.state[:])
-	tag, _ := c.last.ComputePRF(c.tail[:c.n], aes.BlockSize) // fails for more than a block of output only
+	tag, _ := c.last.ComputePRF(c.tail[:c.n], aes.BlockSize) // fails only if the output exceeds one block
 	return tag
 }

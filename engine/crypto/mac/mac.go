@@ -15,38 +15,38 @@ import (
 // The limits of tags and customization strings, in bytes.
 const (
 	MinTagBytes           = 16
-	MaxTagBytes           = 64 << 10 // of KMAC
+	MaxTagBytes           = 64 << 10 // KMAC only
 	MaxCustomizationBytes = 1024
-	// MaxKeyBytes is that of HMAC and KMAC, which take keys of any length; SoftHSM2 has the same limit.
+	// MaxKeyBytes limits HMAC and KMAC keys. SoftHSM2 has the same limit.
 	MaxKeyBytes = 512
 )
 
-// Options are what an algorithm takes besides key and message. The zero value is right for all of them.
+// Options holds optional MAC parameters. The zero value is valid for every algorithm.
 type Options struct {
-	// Customization separates uses of one KMAC key (S in SP 800-185). The other algorithms have none.
+	// Customization is the KMAC customization string (S in SP 800-185). It must be empty for other algorithms.
 	Customization []byte
-	// OutputBytes is the length of the tag; 0 means that of TagBytes. At least MinTagBytes; at most the length of the hash
-	// for HMAC, 16 for CMAC, MaxTagBytes for KMAC.
+	// OutputBytes is the tag length; 0 selects the default. It must be at least MinTagBytes and at most the hash size
+	// for HMAC, 16 for CMAC or MaxTagBytes for KMAC.
 	OutputBytes int
 }
 
-// algorithm is what the package knows of one row.
+// algorithm describes one MAC algorithm.
 type algorithm struct {
-	tagBytes        int // the usual length
+	tagBytes        int // default tag length
 	maxBytes        int
 	custom          bool
-	allowsLongerKey bool // takes keys of more than KeyBytes
-	// start returns the computation for a key of any length that the algorithm can take, and a tag of n bytes.
+	allowsLongerKey bool // accepts keys longer than KeyBytes
+	// start begins computing a tag of n bytes.
 	start func(key, customization []byte, n int) (computation, error)
 }
 
-// computation is one MAC being computed. sum may be called once and returns at least the n bytes that start was given.
+// computation is a MAC in progress. sum may be called once and returns at least the n bytes requested from start.
 type computation interface {
 	write(p []byte)
 	sum() []byte
 }
 
-// algorithms is made once: a tag should not pay for closures.
+// algorithms is built once to avoid allocating closures for each tag.
 var algorithms = map[algs.Name]algorithm{
 	algs.HMACSHA256:   {tagBytes: 32, maxBytes: 32, allowsLongerKey: true, start: startHMAC(sha256.New)},
 	algs.HMACSHA384:   {tagBytes: 48, maxBytes: 48, allowsLongerKey: true, start: startHMAC(sha512.New384)},
@@ -58,7 +58,7 @@ var algorithms = map[algs.Name]algorithm{
 	algs.KMAC256:      {tagBytes: 64, maxBytes: MaxTagBytes, custom: true, allowsLongerKey: true, start: startKMAC(sha3.NewCSHAKE256)},
 }
 
-// KeyBytes returns how many bytes a new key of an algorithm has, that of its row; 0 for a name that is not a MAC.
+// KeyBytes returns the size of a newly generated key, or 0 if name is not a MAC.
 func KeyBytes(name algs.Name) int {
 	row, ok := algs.Of(name, algs.ClassMAC)
 	if !ok {
@@ -67,8 +67,8 @@ func KeyBytes(name algs.Name) int {
 	return int(row.KeyBits) / 8
 }
 
-// KeyLengths returns the shortest and the longest key in bytes that an algorithm takes, 0 for a name that is not a MAC. HMAC and KMAC
-// take any from KeyBytes, below which RFC 2104 section 3 advises against it, to MaxKeyBytes; CMAC that of its cipher.
+// KeyLengths returns the minimum and maximum key size in bytes, or zeros if name is not a MAC. HMAC and KMAC accept
+// KeyBytes to MaxKeyBytes; RFC 2104 section 3 discourages shorter keys. CMAC requires the cipher's key size.
 func KeyLengths(name algs.Name) (least, most int) {
 	least = KeyBytes(name)
 	if algorithms[name].allowsLongerKey {
@@ -77,8 +77,8 @@ func KeyLengths(name algs.Name) (least, most int) {
 	return least, least
 }
 
-// Sum returns the tag of a message. The key must be as long as KeyLengths says. It returns fault.Malformed, naming the field, for
-// anything that the algorithm does not take.
+// Sum returns the tag of a message. The key size must be within KeyLengths. Invalid input yields fault.Malformed with
+// the field name.
 func Sum(name algs.Name, key, message []byte, o Options) ([]byte, error) {
 	const op = "mac.sum"
 	a, ok := algorithms[name]
@@ -100,7 +100,7 @@ func Sum(name algs.Name, key, message []byte, o Options) ([]byte, error) {
 	return c.sum()[:n], nil
 }
 
-// Length returns how many bytes a tag with these options has. Errors are those of Sum.
+// Length returns the tag length for the given options. It returns the same errors as Sum.
 func Length(name algs.Name, o Options) (int, error) {
 	const op = "mac.length"
 	a, ok := algorithms[name]
@@ -127,7 +127,7 @@ func malformed(op, field, detail string) *fault.Error {
 	}
 }
 
-// hmacComputation is crypto/hmac as a computation.
+// hmacComputation adapts crypto/hmac to the computation interface.
 type hmacComputation struct{ h hash.Hash }
 
 func startHMAC(newHash func() hash.Hash) func(key, _ []byte, _ int) (computation, error) {

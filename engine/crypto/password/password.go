@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// What Hash writes, in bytes.
+// Salt and digest sizes that Hash uses, in bytes.
 const (
 	SaltBytes = 16
 	HashBytes = 32
@@ -24,19 +24,19 @@ const (
 
 const bcryptPasswordBytes = 72
 
-// Result is the answer of Verify.
+// Result is the outcome of Verify.
 type Result struct {
-	// Valid says that the password is the one.
+	// Valid reports whether the password matches.
 	Valid bool
-	// NeedsRehash says that the caller should hash the password again, if it is valid: the algorithm is only read, the spelling
-	// is an old one, or a cost, the salt or the hash is below what Hash gives today.
+	// NeedsRehash reports whether a valid password should be hashed again, because the hash uses a verify-only
+	// algorithm, a legacy encoding, or a cost, salt or digest size below the current defaults.
 	NeedsRehash bool
 	Algorithm   algs.Name
 }
 
-// Hash returns a new PHC string of a password of 1 to 4096 bytes, with PBKDF2-SHA256, PBKDF2-SHA512, Argon2id or scrypt.
-// cost may be nil for kdf.DefaultCost. It returns fault.Malformed, naming the field, for what package kdf does not take, and
-// fault.Unavailable when the computation's turn did not come in time.
+// Hash hashes a password of 1 to 4096 bytes with PBKDF2-SHA256, PBKDF2-SHA512, Argon2id or scrypt and returns a PHC
+// string. A nil cost means kdf.DefaultCost. It returns fault.Malformed, with the field name, for invalid parameters,
+// and fault.Unavailable if the computation times out in the queue.
 func Hash(ctx context.Context, name algs.Name, password []byte, cost *kdf.Cost) (string, error) {
 	if _, ok := algs.Of(name, algs.ClassPassword); !ok {
 		return "", invalidField("algorithm", "not an algorithm that this service stores passwords with")
@@ -45,7 +45,7 @@ func Hash(ctx context.Context, name algs.Name, password []byte, cost *kdf.Cost) 
 	if cost != nil {
 		e.cost = *cost
 	}
-	_, _ = rand.Read(e.salt) // never returns an error: crypto/rand documents that it ends the program instead
+	_, _ = rand.Read(e.salt) // crypto/rand.Read never returns an error
 	hash, err := kdf.Derive(ctx, name, &kdf.Params{Secret: password, Salt: e.salt, Cost: e.cost, OutputBytes: HashBytes})
 	if err != nil {
 		return "", err
@@ -54,8 +54,8 @@ func Hash(ctx context.Context, name algs.Name, password []byte, cost *kdf.Cost) 
 	return e.String(), nil
 }
 
-// Decoy returns a string in which no password is stored: its salt and hash are random. Verify takes the same work for it as for
-// a string of Hash with the default cost, so that an answer does not show whether there is a password to compare with.
+// Decoy returns a random password hash that matches no password. Verifying it costs as much as verifying a real hash
+// with the default cost, so response time does not reveal whether a password is set.
 func Decoy(name algs.Name) string {
 	e := encoded{algorithm: name, cost: kdf.DefaultCost(name), salt: make([]byte, SaltBytes), hash: make([]byte, HashBytes)}
 	_, _ = rand.Read(e.salt) // as in Hash
@@ -63,8 +63,8 @@ func Decoy(name algs.Name) string {
 	return e.String()
 }
 
-// Identify returns the algorithm of a string that Verify would read, or Argon2d, and computes nothing. It returns
-// fault.Malformed on the field "hash" for everything else.
+// Identify returns the algorithm of a password hash, including Argon2d, without computing it. It returns
+// fault.Malformed for the field "hash" if the hash is invalid.
 func Identify(hash string) (algs.Name, error) {
 	e, err := parse(hash)
 	if err != nil {
@@ -80,9 +80,9 @@ func Row(name algs.Name) algs.Row {
 	return row
 }
 
-// Verify compares a password with a string. The comparison takes the same time wherever they differ. It returns
-// fault.Malformed on the field "hash" for a string that it does not read, on the field "password" for a password that the
-// algorithm does not take, and fault.Unavailable when the computation's turn did not come in time.
+// Verify checks a password against a password hash, using a constant-time comparison. It returns fault.Malformed for
+// the field "hash" or "password" if either is invalid for the algorithm, and fault.Unavailable if the computation times
+// out in the queue.
 func Verify(ctx context.Context, hash string, password []byte) (Result, error) {
 	e, err := parse(hash)
 	if err != nil {
@@ -147,7 +147,7 @@ func (e *encoded) matchesBcrypt(ctx context.Context, password []byte) (bool, err
 	return err == nil, nil
 }
 
-// needsRehash compares with what Hash gives by default.
+// needsRehash reports whether the hash is weaker or older in format than the default output of Hash.
 func (e *encoded) needsRehash() bool {
 	if _, ok := algs.Of(e.algorithm, algs.ClassPassword); !ok || e.legacy {
 		return true

@@ -12,14 +12,14 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Algorithms that are only read. They are not in the table of algorithms, and so never approved.
+// Verify-only algorithms. They are not in the algs table and so are never approved.
 const (
 	Argon2i algs.Name = "Argon2i"
-	Argon2d algs.Name = "Argon2d" // refused by Verify
+	Argon2d algs.Name = "Argon2d" // rejected by Verify
 	Bcrypt  algs.Name = "bcrypt"
 )
 
-// The limits of a string.
+// Limits on a password hash.
 const (
 	maxEncodedBytes = 512
 	minSaltBytes    = kdf.MinSaltBytes
@@ -31,17 +31,17 @@ const (
 	bcryptLength    = 60
 )
 
-// encoded is a parsed string. Its cost is within the limits.
+// encoded is a parsed password hash whose cost is within the limits.
 type encoded struct {
 	algorithm algs.Name
 	cost      kdf.Cost
 	salt      []byte
 	hash      []byte
-	legacy    bool   // in an older spelling, such as that of an imported deployment
-	bcrypt    string // the whole string
+	legacy    bool   // uses a legacy encoding, such as that of an imported deployment
+	bcrypt    string // the complete bcrypt hash
 }
 
-// ids are the beginnings of strings that have a salt and a hash of their own.
+// ids maps PHC identifiers to algorithms. bcrypt is parsed separately.
 var ids = map[string]algs.Name{
 	"argon2id":      algs.Argon2id,
 	"argon2i":       Argon2i,
@@ -51,7 +51,7 @@ var ids = map[string]algs.Name{
 	"pbkdf2-sha512": algs.PBKDF2SHA512,
 }
 
-// String returns the string in PHC's form. It is the inverse of parse for everything but bcrypt and legacy spellings.
+// String returns the hash in PHC format. It is the inverse of parse, except for bcrypt and legacy encodings.
 func (e *encoded) String() string {
 	var head string
 	switch c := e.cost; e.algorithm {
@@ -69,7 +69,7 @@ func (e *encoded) String() string {
 	return head + "$" + base64.RawStdEncoding.EncodeToString(e.salt) + "$" + base64.RawStdEncoding.EncodeToString(e.hash)
 }
 
-// parse reads a string without computing anything. Errors are fault.Malformed on the field "hash".
+// parse parses and validates a password hash. It returns fault.Malformed for the field "hash".
 func parse(s string) (*encoded, error) {
 	if len(s) > maxEncodedBytes {
 		return nil, malformed("longer than any hash that this service reads")
@@ -104,7 +104,7 @@ func parse(s string) (*encoded, error) {
 		}
 		text = fields[3:]
 		if padded = e.legacy && strings.Contains(s, "="); e.legacy && !padded {
-			// As Python's passlib writes them: "." for "+", and no padding.
+			// Python's passlib writes "." for "+" and omits padding.
 			text = strings.Split(strings.ReplaceAll(strings.Join(text, "$"), ".", "+"), "$")
 		}
 	default:
@@ -125,7 +125,7 @@ func parse(s string) (*encoded, error) {
 	return e, nil
 }
 
-// family returns the algorithm whose limits and defaults hold.
+// family returns the algorithm whose limits and defaults apply to name.
 func family(name algs.Name) algs.Name {
 	if name == Argon2i || name == Argon2d {
 		return algs.Argon2id
@@ -160,7 +160,7 @@ func parseBcrypt(s string, fields []string) (*encoded, error) {
 	return &encoded{algorithm: Bcrypt, legacy: true, bcrypt: s}, nil
 }
 
-// numbers reads numbers that follow their names, in this order and separated by commas.
+// numbers parses comma-separated numbers, each prefixed by the corresponding entry in names.
 func numbers(s string, names []string, to ...*int) bool {
 	parts := strings.Split(s, ",")
 	if len(parts) != len(names) {
@@ -178,19 +178,19 @@ func numbers(s string, names []string, to ...*int) bool {
 	return true
 }
 
-// number reads a decimal number of at most nine digits in the one way it is written.
+// number parses a canonical decimal number of at most nine digits.
 func number(s string) (int, bool) {
 	n, err := strconv.Atoi(s)
 	return n, err == nil && len(s) <= 9 && n >= 0 && strconv.Itoa(n) == s
 }
 
-// decode reads base64 in the one way it is written: with padding or without.
+// decode decodes canonical base64, with or without padding as specified.
 func decode(s string, least, most int, padded bool) ([]byte, bool) {
 	encoding := base64.RawStdEncoding
 	if padded {
 		encoding = base64.StdEncoding
 	}
-	// The package skips line ends, which no hash has.
+	// encoding/base64 skips line breaks, so reject them explicitly.
 	if len(s) > encoding.EncodedLen(most) || strings.ContainsAny(s, "\r\n") {
 		return nil, false
 	}

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/text/secure/precis"
 )
 
-// Prepare returns a password as RFC 8265 section 4.2 (OpaqueString) wants it compared: an é is the same whether a keyboard makes one
-// character of it or two, and every space is an ordinary one. It returns fault.Malformed on the field "password" for one with
-// control characters or others that Unicode does not know.
+// Prepare normalizes a password with the OpaqueString profile (RFC 8265 section 4.2), so that composed and decomposed
+// characters compare equal and all spaces become ASCII spaces. It returns fault.Malformed for the field "password" if
+// the password contains control or unassigned characters.
 func Prepare(password []byte) ([]byte, error) {
 	prepared, err := precis.OpaqueString.Bytes(password)
 	if err != nil || !utf8.Valid(password) {
@@ -18,8 +18,8 @@ func Prepare(password []byte) ([]byte, error) {
 	return prepared, nil
 }
 
-// Forms returns what a password can be stored as: prepared, and as it was typed, which is how it was stored once. Most passwords
-// have one form.
+// Forms returns the forms in which a password may have been hashed: normalized and, for older hashes, as typed. For
+// most passwords the two are identical and only one is returned.
 func Forms(password []byte) [][]byte {
 	prepared, err := Prepare(password)
 	if err != nil || bytes.Equal(prepared, password) {

@@ -23,11 +23,10 @@ import (
 //go:embed answers.json
 var answersJSON []byte
 
-// knownAnswer is the expected output of one algorithm for the fixed inputs. Its keys are for nothing else and no
-// secret.
+// knownAnswer is the expected output of one algorithm for the fixed inputs. Its keys are public test keys.
 type knownAnswer struct {
 	Algorithm algs.Name `json:"algorithm"`
-	Private   []byte    `json:"private,omitempty"` // key of a pair
+	Private   []byte    `json:"private,omitempty"` // asymmetric algorithms only
 	Public    []byte    `json:"public,omitempty"`
 	Input     []byte    `json:"input,omitempty"` // ciphertext, signature or peer's public key
 	Output    []byte    `json:"output,omitempty"`
@@ -40,7 +39,7 @@ var (
 
 var errMismatch = errors.New("the answer differs")
 
-// Run checks every algorithm and returns the first that fails.
+// Run tests every algorithm and returns the first failure.
 func Run() error {
 	var answers []knownAnswer
 	if err := json.Unmarshal(answersJSON, &answers); err != nil {
@@ -76,7 +75,7 @@ func run(answers []knownAnswer) error {
 
 func runOne(row algs.Row, a *knownAnswer) error {
 	if row.ReadOnly {
-		return nil // reads what others wrote; its primitives are those of other rows
+		return nil // decrypt-only; other rows cover its primitives
 	}
 	if a == nil {
 		return fmt.Errorf("%s has no known answer", row.Name)
@@ -87,7 +86,7 @@ func runOne(row algs.Row, a *knownAnswer) error {
 	return nil
 }
 
-// check computes one algorithm and refuses an altered input where the algorithm authenticates.
+// check tests one algorithm. For an authenticated algorithm it also checks that altered input is rejected.
 func check(row algs.Row, a *knownAnswer) error {
 	switch row.Class {
 	case algs.ClassAEAD:
@@ -102,7 +101,7 @@ func check(row algs.Row, a *knownAnswer) error {
 	}
 }
 
-// compute returns the output of an algorithm that only computes.
+// compute returns the output of a deterministic operation.
 func compute(row algs.Row, a *knownAnswer) ([]byte, error) {
 	switch row.Class {
 	case algs.ClassHash:
@@ -191,7 +190,7 @@ func altered(b []byte) []byte {
 	return c
 }
 
-// pattern returns n bytes that are no secret.
+// pattern returns n fixed test bytes.
 func pattern(n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
@@ -200,7 +199,7 @@ func pattern(n int) []byte {
 	return b
 }
 
-// derivation returns the smallest lawful parameters, so that the start is quick.
+// derivation returns the cheapest valid parameters, to keep startup fast.
 func derivation(name algs.Name) *kdf.Params {
 	p := &kdf.Params{Secret: message, OutputBytes: 32}
 	switch name {

@@ -1,6 +1,6 @@
-// Package signature signs and verifies, reads and makes the key pairs for it, and writes detached JWS.
+// Package signature generates and parses signing keys, signs and verifies messages, and supports detached JWS.
 //
-// Keys and signatures have one canonical form each (sizes in bytes, integers big-endian):
+// Keys and signatures each have one canonical encoding (sizes in bytes, integers big-endian):
 //
 //	algorithm          public                     private                   signature
 //	Ed25519            32, RFC 8032 5.1.2         32, the seed              64, RFC 8032 5.1.6
@@ -17,30 +17,32 @@
 //	SLH-DSA-*-256      64                         128                       29792 (s), 49856 (f)
 //	Ed25519+ML-DSA-65  1984, Ed25519 || ML-DSA    64, Ed25519 || ML-DSA     3373, Ed25519 (64) || ML-DSA (3309)
 //
-// # What is accepted
+// # Validation
 //
-// Public keys are validated when they are parsed: EC points are on their curve and not at infinity (SP 800-56A
-// section 5.6.2.3.3), Ed25519 keys are canonical points of large order, RSA moduli have exactly the bits of the name and an
-// odd exponent of at least 65537 (FIPS 186-5 appendix A.1.1). Lengths are exact everywhere.
+// Public keys are validated when parsed. An EC point must be on its curve and not at infinity (SP 800-56A section
+// 5.6.2.3.3). An Ed25519 key must be a canonical point of large order. An RSA key must have exactly the named size and
+// an odd exponent of at least 65537 (FIPS 186-5 appendix A.1.1). All lengths must be exact.
 //
-// ECDSA takes SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 or SHA3-512, whichever is no weaker than its curve; without a
-// choice the SHA-2 function of the curve's strength. Both (r, s) and (r, n-s) verify, as FIPS 186-5 has it: a signature is no
-// unique name of its message, so nothing may use it as one. DER is strict. The RSA algorithms take the same hashes; without
-// a choice SHA-256, and SHA-384 for 4096 bits. The salt of RSA-PSS is as long as the hash, when signing and when
-// verifying, and MGF1 uses the same hash. ML-DSA and SLH-DSA sign hedged with fresh randomness and take a context string
-// (FIPS 204 section 5.2, FIPS 205 section 10.2).
+// ECDSA accepts SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 or SHA3-512 if the hash is at least as strong as the
+// curve, and defaults to the SHA-2 function that matches the curve. DER parsing is strict. Both (r, s) and (r, n-s)
+// verify, as in FIPS 186-5, so a signature must not be used as a unique message identifier.
 //
-// With Prehashed the message is the digest. ECDSA and RSA sign the same with it as without; Ed25519 becomes Ed25519ph (RFC
-// 8032 section 5.1) over SHA-512, which plain Ed25519 does not verify. HashML-DSA and HashSLH-DSA are not offered.
+// RSA accepts the same hashes and defaults to SHA-256, or SHA-384 for 4096-bit keys. RSA-PSS uses the same hash for
+// MGF1, and a salt of the hash's length for both signing and verification. ML-DSA and SLH-DSA use hedged signing and
+// accept a context string (FIPS 204 section 5.2, FIPS 205 section 10.2).
 //
-// # The hybrid
+// With Prehashed, the message is a digest. ECDSA and RSA signatures are interchangeable with those over the full
+// message. Ed25519 becomes Ed25519ph with SHA-512 (RFC 8032 section 5.1), which plain Ed25519 cannot verify. HashML-DSA
+// and HashSLH-DSA are not supported.
 //
-// Ed25519+ML-DSA-65 is the composite MLDSA65-Ed25519-SHA512 of draft-ietf-lamps-pq-composite-sigs with the two halves of
-// keys and signatures in the other order, so that swapping them converts one into the other. Both halves sign
+// # Hybrid signatures
+//
+// Ed25519+ML-DSA-65 is MLDSA65-Ed25519-SHA512 from draft-ietf-lamps-pq-composite-sigs with the two components of keys
+// and signatures in reverse order; swapping them converts between the formats. Both components sign
 //
 //	M' = "CompositeAlgorithmSignatures2025" || "COMPSIG-MLDSA65-Ed25519-SHA512" ||
 //	     len(context) (1) || context || SHA-512(message)
 //
-// Ed25519 without, ML-DSA with the second string as its context. A half that is cut off therefore verifies under neither
-// single algorithm for the message. Verification always computes both and wants both.
+// ML-DSA uses the second string as its context, and Ed25519 uses none. A component taken on its own is therefore not a
+// valid signature of the message. Verification always checks both components and requires both to be valid.
 package signature

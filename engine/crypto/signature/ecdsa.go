@@ -17,9 +17,9 @@ import (
 // ecdsaScheme is ECDSA on one curve.
 type ecdsaScheme struct {
 	curve elliptic.Curve
-	hash  algs.Name // the default, and no other may be weaker
-	order int       // bytes of the order, thus of a scalar, r and s
-	least int       // bytes of the weakest hash
+	hash  algs.Name // default and weakest allowed hash strength
+	order int       // size of the group order, a scalar, r and s in bytes
+	least int       // minimum digest size in bytes
 }
 
 var (
@@ -102,11 +102,11 @@ func (k *ecdsaPublic) verify(message, signature []byte, s settings) bool {
 		signature = der
 	}
 	var buf [sha512.Size]byte
-	// VerifyASN1 reads strict DER and wants r and s between 1 and the order.
+	// VerifyASN1 requires strict DER and checks the range of r and s.
 	return ecdsa.VerifyASN1(k.key, s.digest(&buf, message), signature)
 }
 
-// rawFromDER turns the DER form of a signature that was just made into r || s.
+// rawFromDER converts a newly created DER signature to r || s.
 func (c *ecdsaScheme) rawFromDER(der []byte) ([]byte, error) {
 	var inner cryptobyte.String
 	var r, s []byte
@@ -122,12 +122,12 @@ func (c *ecdsaScheme) rawFromDER(der []byte) ([]byte, error) {
 	return raw, nil
 }
 
-// derFromRaw turns r || s into DER. It checks the length alone.
+// derFromRaw converts r || s to DER. It validates only the length.
 func (c *ecdsaScheme) derFromRaw(raw []byte) ([]byte, error) {
 	if len(raw) != 2*c.order {
 		return nil, errors.New("is not as long as r || s of the curve")
 	}
-	b := cryptobyte.NewFixedBuilder(make([]byte, 0, 2*c.order+9)) // two headers of 2, two leading zeros, one of 3
+	b := cryptobyte.NewFixedBuilder(make([]byte, 0, 2*c.order+9)) // two 2-byte headers, two leading zeros, one 3-byte header
 	b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
 		b.AddASN1BigInt(new(big.Int).SetBytes(raw[:c.order]))
 		b.AddASN1BigInt(new(big.Int).SetBytes(raw[c.order:]))

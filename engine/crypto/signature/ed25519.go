@@ -79,8 +79,8 @@ var (
 	}
 )
 
-// validateEd25519 wants a canonical point of large order. crypto/ed25519 finds a key that is no point only when it verifies,
-// and accepts signatures that anybody can make for a key of small order.
+// validateEd25519 requires a canonical point of large order. crypto/ed25519 detects an invalid point only during
+// verification, and accepts trivially forged signatures for small-order keys.
 func validateEd25519(public []byte) error {
 	if len(public) != ed25519.PublicKeySize {
 		return errors.New("is not an Ed25519 public key of 32 bytes")

@@ -8,9 +8,9 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Digest returns what a key inside a token signs for a message, and the hash function it was made with. Only ECDSA and RSA
-// keys sign digests; for the others, and for options that do not fit, the error is fault.Malformed. ECDSA takes the
-// leftmost bits of a digest that is longer than its curve (FIPS 186-5 section 6.4.1): the token does that, or its driver.
+// Digest returns the digest that an HSM-protected key signs for a message, and the hash function used. It returns
+// fault.Malformed for invalid options or an algorithm other than ECDSA and RSA. Truncating a long digest for ECDSA
+// (FIPS 186-5 section 6.4.1) is left to the HSM or its driver.
 func Digest(name algs.Name, message []byte, o Options) (digest []byte, hash algs.Name, err error) {
 	const op = "signature.Digest"
 	c, err := find(op, name)
@@ -33,9 +33,9 @@ func Digest(name algs.Name, message []byte, o Options) (digest []byte, hash algs
 	return bytes.Clone(s.digest(&buf, message)), hashName(s.hash), nil
 }
 
-// FromHSM returns a signature that a token made in the form that Sign would have given it. Tokens write ECDSA signatures
-// as r || s (PKCS#11 v3.0 section 2.3.1); those of RSA have one form. A length that cannot be, which is the token's fault, is
-// fault.HSMUnavailable. It does not verify.
+// FromHSM converts a signature from an HSM to the format that Sign would return, without verifying it. HSMs return
+// ECDSA signatures as r || s (PKCS#11 v3.0 section 2.3.1), and RSA signatures need no conversion. A wrong length
+// indicates an HSM fault and yields fault.HSMUnavailable.
 func FromHSM(name algs.Name, raw []byte, format Format) ([]byte, error) {
 	const op = "signature.FromToken"
 	c, err := find(op, name)

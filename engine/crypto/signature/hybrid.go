@@ -10,14 +10,13 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// What both halves of a hybrid sign begins with: draft-ietf-lamps-pq-composite-sigs, the sections on prefix, label and ctx
-// and on algorithm parameters.
+// Domain separators that prefix the message signed by both components, from draft-ietf-lamps-pq-composite-sigs.
 const (
 	hybridPrefix = "CompositeAlgorithmSignatures2025"
 	hybridLabel  = "COMPSIG-MLDSA65-Ed25519-SHA512"
 )
 
-// hybridScheme is Ed25519 and ML-DSA-65 together, as the package comment draws it.
+// hybridScheme combines Ed25519 and ML-DSA-65 as described in the package documentation.
 type hybridScheme struct{}
 
 func (hybridScheme) generate() (public, private []byte, err error) {
@@ -113,7 +112,7 @@ func (k *hybridPublic) verify(message, signature []byte, s settings) bool {
 	return first && second
 }
 
-// representative returns M', which both halves sign.
+// representative returns M', the message that both components sign.
 func representative(message []byte, s settings) []byte {
 	m := make([]byte, 0, len(hybridPrefix)+len(hybridLabel)+1+maxContext+sha512.Size)
 	m = append(m, hybridPrefix...)

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	maxJWS = 64 << 10 // of a detached JWS; the longest that is written, of ML-DSA-87, has about 7.5 KiB
+	maxJWS = 64 << 10 // the largest generated JWS, for ML-DSA-87, is about 7.5 KiB
 	maxKid = 1024
 )
 
-// base64url is that of RFC 7515 section 2: no padding, and no bits left over.
+// base64url is the strict, unpadded encoding of RFC 7515 section 2.
 var base64url = base64.RawURLEncoding.Strict()
 
-// jwsAlgorithm is what an "alg" means with keys of one algorithm.
+// jwsAlgorithm maps a JWS "alg" value to its hash.
 type jwsAlgorithm struct {
 	alg  string
-	hash algs.Name // empty where the algorithm chooses its own
+	hash algs.Name // empty if the algorithm has a fixed hash
 }
 
 var (
@@ -30,8 +30,8 @@ var (
 	jwsPKCS1 = []jwsAlgorithm{{"RS256", algs.SHA256}, {"RS384", algs.SHA384}, {"RS512", algs.SHA512}}
 )
 
-// jwsAlgorithms tells the "alg" values of each algorithm, the one to write first among those of one hash: RFC 7518 section
-// 3.1, RFC 8037 section 3.1, RFC 9864 section 2.2 ("Ed25519") and RFC 9964 (ML-DSA). What is not here has no "alg".
+// jwsAlgorithms lists the "alg" values of each algorithm that has any. Signing uses the first value for a hash. See RFC
+// 7518 section 3.1, RFC 8037 section 3.1, RFC 9864 section 2.2 ("Ed25519") and RFC 9964 (ML-DSA).
 var jwsAlgorithms = map[algs.Name][]jwsAlgorithm{
 	algs.Ed25519:      {{alg: "EdDSA"}, {alg: "Ed25519"}},
 	algs.ECDSAP256:    {{"ES256", algs.SHA256}},
@@ -48,9 +48,10 @@ var jwsAlgorithms = map[algs.Name][]jwsAlgorithm{
 	algs.MLDSA87:      {{alg: "ML-DSA-87"}},
 }
 
-// SignJWS returns a JWS with detached payload, header || ".." || signature: RFC 7515 appendix F. The header is
-// {"alg":A,"kid":K}, without kid when it is empty. hash may be empty for the default. Algorithms and hashes that JWS has no
-// name for (SLH-DSA, the hybrid, SHA-3) and a kid that is not UTF-8 or longer than 1024 bytes are fault.Malformed.
+// SignJWS returns a JWS with a detached payload, header || ".." || signature (RFC 7515 appendix F). The header is
+// {"alg":A,"kid":K}, omitting an empty kid. An empty hash selects the default. SignJWS returns fault.Malformed if JWS
+// does not define the algorithm or hash (SLH-DSA, the hybrid, SHA-3), or if kid is not valid UTF-8 of at most 1024
+// bytes.
 func SignJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (string, error) {
 	input, o, err := JWSInput(key.name, hash, kid, payload)
 	if err != nil {
@@ -63,8 +64,8 @@ func SignJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (strin
 	return AssembleJWS(input, signature), nil
 }
 
-// JWSInput returns the bytes that SignJWS signs (RFC 7515 section 5.1) and the options to sign them with, for a key that is
-// elsewhere. AssembleJWS makes a JWS of them and the signature.
+// JWSInput returns the JWS signing input (RFC 7515 section 5.1) and the signing options, for use with an external key.
+// Pass the input and its signature to AssembleJWS.
 func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input []byte, o Options, err error) {
 	const op = "signature.JWSInput"
 	c, err := find(op, name)
@@ -106,7 +107,7 @@ func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input
 	return signingInput(base64url.AppendEncode(nil, header), payload), o, nil
 }
 
-// AssembleJWS returns the detached JWS of what JWSInput gave and its signature.
+// AssembleJWS builds a detached JWS from the result of JWSInput and its signature.
 func AssembleJWS(input, signature []byte) string {
 	header, _, _ := bytes.Cut(input, []byte{'.'})
 	jws := make([]byte, 0, len(header)+2+base64url.EncodedLen(len(signature)))
@@ -114,13 +115,12 @@ func AssembleJWS(input, signature []byte) string {
 	return string(base64url.AppendEncode(jws, signature))
 }
 
-// VerifyJWS returns nil when the detached JWS is one of the payload under the key that find returns for its kid, which is
-// empty when the header has none. An error of find is returned as it is, and nil instead of a key
-// is ErrInvalid.
+// VerifyJWS verifies a detached JWS over payload with the key that find returns for the header's kid, which may be
+// empty. Keys embedded in the header are ignored. An error from find is returned unchanged.
 //
-// What is no detached JWS is fault.Malformed: more than 64 KiB, base64url that is not strict, a payload inside, a header with
-// repeated members, with "crit" (no extension is understood) or with a "b64" other than true (RFC 7797). A JWS that does not
-// verify is ErrInvalid, also when its "alg" is not one of the key, such as "none". Keys in the header are not used.
+// VerifyJWS returns fault.Malformed if the JWS exceeds 64 KiB, is not strict base64url, has an attached payload, or has
+// a header with duplicate members, "crit", or "b64" other than true (RFC 7797). It returns ErrInvalid if find returns a
+// nil key, the signature is wrong, or "alg" does not match the key, as with "none".
 func VerifyJWS(find func(kid string) (*PublicKey, error), jws string, payload []byte) error {
 	parsed, err := parseJWS(jws)
 	if err != nil {
@@ -142,7 +142,7 @@ func VerifyJWS(find func(kid string) (*PublicKey, error), jws string, payload []
 	return ErrInvalid
 }
 
-// Only returns a find for VerifyJWS that gives one key, whatever the kid.
+// Only returns a find function for VerifyJWS that returns key for every kid.
 func Only(key *PublicKey) func(kid string) (*PublicKey, error) {
 	return func(string) (*PublicKey, error) { return key, nil }
 }
@@ -155,7 +155,7 @@ func signingInput(header, payload []byte) []byte {
 
 // detached is a JWS without its payload.
 type detached struct {
-	header    []byte // as it is written, in base64url
+	header    []byte // original base64url encoding
 	alg, kid  string
 	signature []byte
 }
@@ -182,7 +182,7 @@ func parseJWS(jws string) (d detached, err error) {
 		return reject("has a signature that is not strict base64url")
 	}
 	d.header = header
-	// Repeated members, other than UTF-8 and trailing data are errors of this decoder.
+	// The decoder rejects duplicate members, invalid UTF-8 and trailing data.
 	var members map[string]jsontext.Value
 	if err := json.Unmarshal(text, &members); err != nil || members == nil {
 		return reject("has a header that is not a JSON object with distinct members")
@@ -202,7 +202,7 @@ func parseJWS(jws string) (d detached, err error) {
 	return d, nil
 }
 
-// decodeBase64url refuses the line breaks that encoding/base64 skips.
+// decodeBase64url decodes text, rejecting the line breaks that encoding/base64 would skip.
 func decodeBase64url(text []byte) ([]byte, bool) {
 	if bytes.ContainsAny(text, "\r\n") {
 		return nil, false
@@ -211,7 +211,7 @@ func decodeBase64url(text []byte) ([]byte, bool) {
 	return b, err == nil
 }
 
-// memberString returns a member that must be a string; one that is absent is empty.
+// memberString returns a string member, or "" if it is absent. It returns false for any other JSON type.
 func memberString(members map[string]jsontext.Value, name string) (string, bool) {
 	v, ok := members[name]
 	if !ok {

@@ -8,15 +8,15 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// scheme is one algorithm: it makes and reads keys and knows which options make sense.
+// scheme implements key generation, key parsing and option validation for one algorithm.
 type scheme interface {
-	// generate returns a new pair in canonical form.
+	// generate returns a new key pair in canonical form.
 	generate() (public, private []byte, err error)
-	// private reads a canonical private key. The encoding stays the caller's. Errors tell what is wrong and no value.
+	// private parses a canonical private key without retaining encoded. Errors contain no key material.
 	private(encoded []byte) (signer, error)
-	// public reads and validates a canonical public key. The encoding stays the caller's.
+	// public parses and validates a canonical public key without retaining encoded.
 	public(encoded []byte) (verifier, error)
-	// resolveOptions checks options and completes them.
+	// resolveOptions validates options and applies defaults.
 	resolveOptions(op string, o Options) (settings, error)
 }
 
@@ -31,7 +31,7 @@ type verifier interface {
 	verify(message, signature []byte, s settings) bool
 }
 
-// schemes has a scheme for each row of class signature.
+// schemes lists every algorithm of class signature.
 var schemes = map[algs.Name]scheme{
 	algs.Ed25519:         ed25519Scheme{},
 	algs.ECDSAP256:       ecdsaP256,
@@ -69,8 +69,8 @@ func find(op string, name algs.Name) (scheme, error) {
 	return s, nil
 }
 
-// Generate returns a new key pair in canonical form. Overwrite the private key when it is no longer needed. RSA with 4096
-// bits takes seconds. Errors: fault.Malformed for a name that is no signature algorithm, fault.Internal.
+// Generate returns a new key pair in canonical form. The caller must zeroize the private key after use. RSA-4096
+// generation takes seconds. Generate returns fault.Malformed if name is not a signature algorithm.
 func Generate(name algs.Name) (public, private []byte, err error) {
 	const op = "signature.Generate"
 	s, err := find(op, name)
@@ -84,7 +84,7 @@ func Generate(name algs.Name) (public, private []byte, err error) {
 	return public, private, nil
 }
 
-// PrivateKey signs. It holds what can be computed in advance, so keep it while it is used. Goroutines may share it.
+// PrivateKey is a signing key. It holds precomputed values, so callers should reuse it. It is safe for concurrent use.
 type PrivateKey struct {
 	name   algs.Name
 	scheme scheme
@@ -92,8 +92,8 @@ type PrivateKey struct {
 	public []byte
 }
 
-// ParsePrivate reads a canonical private key, which it copies. What is not one is fault.Malformed. The root in an SLH-DSA
-// key is not recomputed, which takes as long as making the key; ImportPKCS8 does that.
+// ParsePrivate parses and copies a canonical private key. It returns fault.Malformed if the key is invalid. Unlike
+// ImportPKCS8, it does not recompute the root of an SLH-DSA key, which costs as much as key generation.
 func ParsePrivate(name algs.Name, private []byte) (*PrivateKey, error) {
 	const op = "signature.ParsePrivate"
 	s, err := find(op, name)
@@ -111,11 +111,11 @@ func ParsePrivate(name algs.Name, private []byte) (*PrivateKey, error) {
 	return &PrivateKey{name: name, scheme: s, signer: signer, public: public}, nil
 }
 
-// Public returns the canonical public key. The caller may keep and change it.
+// Public returns a copy of the canonical public key.
 func (k *PrivateKey) Public() []byte { return bytes.Clone(k.public) }
 
-// Destroy overwrites the key as far as the libraries let us: their caches, and SLH-DSA keys, are left to the garbage
-// collector. No other method may be called beside it; Sign refuses after it.
+// Destroy zeroizes the key where the libraries allow it; their internal caches and SLH-DSA keys are left to the garbage
+// collector. It must not be called concurrently with other methods. Sign fails after Destroy.
 func (k *PrivateKey) Destroy() {
 	if k.signer != nil {
 		k.signer.destroy()
@@ -123,8 +123,8 @@ func (k *PrivateKey) Destroy() {
 	}
 }
 
-// Sign returns the signature of a message. Options that do not fit the algorithm, and a digest of the wrong length, are
-// fault.Malformed.
+// Sign signs a message. It returns fault.Malformed if the options are invalid for the algorithm or a digest has the
+// wrong length.
 func (k *PrivateKey) Sign(message []byte, o Options) ([]byte, error) {
 	const op = "signature.Sign"
 	s, err := k.scheme.resolveOptions(op, o)
@@ -144,7 +144,7 @@ func (k *PrivateKey) Sign(message []byte, o Options) ([]byte, error) {
 	return signature, nil
 }
 
-// PublicKey verifies. Goroutines may share it.
+// PublicKey is a verification key. It is safe for concurrent use.
 type PublicKey struct {
 	name     algs.Name
 	scheme   scheme
@@ -152,8 +152,8 @@ type PublicKey struct {
 	encoded  []byte
 }
 
-// ParsePublic reads a canonical public key and validates it as the package comment says. What is not one is
-// fault.Malformed.
+// ParsePublic parses a canonical public key and validates it as described in the package documentation. It returns
+// fault.Malformed if the key is invalid.
 func ParsePublic(name algs.Name, public []byte) (*PublicKey, error) {
 	const op = "signature.ParsePublic"
 	s, err := find(op, name)
@@ -167,11 +167,11 @@ func ParsePublic(name algs.Name, public []byte) (*PublicKey, error) {
 	return &PublicKey{name: name, scheme: s, verifier: v, encoded: bytes.Clone(public)}, nil
 }
 
-// Bytes returns the canonical public key. The caller may keep and change it.
+// Bytes returns a copy of the canonical public key.
 func (k *PublicKey) Bytes() []byte { return bytes.Clone(k.encoded) }
 
-// Verify returns nil when the signature is one of the message under the key, and ErrInvalid when it is not, whatever the
-// reason. Options that do not fit the algorithm, and a digest of the wrong length, are fault.Malformed.
+// Verify verifies a signature and returns ErrInvalid for every verification failure. It returns fault.Malformed if the
+// options are invalid for the algorithm or a digest has the wrong length.
 func (k *PublicKey) Verify(message, signature []byte, o Options) error {
 	const op = "signature.Verify"
 	s, err := k.scheme.resolveOptions(op, o)
@@ -187,7 +187,7 @@ func (k *PublicKey) Verify(message, signature []byte, o Options) error {
 	return nil
 }
 
-// Format writes the algorithm for every verb, never the key.
+// Format implements fmt.Formatter. It prints the algorithm and never the key.
 func (k PrivateKey) Format(f fmt.State, _ rune) {
 	_, _ = f.Write([]byte("private key of " + string(k.name)))
 }

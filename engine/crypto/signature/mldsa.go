@@ -11,10 +11,10 @@ import (
 	"github.com/cloudflare/circl/sign/mldsa/mldsa87"
 )
 
-// mldsaSeed is the length of the seed xi, from which both keys follow: FIPS 204 algorithm 6.
+// mldsaSeed is the length of the seed xi from which both keys are derived (FIPS 204 algorithm 6).
 const mldsaSeed = 32
 
-// mldsaScheme is ML-DSA with one parameter set; S and P are circl's types of its keys.
+// mldsaScheme is ML-DSA with one parameter set. S and P are circl's private and public key types.
 type mldsaScheme[S, P any] struct {
 	identifier                  asn1.ObjectIdentifier
 	publicBytes, signatureBytes int
@@ -77,7 +77,7 @@ func (c *mldsaScheme[S, P]) expand(encoded []byte) (*mldsaPrivate[S, P], error) 
 	return &mldsaPrivate[S, P]{scheme: c, key: key, encoded: c.packPublic(pub)}, nil
 }
 
-// expanded returns the private key of FIPS 204 algorithm 24 that belongs to a seed.
+// expanded returns the expanded private key (FIPS 204 algorithm 24) for a seed.
 func (c *mldsaScheme[S, P]) expanded(seed []byte) ([]byte, error) {
 	k, err := c.expand(seed)
 	if err != nil {
@@ -91,7 +91,7 @@ func (c *mldsaScheme[S, P]) public(encoded []byte) (verifier, error) {
 	if len(encoded) != c.publicBytes {
 		return nil, errors.New("is not as long as a public key of the parameter set")
 	}
-	key, err := c.unpack(encoded) // every string of this length is a key
+	key, err := c.unpack(encoded) // any value of the correct length is valid
 	if err != nil {
 		return nil, errors.New("is not an ML-DSA public key")
 	}

@@ -12,16 +12,16 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// ErrInvalid is the one answer for every signature that does not verify: of another key, message, algorithm or form.
+// ErrInvalid is returned for every signature that fails verification, whatever the cause.
 var ErrInvalid = errors.New("signature: not valid")
 
 // maxContext is the longest context string: FIPS 204 section 5.2, FIPS 205 section 10.2.
 const maxContext = 255
 
-// Format is how the two numbers of an ECDSA signature are written. Other signatures have one form, which is raw.
+// Format is the encoding of an ECDSA signature. Other algorithms support only raw signatures.
 type Format uint8
 
-// The formats.
+// Signature formats.
 const (
 	FormatDefault Format = iota // DER for ECDSA
 	FormatDER                   // ECDSA-Sig-Value: RFC 3279 section 2.2.3
@@ -39,7 +39,7 @@ func (f Format) String() string {
 	}
 }
 
-// ParseFormat returns the format that a request names; empty is the default. An unknown one is fault.Malformed.
+// ParseFormat parses a format name. An empty name selects the default, and an unknown name yields fault.Malformed.
 func ParseFormat(s string) (Format, error) {
 	switch s {
 	case "":
@@ -53,30 +53,30 @@ func ParseFormat(s string) (Format, error) {
 	}
 }
 
-// Options say how a message is signed. The zero Options are right for every algorithm.
+// Options controls signing and verification. The zero value is valid for every algorithm.
 type Options struct {
-	// Hash is the hash function of ECDSA and RSA; empty means the default of the algorithm. The others choose their own, and
-	// may only be told what they use.
+	// Hash is the hash function for ECDSA and RSA; empty selects the algorithm's default. Other algorithms have a fixed
+	// hash and reject any other value.
 	Hash algs.Name
 	// Prehashed means that the message is already the digest.
 	Prehashed bool
-	// Format is that of an ECDSA signature.
+	// Format is the encoding of an ECDSA signature.
 	Format Format
 	// Context is the context string of ML-DSA, SLH-DSA and the hybrid, at most 255 bytes. If empty, there is none.
 	Context []byte
 }
 
-// settings are Options that a scheme has checked and completed.
+// settings holds validated Options with defaults applied.
 type settings struct {
-	hash      crypto.Hash // 0 where the algorithm hashes by itself
+	hash      crypto.Hash // 0 if the algorithm hashes internally
 	prehashed bool
 	raw       bool
 	context   []byte
-	// deterministic drops the randomness of ML-DSA and SLH-DSA, so that tests can compare with vectors.
+	// deterministic disables hedging in ML-DSA and SLH-DSA, so that tests can compare against vectors.
 	deterministic bool
 }
 
-// hashes are those that ECDSA and RSA take.
+// hashes lists the hash functions that ECDSA and RSA accept.
 var hashes = map[algs.Name]crypto.Hash{
 	algs.SHA256:   crypto.SHA256,
 	algs.SHA384:   crypto.SHA384,
@@ -96,8 +96,7 @@ func hashName(h crypto.Hash) algs.Name {
 	return ""
 }
 
-// prehashSettings completes the settings of ECDSA and RSA: the hash is that of the options or the default, and has at least so
-// many bytes.
+// prehashSettings resolves the options for ECDSA and RSA. least is the minimum digest size in bytes.
 func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (settings, error) {
 	name := o.Hash
 	if name == "" {
@@ -116,8 +115,8 @@ func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (se
 	return settings{hash: hash, prehashed: o.Prehashed}, nil
 }
 
-// pureSettings completes the settings of an algorithm that chooses its own hash. digest names the one hash that Prehashed
-// may stand for, empty when the algorithm does not sign digests.
+// pureSettings resolves the options for an algorithm with a fixed hash. digest is the hash that Prehashed implies, or
+// empty if the algorithm cannot sign digests.
 func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settings, error) {
 	switch {
 	case o.Prehashed && digest == "":
@@ -138,7 +137,7 @@ func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settin
 	return s, nil
 }
 
-// checkDigest refuses a message that cannot be the digest it is said to be.
+// checkDigest checks the length of a prehashed message.
 func (s settings) checkDigest(op string, message []byte) error {
 	if s.prehashed && len(message) != s.hash.Size() {
 		return malformed(op, "message", "is not as long as a digest of "+string(hashName(s.hash)))
@@ -146,7 +145,7 @@ func (s settings) checkDigest(op string, message []byte) error {
 	return nil
 }
 
-// digest returns what ECDSA and RSA sign. buf may hold the result.
+// digest returns the digest that ECDSA or RSA signs. The result may alias buf.
 func (s settings) digest(buf *[sha512.Size]byte, message []byte) []byte {
 	if s.prehashed {
 		return message

@@ -17,24 +17,25 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// maxPKCS8 bounds a private key before it is parsed. The longest, both forms of ML-DSA-87 with the public key, has 7.5 KiB.
+// maxPKCS8 limits the input size. The largest key, ML-DSA-87 with its seed, expanded key and public key, is 7.5 KiB.
 const maxPKCS8 = 16 << 10
 
-// importer is a scheme whose private keys PKCS#8 can hold.
+// importer is a scheme whose private keys have a PKCS#8 encoding.
 type importer interface {
 	scheme
-	// oids are the algorithm identifiers that the keys may have.
+	// oids returns the accepted algorithm identifiers.
 	oids() []asn1.ObjectIdentifier
 	// fromPKCS8 returns the canonical private key. whole is the OneAsymmetricKey, inner its privateKey.
 	fromPKCS8(whole, inner []byte) ([]byte, error)
 }
 
-// ImportPKCS8 reads a private key from the DER of PKCS#8 (RFC 5958; RFC 8410 for Ed25519, RFC 5915 for EC, RFC 9881 for
-// ML-DSA, RFC 9909 for SLH-DSA) and returns the canonical pair, whose private half the caller overwrites.
+// ImportPKCS8 parses a DER PKCS#8 private key (RFC 5958; RFC 8410 for Ed25519, RFC 5915 for EC, RFC 9881 for ML-DSA,
+// RFC 9909 for SLH-DSA) and returns the key pair in canonical form. The caller must zeroize the private key.
 //
-// ML-DSA keys must hold the seed, alone or with the expanded key, which must then be the seed's. A public key beside the
-// private one must belong to it. RSA keys for RSA-PSS may have either identifier; OnlyHash tells what the narrower one restricts.
-// Refused, as fault.Malformed: keys of another algorithm or size than the name's, trailing data. The hybrid has no such form.
+// An ML-DSA key must include the seed. An included expanded key or public key must match the private key. An RSA-PSS
+// key may use rsaEncryption or id-RSASSA-PSS; OnlyHash returns the restriction of the latter. ImportPKCS8 returns
+// fault.Malformed for a wrong algorithm or size, for trailing data, and for Ed25519+ML-DSA-65, which has no PKCS#8
+// encoding.
 func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error) {
 	const op = "signature.ImportPKCS8"
 	s, err := find(op, name)
@@ -78,15 +79,15 @@ func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error)
 	return public, private, nil
 }
 
-// oneAsymmetricKey is what PKCS#8 says around a key. Its slices point into the input.
+// oneAsymmetricKey is a parsed PKCS#8 structure. Its slices alias the input.
 type oneAsymmetricKey struct {
 	oid        asn1.ObjectIdentifier
-	parameters []byte // what follows the identifier
+	parameters []byte // algorithm parameters
 	private    []byte
 	public     []byte // nil when absent
 }
 
-// parsePKCS8 reads a OneAsymmetricKey: RFC 5958 section 2. crypto/x509 would let trailing data pass.
+// parsePKCS8 parses a OneAsymmetricKey (RFC 5958 section 2). Unlike crypto/x509, it rejects trailing data.
 func parsePKCS8(key []byte) (k oneAsymmetricKey, err error) {
 	var (
 		body, algorithm cryptobyte.String
@@ -118,7 +119,7 @@ func parsePKCS8(key []byte) (k oneAsymmetricKey, err error) {
 
 var errOtherAlgorithm = errors.New("is not a private key of the algorithm")
 
-// oids has id-Ed25519: RFC 8410 section 3.
+// oids returns id-Ed25519 (RFC 8410 section 3).
 func (ed25519Scheme) oids() []asn1.ObjectIdentifier {
 	return []asn1.ObjectIdentifier{{1, 3, 101, 112}}
 }
@@ -136,7 +137,7 @@ func (ed25519Scheme) fromPKCS8(whole, _ []byte) ([]byte, error) {
 	return key.Seed(), nil
 }
 
-// oids has id-ecPublicKey: RFC 5480 section 2.1.1.
+// oids returns id-ecPublicKey (RFC 5480 section 2.1.1).
 func (*ecdsaScheme) oids() []asn1.ObjectIdentifier {
 	return []asn1.ObjectIdentifier{{1, 2, 840, 10045, 2, 1}}
 }
@@ -160,7 +161,7 @@ func (c *ecdsaScheme) fromPKCS8(whole, inner []byte) ([]byte, error) {
 	return key.Bytes()
 }
 
-// checkPublicPoint compares the public key that an ECPrivateKey may hold (RFC 5915 section 3), which crypto/x509 does not read.
+// checkPublicPoint checks the optional public key in an ECPrivateKey (RFC 5915 section 3), which crypto/x509 ignores.
 func checkPublicPoint(inner []byte, key *ecdsa.PublicKey) error {
 	var parsed struct {
 		Version    int
@@ -185,7 +186,7 @@ func checkPublicPoint(inner []byte, key *ecdsa.PublicKey) error {
 	return nil
 }
 
-// oids has rsaEncryption (RFC 8017 appendix A.1) and, for RSA-PSS, id-RSASSA-PSS.
+// oids returns rsaEncryption (RFC 8017 appendix A.1) and, for RSA-PSS, id-RSASSA-PSS.
 func (c rsaScheme) oids() []asn1.ObjectIdentifier {
 	if c.pss {
 		return []asn1.ObjectIdentifier{oidRSA, oidPSS}
@@ -243,7 +244,7 @@ func (c *slhdsaScheme) oids() []asn1.ObjectIdentifier {
 	return []asn1.ObjectIdentifier{c.identifier}
 }
 
-// fromPKCS8 takes the four parts as they are: RFC 9909 section 6.
+// fromPKCS8 validates and returns the four concatenated key components (RFC 9909 section 6).
 func (c *slhdsaScheme) fromPKCS8(_, inner []byte) ([]byte, error) {
 	if len(inner) != 4*c.n {
 		return nil, errOtherAlgorithm
@@ -254,7 +255,7 @@ func (c *slhdsaScheme) fromPKCS8(_, inner []byte) ([]byte, error) {
 	return bytes.Clone(inner), nil
 }
 
-// nistSignature returns an identifier of the arc sigAlgs, where RFC 9881 section 2 and RFC 9909 section 3 have theirs.
+// nistSignature returns an OID under the NIST sigAlgs arc (RFC 9881 section 2, RFC 9909 section 3).
 func nistSignature(last int) asn1.ObjectIdentifier {
 	return asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 3, last}
 }

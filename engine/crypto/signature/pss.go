@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// The identifiers of RSA keys: for any use, and for RSASSA-PSS only (RFC 4055 section 1.2).
+// OIDs for unrestricted RSA keys, RSASSA-PSS keys (RFC 4055 section 1.2) and MGF1.
 var (
 	oidRSA  = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 1}
 	oidPSS  = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 10}
@@ -29,9 +29,9 @@ var pssHashes = map[string]algs.Name{
 	"2.16.840.1.101.3.4.2.10": algs.SHA3_512,
 }
 
-// OnlyHash returns the one hash function that a private key in PKCS#8 may be used with, empty when it restricts none: only keys with the
-// identifier id-RSASSA-PSS can (RFC 4055 section 3.1). Restrictions that this package cannot keep, such as to SHA-1 or to a longer salt
-// than the hash, are fault.Malformed.
+// OnlyHash returns the hash function that a PKCS#8 id-RSASSA-PSS key is restricted to (RFC 4055 section 3.1), or "" if
+// the key is unrestricted. It returns fault.Malformed for a restriction that this package cannot honor, such as SHA-1
+// or a salt longer than the hash.
 func OnlyHash(key []byte) (algs.Name, error) {
 	outer, err := parsePKCS8(key)
 	if err != nil {
@@ -44,8 +44,8 @@ func OnlyHash(key []byte) (algs.Name, error) {
 	return hash, nil
 }
 
-// PlainRSA returns the SubjectPublicKeyInfo of a public key with the identifier rsaEncryption in place of id-RSASSA-PSS, and the hash
-// function that it was restricted to, as OnlyHash does. Any other key is returned as it is.
+// PlainRSA rewrites an id-RSASSA-PSS SubjectPublicKeyInfo to use rsaEncryption and returns its hash restriction, like
+// OnlyHash. Other keys are returned unchanged.
 func PlainRSA(spki []byte) (plain []byte, only algs.Name, err error) {
 	const op, field = "signature.PlainRSA", "public_key"
 	var body, algorithm cryptobyte.String
@@ -72,7 +72,7 @@ func PlainRSA(spki []byte) (plain []byte, only algs.Name, err error) {
 	return plain, only, nil
 }
 
-// errRestricted is a restriction that no signature of this package meets.
+// errRestricted reports RSASSA-PSS key restrictions that this package cannot honor.
 var errRestricted = errors.New("is restricted to a hash, mask or salt that this service does not sign with: it takes one SHA-2 or SHA-3 " +
 	"for all of them, and a salt as long as the hash")
 
@@ -111,7 +111,7 @@ func restriction(identifier asn1.ObjectIdentifier, parameters cryptobyte.String)
 	return name, nil
 }
 
-// hashIdentifier reads the AlgorithmIdentifier of a hash function, whose parameters say nothing.
+// hashIdentifier parses a hash AlgorithmIdentifier, ignoring its parameters.
 func hashIdentifier(input cryptobyte.String) (algs.Name, bool) {
 	var algorithm cryptobyte.String
 	var identifier asn1.ObjectIdentifier

@@ -19,10 +19,11 @@ type rsaScheme struct {
 	pss  bool
 }
 
-// pssOptions: the salt is as long as the hash, which FIPS 186-5 section 5.4 allows and RFC 7518 section 3.5 demands.
+// pssOptions sets the salt length to the hash length, which FIPS 186-5 section 5.4 allows and RFC 7518 section 3.5
+// requires.
 var pssOptions = &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash}
 
-// maxRSA bounds the encoding of a key before it is parsed; a private key of 4096 bits has about 2,350 bytes.
+// maxRSA limits the size of an encoded key. A 4096-bit private key is about 2,350 bytes.
 const maxRSA = 4096
 
 func (c rsaScheme) generate() (public, private []byte, err error) {
@@ -68,7 +69,7 @@ func (c rsaScheme) public(encoded []byte) (verifier, error) {
 	return &rsaPublic{scheme: c, key: key}, nil
 }
 
-// check wants a modulus of exactly the bits in the name and an exponent of FIPS 186-5 appendix A.1.1.
+// check validates the modulus size and the exponent (FIPS 186-5 appendix A.1.1).
 func (c rsaScheme) check(key *rsa.PublicKey) error {
 	switch {
 	case key.N.BitLen() != c.bits:
@@ -108,7 +109,7 @@ func (k *rsaPrivate) public() ([]byte, error) {
 
 func (k *rsaPrivate) destroy() { destroyRSA(k.key) }
 
-// destroyRSA overwrites the numbers that can be reached; crypto/rsa keeps a form of its own beside them.
+// destroyRSA zeroizes the key's exported values. The internal copy in crypto/rsa cannot be reached.
 func destroyRSA(key *rsa.PrivateKey) {
 	for _, n := range append([]*big.Int{key.D, key.Precomputed.Dp, key.Precomputed.Dq, key.Precomputed.Qinv}, key.Primes...) {
 		if n != nil {

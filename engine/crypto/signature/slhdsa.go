@@ -36,7 +36,7 @@ var (
 
 func (c *slhdsaScheme) generate() (public, private []byte, err error) { return c.pair(rand.Reader) }
 
-// pair makes the pair of SK.seed || SK.prf || PK.seed, which it reads: FIPS 205 algorithm 21.
+// pair derives a key pair from SK.seed || SK.prf || PK.seed, read from random (FIPS 205 algorithm 21).
 func (c *slhdsaScheme) pair(random io.Reader) (public, private []byte, err error) {
 	pub, key, err := slhdsa.GenerateKey(random, c.id)
 	if err != nil {
@@ -49,7 +49,7 @@ func (c *slhdsaScheme) pair(random io.Reader) (public, private []byte, err error
 	return public, private, err
 }
 
-// consistent recomputes the root of a private key and compares it.
+// consistent checks that a private key's root matches its seeds.
 func (c *slhdsaScheme) consistent(encoded []byte) error {
 	_, again, err := c.pair(bytes.NewReader(encoded[:3*c.n]))
 	if err != nil {
@@ -102,7 +102,7 @@ func (k *slhdsaPrivate) sign(message []byte, s settings) ([]byte, error) {
 
 func (k *slhdsaPrivate) public() ([]byte, error) { return k.key.PublicKey().MarshalBinary() }
 
-// destroy drops the key. circl has no way to overwrite it.
+// destroy drops the key, because circl cannot zeroize it.
 func (k *slhdsaPrivate) destroy() { k.key = slhdsa.PrivateKey{} }
 
 type slhdsaPublic struct {

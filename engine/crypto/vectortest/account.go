@@ -7,27 +7,27 @@ import (
 	"testing"
 )
 
-// Mark begins the line in which a test reports its account; JSON follows.
+// Mark prefixes the log line in which a test reports its results as JSON.
 const Mark = "VECTORS "
 
-// Line is the account of one algorithm and source as it is reported.
+// Line holds the reported results for one algorithm and source.
 type Line struct {
 	Algorithm string         `json:"algorithm"`
 	Source    string         `json:"source"`
-	Cases     int            `json:"cases"` // passed, failed and left out
+	Cases     int            `json:"cases"` // passed, failed and skipped
 	Passed    int            `json:"passed"`
-	Accepted  int            `json:"accepted"` // of the passed, those whose input is valid; the others were refused as they should be
+	Accepted  int            `json:"accepted"` // passed cases with valid input; the rest were correctly rejected
 	LeftOut   map[string]int `json:"left_out,omitempty"`
 }
 
-// Account counts the cases of one algorithm from one source. Goroutines may share it.
+// Account counts test cases for one algorithm and source. It is safe for concurrent use.
 type Account struct {
 	t    testing.TB
 	mu   sync.Mutex
 	line Line
 }
 
-// New returns an account that is reported when the test ends. An account without a case that passed fails the test.
+// New returns an Account that logs its results when the test finishes. The test fails if no case passed.
 func New(t testing.TB, algorithm, source string) *Account {
 	t.Helper()
 	a := &Account{t: t, line: Line{Algorithm: algorithm, Source: source, LeftOut: map[string]int{}}}
@@ -47,7 +47,7 @@ func New(t testing.TB, algorithm, source string) *Account {
 	return a
 }
 
-// Check accounts for one case. valid reports whether the vector calls the input valid, err what our code made of it.
+// Check records one case. valid is the vector's expectation, and err is the result of the code under test.
 func (a *Account) Check(id any, valid bool, err error) {
 	a.t.Helper()
 	a.mu.Lock()
@@ -66,7 +66,7 @@ func (a *Account) Check(id any, valid bool, err error) {
 	}
 }
 
-// LeaveOut accounts for a case that does not apply here, with the reason that is printed.
+// LeaveOut records a skipped case and the reason.
 func (a *Account) LeaveOut(reason string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -74,7 +74,7 @@ func (a *Account) LeaveOut(reason string) {
 	a.line.LeftOut[reason]++
 }
 
-// Differ returns an error that does not show the values when got is not want; nil when they are equal.
+// Differ returns an error if got differs from want. The error omits the values.
 func Differ[T comparable](what string, got, want T) error {
 	if got == want {
 		return nil

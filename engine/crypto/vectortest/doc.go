@@ -1,5 +1,5 @@
-// Package vectortest runs test vectors that others wrote and keeps account of them: how many cases a source has for an
-// algorithm, how many passed, and which were left out for which reason. Nothing is left out silently.
+// Package vectortest loads third-party test vectors and counts, for each algorithm and source, how many cases passed
+// and why any were skipped.
 //
-// Tests that use it have Vectors in their name; `make vectors` runs them and prints the account.
+// Tests that use it have Vectors in their name. `make vectors` runs them and prints the totals.
 package vectortest

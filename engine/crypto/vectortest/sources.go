@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// Hex is a byte string that a vector file writes in hex.
+// Hex is a byte slice that is hex-encoded in a vector file.
 type Hex []byte
 
 // UnmarshalText reads hex, in either case.
@@ -24,15 +24,15 @@ func (h *Hex) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Wycheproof reads a file of the Wycheproof project, such as aes_gcm_test.json, into what the caller needs of it. The
-// project's package would embed all of its 100 MB.
+// Wycheproof decodes a Wycheproof file, such as aes_gcm_test.json, into T. It avoids the project's Go package, which
+// would embed all 100 MB of vectors.
 func Wycheproof[T any](t testing.TB, name string) T {
 	t.Helper()
 	return Module[T](t, "github.com/c2sp/wycheproof", "testvectors_v1/"+name)
 }
 
-// Module reads a JSON file that a module of go.mod ships beside its code, such as the ACVP vectors in circl's testdata. A
-// name that ends in .gz is unpacked.
+// Module decodes a JSON file from a dependency's module directory, such as the ACVP vectors in circl's testdata. Files
+// that end in .gz are decompressed.
 func Module[T any](t testing.TB, module, name string) T {
 	t.Helper()
 	dir, err := moduleDir(module)
@@ -63,13 +63,13 @@ func decode[T any](t testing.TB, name string, text io.Reader) T {
 	return v
 }
 
-var moduleDirs sync.Map // module -> folder
+var moduleDirs sync.Map // module -> directory
 
 func moduleDir(module string) (string, error) {
 	if dir, ok := moduleDirs.Load(module); ok {
 		return dir.(string), nil
 	}
-	// In this version of the module, downloaded if need be and checked against go.sum.
+	// This uses the version in go.mod, downloads it if necessary and verifies it against go.sum.
 	out, err := exec.Command("go", "mod", "download", "-json", module).Output() // #nosec G204 -- a module that a test names
 	if err != nil {
 		return "", fmt.Errorf("download %s: %w", module, err)

@@ -1,13 +1,13 @@
-// Package envelope is the ciphertext frame: its bytes, how they are made from a data key and how they open again. It knows
-// no tenant, no right and no token; who may use which key is decided before it is called.
+// Package envelope implements the ciphertext format: it encrypts data under a data encryption key (DEK) into a
+// self-describing frame, and parses and decrypts such frames. Callers are responsible for authorization and key lookup.
 //
-// Every format has one frame (sizes in bytes, integers big-endian):
+// All formats share one frame layout (sizes in bytes, integers big-endian):
 //
 //	header length (2) || header (compact JSON, fields in the order shown, 4096 at most) || body
 //
-// lp(x) is a two-byte length and x (package lp). Base64 is standard with padding.
+// lp(x) is x with a two-byte length prefix (package lp). Base64 is standard with padding.
 //
-// # Format 4, the default
+// # Format 4 (default)
 //
 //	header = {"v":4,"ctx":C,"kid":K,"alg":A,"salt":base64(32),"kc":base64(32)}
 //	okm    = HKDF-Expand-SHA256(DEK (32), lp("cryptoserve/4") lp(A) lp(salt), key bytes of A + 32)    RFC 5869 section 2.3
@@ -15,21 +15,23 @@
 //	kc     = the last 32 bytes of okm, compared in constant time before anything is decrypted
 //	AAD    = header length || header || associated data of the caller
 //
-// The header is authenticated, so nothing in it can be edited, and each message has its own key, so there is no limit of
-// 2^32 messages. A is any algorithm of class aead that is written; AES-256-CBC and -CTR take 64 bytes, for cipher and MAC.
+// The header is authenticated. Each message has its own key, so the limit of 2^32 messages does not apply. A is any
+// algorithm of class aead that is not read-only. AES-256-CBC and AES-256-CTR use 64 key bytes, for the cipher and the
+// MAC.
 //
-// Hybrid: A is an algorithm of class hybrid and the DEK is the secret (32) that a key encapsulation gave for this message.
+// In a hybrid frame, A is an algorithm of class hybrid and the DEK is the 32-byte secret encapsulated for this message:
 //
 //	header = {"v":4,"ctx":C,"kid":K,"alg":A,"kem_ct_len":L,"salt":base64(32),"kc":base64(32)}    L decimal, 1 to 16384
 //	okm    = HKDF-Expand-SHA256(secret, lp("cryptoserve/4") lp(A) lp(salt) lp(KEM ciphertext), 64)
 //	body   = KEM ciphertext (L) || nonce (12) || ciphertext || tag (16)        AES-256-GCM
 //
-// Whether L is the length that the KEM has is for whoever decapsulates to check.
+// The caller that decapsulates must check that L is the KEM's ciphertext length.
 //
-// Stream: AES-256-GCM, any size in constant memory. The header ends in "kc":base64(32),"seg":65536}, okm is that of the
-// other messages, okm[0:32] is the input key of the segments (package stream) and the AAD is the same. Open refuses it.
+// A stream frame uses AES-256-GCM and encrypts data of any size in constant memory. Its header ends in
+// "kc":base64(32),"seg":65536}. okm and the AAD are computed as above, and okm[0:32] is the input key for package
+// stream. Open rejects stream frames.
 //
-// # Format 3, for readers that know no other
+// # Format 3 (for older readers)
 //
 //	header = {"v":3,"ctx":C,"kid":K,"alg":A,"mode":M,"nonce":base64(12 or 16),"kc":base64(32),"aad":true|false}
 //	kc     = HMAC-SHA256(DEK, "key-commitment-v1")    over the whole DEK, before any split
@@ -45,15 +47,16 @@
 //	split: enc = HKDF-SHA256(DEK, salt "crypto-serve-v1", info "encryption", length of the DEK), mac = the same with
 //	info "authentication", 32 bytes
 //
-// Its header is not authenticated: what the header says is only ever compared with the record of the key. "aad" tells
-// whether associated data was used; a frame without the field means false. CBC and CTR cannot authenticate associated data
-// in this format, so Seal refuses it. AES-256-GCM-SIV is not written: readers of format 3 take that label for plain
-// AES-256-GCM, which is what the original wrote under it. So a frame of format 3 with the label is never ours.
+// The header is not authenticated, so its fields are only compared with the key's record. "aad" indicates whether
+// associated data was used and defaults to false. CBC and CTR cannot authenticate associated data in this format, so
+// Seal rejects it. Seal never writes AES-256-GCM-SIV in format 3, because upstream CryptoServe used that label for
+// plain AES-256-GCM and existing readers interpret it that way.
 //
-// # What the public original wrote, formats 1 to 3
+// # Upstream formats 1 to 3
 //
-// OpenImported reads it under keys that were imported, and only under those: Open takes formats 3 and 4 and nothing else, so
-// no frame of ours can be relabelled to an older format. Beside the table above:
+// OpenImported decrypts frames written by upstream CryptoServe, and is used only with imported keys. Open accepts only
+// formats 3 and 4, so the appliance's frames cannot be downgraded to an older format. Upstream frames add these
+// variants to the table above:
 //
 //	v 1, 2               the header has no kc and no aad; v 1 has no mode either and is GCM or ChaCha20-Poly1305
 //	v 3                  kc must be there; "aad" is there only as true
@@ -65,15 +68,16 @@
 //	hybrid               {"v":1,"mode":A,"kid":K,"nonce":base64(12),"kem_ct_len":L}, body = KEM ciphertext (1088 or 1568) ||
 //	                     ciphertext || tag, key = HKDF-SHA256(KEM secret, no salt, "cryptoserve-hybrid-v1" || K, 32)
 //
-// Associated data of imported frames: what the header flags must be given. GCM, CCM and ChaCha20-Poly1305 decide the rest
-// themselves. The original refused it for CBC and CTR, so giving any is a failure. It took it for XTS and ignored it: such a
-// frame opens under any associated data that is there exactly when the header says so, and in format 2, which says nothing,
-// under any. Formats 1 and 2 have no key commitment.
+// For imported frames, associated data is required if the header indicates it. GCM, CCM and ChaCha20-Poly1305
+// authenticate it. Upstream rejected it for CBC and CTR, so passing any is an error. Upstream accepted but ignored it
+// for XTS, so only its presence is checked against a format 3 header, and format 2 accepts any. Formats 1 and 2 have no
+// key commitment.
 //
-// # Strictness
+// # Strict parsing
 //
-// Parsing accepts exactly the bytes that a writer produces, ours or the original's: another order, spacing, escape, unknown,
-// missing or repeated field, a number with a leading zero, a mode or length of nonce that the algorithm has not, is ErrFrame.
-// A frame of a known form whose algorithm or key does not fit does not open, and costs the work of a wrong key. There are
-// three errors, ErrFrame, ErrCommitment and ErrTag, and all three are the auditor's: callers get one answer.
+// The parser accepts only the exact bytes that this package or upstream CryptoServe produces. It returns ErrFrame for
+// any other field order, spacing or escaping, for unknown, missing or repeated fields, for leading zeros, and for a
+// mode or nonce length that the algorithm does not use. A well-formed frame with the wrong algorithm or key takes as
+// long to reject as a wrong key. ErrFrame, ErrCommitment and ErrTag are distinguished only in the audit log; API
+// callers see a single error.
 package envelope

@@ -15,10 +15,10 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// layout4 is how format 4 protects the body for one algorithm.
+// layout4 describes the format 4 body encryption for one algorithm.
 type layout4 struct {
-	body   algs.Name // the construction, of package aead
-	keys   int       // bytes of its key
+	body   algs.Name // algorithm passed to package aead
+	keys   int       // key size in bytes
 	hybrid bool
 }
 
@@ -44,13 +44,13 @@ func plain4(name algs.Name) *layout4 {
 
 var hybrid4 = &layout4{body: algs.AES256GCM, keys: aead.KeyBytes(algs.AES256GCM), hybrid: true}
 
-// unknown4 stands for what no frame is written with, where the work of a wrong key is to be done.
+// unknown4 is the layout that OpenDecoy uses for unknown algorithms.
 var unknown4 = plain4(algs.AES256GCM)
 
-// sealer is aead.Seal, but for tests that give a nonce.
+// sealer has the signature of aead.Seal. Tests substitute one with a fixed nonce.
 type sealer func(dst []byte, name algs.Name, key, plaintext, associated []byte) ([]byte, error)
 
-// More bytes than a header of format 4 has beside its names, and than an AEAD adds to a plaintext.
+// Upper bounds on the size of a format 4 header, excluding names, and on AEAD overhead.
 const (
 	headerRoom = 200
 	aeadRoom   = 64
@@ -132,7 +132,7 @@ func (f *Frame) committed(okm []byte) bool {
 	return subtle.ConstantTimeCompare(kc, f.Commitment[:]) == 1
 }
 
-// tagError turns the one failure of an AEAD into ErrTag.
+// tagError maps aead.ErrOpen to ErrTag.
 func tagError(err error) error {
 	if errors.Is(err, aead.ErrOpen) {
 		return ErrTag
@@ -140,8 +140,8 @@ func tagError(err error) error {
 	return err
 }
 
-// StreamHeader returns the prefix of a new stream and the key (32 bytes) of its segments. The associated data of the segments
-// is prefix || associated data of the caller. Format 4 and AES-256-GCM only; the DEK has KeyBytes bytes.
+// StreamHeader returns the frame prefix and 32-byte segment key for a new stream. The segments' associated data must be
+// prefix || caller's associated data. Streams require format 4, AES-256-GCM and a DEK of KeyBytes bytes.
 func StreamHeader(p Params, dek []byte) (prefix, key []byte, err error) {
 	if p.Format != 4 || p.Algorithm != algs.AES256GCM || len(p.Encapsulated) > 0 {
 		return nil, nil, fmt.Errorf("envelope: no stream of %q in format %d", p.Algorithm, p.Format)
@@ -150,7 +150,7 @@ func StreamHeader(p Params, dek []byte) (prefix, key []byte, err error) {
 		return nil, nil, err
 	}
 	var salt [SaltBytes]byte
-	_, _ = rand.Read(salt[:]) // never returns an error: crypto/rand documents that it ends the program instead
+	_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error
 	return streamHeader(&p, dek, &salt)
 }
 
@@ -163,8 +163,8 @@ func streamHeader(p *Params, dek []byte, salt *[SaltBytes]byte) (prefix, key []b
 	return appendHeader4(nil, p, salt, kc, true), key, nil
 }
 
-// StreamKey returns the key (32 bytes) of the segments of a stream, after it has checked the commitment in constant time. A
-// frame that is not a stream, or a DEK that has not KeyBytes bytes, costs the work of a wrong key and is ErrCommitment.
+// StreamKey verifies the key commitment in constant time and returns the stream's 32-byte segment key. If the frame is
+// not a stream or the DEK has the wrong length, it does the same work as for a wrong key and returns ErrCommitment.
 func (f *Frame) StreamKey(dek []byte) ([]byte, error) {
 	if !f.Stream || len(dek) != KeyBytes {
 		f.OpenDecoy(nil)

@@ -12,7 +12,7 @@ import (
 // Sizes in bytes.
 const (
 	MaxHeader       = 4096
-	MaxEncapsulated = 16384 // of a KEM ciphertext
+	MaxEncapsulated = 16384 // KEM ciphertext
 	SaltBytes       = 32
 	CommitmentBytes = 32
 	NonceBytes      = 12
@@ -21,37 +21,37 @@ const (
 	maxNonce = 16
 )
 
-// ErrFrame means that the bytes are not a frame that this package or the original writes.
+// ErrFrame means that the input is not a frame that this package or upstream CryptoServe could have written.
 var ErrFrame = errors.New("envelope: not a ciphertext frame")
 
-// Frame is a parsed frame. Its slices point into the bytes it was parsed from. What the header says is a claim of whoever
-// sent the frame, until Open has succeeded; in formats 1 to 3 it stays one.
+// Frame is a parsed ciphertext. Its slices alias the input. The header fields are untrusted until Open succeeds, and
+// are never authenticated in formats 1 to 3.
 type Frame struct {
-	Format     int    // 1 to 4; 1 for what the original's SDK writes, which says 4
-	Context    string // empty in a hybrid frame of the original, which names none
+	Format     int    // 1 to 4; upstream SDK frames are labeled 4 but parsed as 1
+	Context    string // empty in upstream hybrid frames
 	KeyID      string
 	Algorithm  algs.Name
-	Mode       string // formats 2 and 3, and the original's hybrid frames, which have their algorithm there
-	HasAAD     bool   // format 3, and what the original's SDK writes: associated data was used
+	Mode       string // formats 2 and 3; holds the algorithm in upstream hybrid frames
+	HasAAD     bool   // associated data was used (format 3 and upstream SDK frames)
 	Salt       [SaltBytes]byte
 	Commitment [CommitmentBytes]byte
-	// OriginalHybrid frames have format 1 and an encapsulated key; only OpenImported opens them.
+	// OriginalHybrid marks an upstream format 1 frame with an encapsulated key. Only OpenImported can decrypt it.
 	OriginalHybrid bool
-	// Encapsulated is the KEM ciphertext of a hybrid frame. It is nil in what ParseHeader and ReadHeader return.
+	// Encapsulated is the KEM ciphertext of a hybrid frame. ParseHeader and ReadHeader leave it nil.
 	Encapsulated []byte
-	// Stream frames are opened segment by segment under StreamKey.
+	// Stream marks a frame that is decrypted segment by segment with StreamKey.
 	Stream bool
 
-	layout       *layout4 // format 4: how the body is protected, nil if by nothing that is written
-	scheme       *scheme  // formats 1 to 3, but for hybrids: the same
+	layout       *layout4 // format 4; nil for an unknown algorithm
+	scheme       *scheme  // non-hybrid formats 1 to 3; nil for an unknown algorithm
 	encapsulated int      // length of the KEM ciphertext, 0 for none
 	nonceBuf     [maxNonce]byte
 	nonceBytes   int
 	prefix       []byte // header length || header
-	body         []byte // what follows the KEM ciphertext
+	body         []byte // bytes after the KEM ciphertext
 }
 
-// Parse reads a whole frame. Any bytes that no writer produces are ErrFrame.
+// Parse parses a complete frame. It returns ErrFrame for invalid input.
 func Parse(b []byte) (Frame, error) {
 	f, rest, err := ParseHeader(b)
 	if err != nil {
@@ -63,8 +63,8 @@ func Parse(b []byte) (Frame, error) {
 	return f, nil
 }
 
-// ParseHeader reads the prefix of a frame at the beginning of b and returns what follows it. The frame does not open before
-// Attach has given it its body.
+// ParseHeader parses the frame prefix at the start of b and returns the remaining bytes. Call Attach before decrypting
+// the frame.
 func ParseHeader(b []byte) (f Frame, rest []byte, err error) {
 	if len(b) < 2 {
 		return Frame{}, nil, ErrFrame
@@ -80,8 +80,8 @@ func ParseHeader(b []byte) (f Frame, rest []byte, err error) {
 	return f, b[2+n:], nil
 }
 
-// ReadHeader reads the prefix of a frame from r and not a byte more, so that r continues with the body. It takes MaxHeader+2
-// bytes at most. A reader that ends too early is ErrFrame; its other errors come back wrapped.
+// ReadHeader reads exactly the frame prefix, at most MaxHeader+2 bytes, and leaves r at the start of the body. It
+// returns ErrFrame for truncated input and wraps other read errors.
 func ReadHeader(r io.Reader) (Frame, error) {
 	var f Frame
 	var length [2]byte
@@ -114,8 +114,8 @@ func readFull(r io.Reader, b []byte) error {
 	return nil
 }
 
-// Attach gives a frame of ParseHeader or ReadHeader everything that follows its header. A body that is too short for any
-// algorithm is ErrFrame.
+// Attach sets the body of a frame from ParseHeader or ReadHeader. It returns ErrFrame if the body is too short for any
+// algorithm.
 func (f *Frame) Attach(body []byte) error {
 	least := f.encapsulated + TagBytes
 	switch {
@@ -134,12 +134,11 @@ func (f *Frame) Attach(body []byte) error {
 	return nil
 }
 
-// Prefix returns header length || header, which comes first in the associated data of format 4. The caller must not change
-// it.
+// Prefix returns header length || header, the first part of the format 4 associated data. The caller must not modify it.
 func (f *Frame) Prefix() []byte { return f.prefix }
 
-// LegacyKeyBytes returns the length of the original's data key for the frame: 16, 24, 32 or 64. For a hybrid frame it is that
-// of the KEM's secret. A frame that the original never wrote has 32, so that a key can be derived for it that fails.
+// LegacyKeyBytes returns the length of the frame's upstream data key: 16, 24, 32 or 64, or the KEM secret length for a
+// hybrid frame. For any other frame it returns 32, so that the caller can still derive a key and fail uniformly.
 func (f *Frame) LegacyKeyBytes() int {
 	if s := f.scheme; s != nil {
 		return s.dek

@@ -10,11 +10,11 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-const maxName = 256 // of any string in a header
+const maxName = 256 // maximum length of a header string
 
 var strictBase64 = base64.StdEncoding.Strict()
 
-// parseHeader reads the header into f, whose prefix is set.
+// parseHeader parses f.prefix into f.
 func (f *Frame) parseHeader() error {
 	s := scanner{rest: f.prefix[2:], ok: true}
 	switch {
@@ -105,8 +105,8 @@ func (f *Frame) restHybrid1(s *scanner) {
 	s.expect(`}`)
 }
 
-// restSDK reads what the original's SDK writes when it encrypts by itself, under the context's data key. But for the number in
-// front that is format 1.
+// restSDK parses the rest of a header written by local encryption in the upstream SDK, which uses the context's data
+// key. Despite its version number, the frame is format 1.
 func (f *Frame) restSDK(s *scanner) {
 	f.Format = 1
 	f.nonceField(s)
@@ -131,8 +131,8 @@ func (f *Frame) nonceField(s *scanner) {
 	s.bytes(f.nonceBuf[:f.nonceBytes])
 }
 
-// resolve finds how the body is protected and reports whether the fields go together in a way that a writer makes. An
-// algorithm that nobody knows passes, for Open to refuse.
+// resolve selects the body's encryption scheme and reports whether the header fields are consistent. Unknown algorithms
+// pass here and are rejected by Open.
 func (f *Frame) resolve() bool {
 	switch {
 	case f.OriginalHybrid:
@@ -149,7 +149,7 @@ func (f *Frame) resolve() bool {
 	}
 }
 
-// scanner reads the one form a header can have. After a mismatch ok is false and stays so.
+// scanner parses a header in its canonical form. After a mismatch, ok stays false.
 type scanner struct {
 	rest []byte
 	ok   bool
@@ -170,7 +170,7 @@ func (c *scanner) expect(s string) {
 	}
 }
 
-// name consumes a string of the characters that names of contexts, keys and algorithms are made of, up to its quote.
+// name consumes a context, key or algorithm name up to its closing quote.
 func (c *scanner) name() string {
 	i := bytes.IndexByte(c.rest, '"')
 	if !c.ok || i < 1 || i > maxName {
@@ -201,7 +201,7 @@ func validName(s string) bool {
 	return len(s) > 0 && len(s) <= maxName
 }
 
-// number consumes a decimal number from 1 to limit, written in the one way that a writer writes it.
+// number consumes a decimal number from 1 to limit without leading zeros.
 func (c *scanner) number(limit int) int {
 	n, digits := 0, 0
 	for digits < len(c.rest) && '0' <= c.rest[digits] && c.rest[digits] <= '9' && n <= limit {
@@ -216,14 +216,14 @@ func (c *scanner) number(limit int) int {
 	return n
 }
 
-// bytes fills dst from exactly its length in standard base64.
+// bytes decodes exactly len(dst) bytes of standard base64 into dst.
 func (c *scanner) bytes(dst []byte) {
 	n := strictBase64.EncodedLen(len(dst))
 	if !c.ok || len(c.rest) < n {
 		c.ok = false
 		return
 	}
-	var buf [48]byte // the decoder wants room for whole quanta
+	var buf [48]byte // the decoder needs room for whole quanta
 	got, err := strictBase64.Decode(buf[:], c.rest[:n])
 	if err != nil || got != len(dst) {
 		c.ok = false
@@ -233,7 +233,8 @@ func (c *scanner) bytes(dst []byte) {
 	c.rest = c.rest[n:]
 }
 
-// beginHeader appends room for the header length and what formats 3 and 4 begin with. It ends inside the last string.
+// beginHeader appends a length placeholder and the fields common to formats 3 and 4, leaving the last string
+// unterminated.
 func beginHeader(dst []byte, p *Params) []byte {
 	dst = append(dst, 0, 0)
 	dst = append(dst, `{"v":`...)
@@ -246,7 +247,7 @@ func beginHeader(dst []byte, p *Params) []byte {
 	return append(dst, p.Algorithm...)
 }
 
-// endHeader writes the length of the header that begins at start and ends with dst.
+// endHeader fills in the length of the header at dst[start:].
 func endHeader(dst []byte, start int) {
 	// Names are bounded, so a header is far below MaxHeader.
 	binary.BigEndian.PutUint16(dst[start:], uint16(len(dst)-start-2)) //nolint:gosec // see above

@@ -11,23 +11,23 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// A message key is what format 4 derives from the DEK for one salt: the AES key of the messages that have it. Seal uses each salt
-// once. Many messages can be sealed with one, each with a random nonce: those of a batch, and those of whoever is given the key.
+// A message key is the AES key that format 4 derives from the DEK and one salt. Seal uses a new salt for each message.
+// A batch, or a client that was given the key, instead encrypts many messages under one message key with random nonces.
 //
 //	head  = header length || header || KEM ciphertext of a hybrid
 //	frame = head || nonce (12) || ciphertext || tag (16)
 //	AAD   = header length || header || associated data of the caller
 
-// HasMessageKeys reports whether messages of an algorithm can be sealed with a message key: AES-GCM, alone or in a hybrid.
+// HasMessageKeys reports whether the algorithm supports message keys, which is true for AES-GCM and its hybrids.
 func HasMessageKeys(alg algs.Name) bool {
 	l := layouts4[alg]
 	return l != nil && strings.HasSuffix(string(l.body), "-GCM")
 }
 
-// NewMessageKey returns a new message key and the head of its frames. The DEK is that of Seal.
+// NewMessageKey returns a new message key and the head shared by its frames. dek is as for Seal.
 func NewMessageKey(p Params, dek []byte) (head, key []byte, err error) {
 	var salt [SaltBytes]byte
-	_, _ = rand.Read(salt[:]) // never returns an error: crypto/rand documents that it ends the program instead
+	_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error
 	return messageKey(&p, dek, &salt)
 }
 
@@ -47,13 +47,13 @@ func messageKey(p *Params, dek []byte, salt *[SaltBytes]byte) (head, key []byte,
 	return append(appendHeader4(nil, p, salt, kc, false), p.Encapsulated...), key, nil
 }
 
-// Messages seals many messages under one message key. Goroutines may not share it.
+// Messages encrypts many messages under one message key. It is not safe for concurrent use.
 type Messages struct {
 	head []byte
 	gcm  cipher.AEAD
 }
 
-// NewMessages returns what seals messages under a new message key. The DEK is that of Seal, and no hybrid's.
+// NewMessages returns a Messages with a new message key. dek is as for Seal, and the algorithm must not be hybrid.
 func NewMessages(p Params, dek []byte) (*Messages, error) {
 	head, key, err := NewMessageKey(p, dek)
 	if err != nil {
@@ -64,13 +64,15 @@ func NewMessages(p Params, dek []byte) (*Messages, error) {
 	return &Messages{head, gcm}, err
 }
 
-// Seal appends the frame of a message to dst, which must not overlap the other arguments. Frames under one key can be told to be so.
+// Seal encrypts a message and appends its frame to dst, which must not overlap the other arguments. Frames under one
+// message key share a head and are therefore linkable.
 func (m *Messages) Seal(dst, plaintext, associated []byte) []byte {
 	dst = append(slices.Grow(dst, len(m.head)+len(plaintext)+aeadRoom), m.head...)
 	return m.gcm.Seal(dst, nil, plaintext, concat(m.head, associated)) //nolint:gosec // G407: it draws the nonce itself
 }
 
-// ParseHead reads the head of a frame of format 4 that is no stream. Anything else, and a byte too many, is ErrFrame.
+// ParseHead parses the head of a non-stream format 4 frame. It returns ErrFrame for any other input, including trailing
+// bytes.
 func ParseHead(b []byte) (Frame, error) {
 	f, rest, err := ParseHeader(b)
 	if err != nil || f.Format != 4 || f.Stream || len(rest) != f.encapsulated {
@@ -82,8 +84,8 @@ func ParseHead(b []byte) (Frame, error) {
 	return f, nil
 }
 
-// MessageKey returns the message key of a frame, after it has checked the commitment in constant time. A frame that has none, or a
-// DEK that does not fit, costs the work of a wrong key and is ErrCommitment.
+// MessageKey verifies the key commitment in constant time and returns the frame's message key. If the frame has no
+// message key or the DEK has the wrong length, it does the same work as for a wrong key and returns ErrCommitment.
 func (f *Frame) MessageKey(dek []byte) ([]byte, error) {
 	if f.Format != 4 || f.Stream || !HasMessageKeys(f.Algorithm) || len(dek) != KeyBytes {
 		f.OpenDecoy(nil)

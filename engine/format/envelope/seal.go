@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Errors of Open. The caller of the API sees neither: they are for the audit record.
+// Errors returned by Open. They are recorded in the audit log and never shown to API callers.
 var (
 	ErrCommitment = errors.New("envelope: key commitment differs")
 	ErrTag        = errors.New("envelope: authentication failed")
@@ -19,7 +19,7 @@ var (
 // KeyBytes is the length of a data key of format 4, of the secret of a hybrid frame, and of most data keys of format 3.
 const KeyBytes = 32
 
-// Params names what a frame is made for.
+// Params holds the header fields of a new frame.
 type Params struct {
 	Format    int
 	Context   string
@@ -29,11 +29,11 @@ type Params struct {
 	Encapsulated []byte
 }
 
-// Seal appends the frame of plaintext to dst. dst must not overlap the other arguments. The DEK has KeyBytes bytes in
-// format 4, and the key length of the cipher in format 3; for a
-// hybrid algorithm it is the encapsulated secret. A plaintext over the algorithm's limit is fault.TooLarge. Associated
-// data that format 3 cannot authenticate, and an algorithm that it does not have, are fault.Malformed. Anything else is
-// a mistake of the program.
+// Seal encrypts plaintext and appends the frame to dst, which must not overlap the other arguments. dek is KeyBytes
+// long in format 4 and has the cipher's key length in format 3. For a hybrid algorithm it is the encapsulated secret.
+//
+// Seal returns fault.TooLarge if plaintext exceeds the algorithm's limit, and fault.Malformed if format 3 does not
+// support the algorithm or cannot authenticate the associated data. Any other error is a programming error.
 func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, error) {
 	switch p.Format {
 	case 4:
@@ -48,7 +48,7 @@ func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, erro
 			return nil, fmt.Errorf("envelope: %q with an encapsulated key of %d bytes", p.Algorithm, len(p.Encapsulated))
 		}
 		var salt [SaltBytes]byte
-		_, _ = rand.Read(salt[:]) // never returns an error: crypto/rand documents that it ends the program instead
+		_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error
 		return seal4(dst, &p, l, dek, &salt, plaintext, associated, aead.Seal)
 	case 3:
 		s := format3Scheme(p.Algorithm)
@@ -74,7 +74,7 @@ func (p *Params) unsupportedError() error {
 	return fmt.Errorf("envelope: %q is not written in format %d", p.Algorithm, p.Format)
 }
 
-// check refuses names and keys that no reader takes.
+// check validates the key length and the names in the header.
 func (p *Params) check(dek []byte, want int) error {
 	if len(dek) != want {
 		return fmt.Errorf("envelope: %q in format %d with a key of %d bytes", p.Algorithm, p.Format, len(dek))
@@ -85,9 +85,9 @@ func (p *Params) check(dek []byte, want int) error {
 	return nil
 }
 
-// Open opens a frame of ours, format 3 or 4: it checks the commitment, then decrypts, and appends the plaintext to dst.
-// It returns ErrCommitment or ErrTag. The DEK has the length that Seal took for it; a frame that was never ours, a
-// stream, or a key that does not fit costs the work of a wrong key and is ErrCommitment.
+// Open verifies the key commitment of a format 3 or 4 frame written by Seal, decrypts it and appends the plaintext to
+// dst. It returns ErrCommitment or ErrTag on failure. For a stream, an upstream-only frame or a DEK of the wrong
+// length, it does the same work as for a wrong key and returns ErrCommitment.
 func (f *Frame) Open(dst, dek, associated []byte) ([]byte, error) {
 	switch f.Format {
 	case 4:
@@ -103,15 +103,15 @@ func (f *Frame) Open(dst, dek, associated []byte) ([]byte, error) {
 	return nil, ErrCommitment
 }
 
-// decoy is the key that Pretend works with. It is drawn at the start of each process, so that nobody can make a frame
-// that it opens.
+// decoy is the key used by OpenDecoy. It is random for each process, so an attacker cannot craft a frame that it
+// decrypts.
 var decoy = func() (key [64]byte) {
 	_, _ = rand.Read(key[:])
 	return key
 }()
 
-// OpenDecoy does the work of an attempt to open the frame with a wrong key. Its caller has no key to try and does not
-// want that to be seen in the time it takes.
+// OpenDecoy does the same work as decrypting the frame with a wrong key. Callers that have no key use it to hide that
+// fact from timing analysis.
 func (f *Frame) OpenDecoy(associated []byte) {
 	switch {
 	case f.Format == 4:
@@ -135,7 +135,7 @@ func (f *Frame) OpenDecoy(associated []byte) {
 	}
 }
 
-// concat returns a || b, without copying when there is no b.
+// concat returns a || b. It returns a itself if b is empty.
 func concat(a, b []byte) []byte {
 	if len(b) == 0 {
 		return a

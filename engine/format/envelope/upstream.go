@@ -10,17 +10,17 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// scheme is one pair of algorithm and mode that a header of formats 1 to 3 can name.
+// scheme is a valid combination of algorithm and mode in formats 1 to 3.
 type scheme struct {
 	algorithm    algs.Name
 	mode         string
 	construction aead.Construction
-	dek          int  // bytes of the data key
-	nonce        int  // bytes of the nonce in the header
-	writable     bool // we write it in format 3; the others come from the original alone
+	dek          int  // data key size in bytes
+	nonce        int  // size of the header's nonce in bytes
+	writable     bool // Seal writes it in format 3; otherwise upstream only
 }
 
-// schemes begins with what Pretend takes for an algorithm that nobody knows.
+// schemes lists all combinations. OpenDecoy uses the first for unknown algorithms.
 var schemes = []scheme{
 	{algs.AES256GCM, "gcm", aead.UpstreamGCM, 32, 12, true},
 	{algs.AES128GCM, "gcm", aead.UpstreamGCM, 16, 12, true},
@@ -38,8 +38,8 @@ var schemes = []scheme{
 	{algs.AES256XTS, "xts", aead.UpstreamXTS, 64, 12, false},
 }
 
-// upstreamKEM lists the hybrid algorithms of the original, with the lengths of their KEM ciphertexts (FIPS 203 table 3) and
-// how their body is protected.
+// upstreamKEM lists the upstream hybrid algorithms with their KEM ciphertext lengths (FIPS 203 table 3) and body
+// constructions.
 var upstreamKEM = map[algs.Name]struct {
 	bytes        int
 	construction aead.Construction
@@ -49,8 +49,8 @@ var upstreamKEM = map[algs.Name]struct {
 	algs.ChaCha20Poly1305MLKEM768: {1088, aead.UpstreamChaCha},
 }
 
-// schemeOf returns what a header names, nil if that is nothing that anybody writes in the format. known reports whether the
-// algorithm alone is one of the schemes'.
+// schemeOf returns the scheme for a header, or nil if the combination is invalid in that format. known reports whether
+// any scheme uses the algorithm.
 func schemeOf(format int, alg algs.Name, mode string) (found *scheme, known bool) {
 	for i := range schemes {
 		s := &schemes[i]
@@ -58,7 +58,7 @@ func schemeOf(format int, alg algs.Name, mode string) (found *scheme, known bool
 			continue
 		}
 		known = true
-		// A header of format 1 names no mode: it is GCM or ChaCha20-Poly1305 by its algorithm, and so the first of each.
+		// Format 1 has no mode field, so use the algorithm's first GCM or ChaCha20-Poly1305 scheme.
 		if s.mode == mode || format == 1 && (s.construction == aead.UpstreamGCM || s.construction == aead.UpstreamChaCha) {
 			return s, true
 		}
@@ -66,7 +66,7 @@ func schemeOf(format int, alg algs.Name, mode string) (found *scheme, known bool
 	return nil, known
 }
 
-// format3Scheme returns how format 3 is written with an algorithm, nil if it is not.
+// format3Scheme returns the scheme that Seal uses for alg in format 3, or nil if there is none.
 func format3Scheme(alg algs.Name) *scheme {
 	for i := range schemes {
 		if s := &schemes[i]; s.writable && s.algorithm == alg {
@@ -76,15 +76,15 @@ func format3Scheme(alg algs.Name) *scheme {
 	return nil
 }
 
-// bodyKey returns the key that the construction takes: the data key itself, or a new one that the original splits it into
-// and wipe must be called with.
+// bodyKey returns the key for the construction: dek itself, or the encryption and MAC keys derived from it. The caller
+// must pass the result to zeroize.
 func (s *scheme) bodyKey(dek []byte) ([]byte, error) {
 	if !s.splits() {
 		return dek, nil
 	}
 	key := make([]byte, 0, 96)
 	if s.construction == aead.UpstreamXTS {
-		// The whole data key is the XTS key, and its first half also gives the MAC key.
+		// The whole data key is the XTS key, and the MAC key is derived from its first half.
 		key, dek = append(key, dek...), dek[:32]
 	} else {
 		enc, err := hkdf.Key(sha256.New, dek, []byte("crypto-serve-v1"), "encryption", len(dek))
@@ -103,17 +103,17 @@ func (s *scheme) bodyKey(dek []byte) ([]byte, error) {
 	return key, nil
 }
 
-// splits reports whether the data key becomes two keys, which is so where the construction has a MAC of its own.
+// splits reports whether the construction needs separate encryption and MAC keys.
 func (s *scheme) splits() bool { return !s.construction.Authenticates() }
 
-// zeroize overwrites what bodyKey returned, unless it is the data key itself.
+// zeroize clears a key from bodyKey, unless it is the data key itself.
 func (s *scheme) zeroize(key []byte) {
 	if s.splits() {
 		clear(key)
 	}
 }
 
-// upstreamSealer is aead.SealUpstream, but for tests that give a nonce.
+// upstreamSealer has the signature of aead.SealUpstream. Tests substitute one with a fixed nonce.
 type upstreamSealer func(c aead.Construction, key, plaintext, associated []byte) ([]byte, error)
 
 func seal3(dst []byte, p *Params, s *scheme, dek, plaintext, associated []byte, seal upstreamSealer) ([]byte, error) {
@@ -128,7 +128,7 @@ func seal3(dst []byte, p *Params, s *scheme, dek, plaintext, associated []byte, 
 		return nil, err
 	}
 	defer s.zeroize(key)
-	// The nonce belongs in the header, before the body, but is drawn by the AEAD: seal first, then put both in place.
+	// The AEAD generates the nonce, which the header needs, so encrypt before writing the header.
 	sealed, err := seal(s.construction, key, plaintext, associated)
 	if err != nil {
 		return nil, err
@@ -160,10 +160,12 @@ func (f *Frame) open3(dst []byte, s *scheme, dek, associated []byte) ([]byte, er
 	return f.openBody(dst, s, dek, associated)
 }
 
-// OpenImported opens a frame that the public original of the system wrote, format 1 to 3, under a data key that was imported
-// with it: LegacyKeyBytes bytes, for a hybrid frame the KEM's secret. It appends the plaintext to dst and returns
-// ErrCommitment or ErrTag. What associated data means is in the package comment. A frame that the original never wrote, or a
-// key of another length, costs the work of a wrong key and is ErrCommitment.
+// OpenImported decrypts an upstream CryptoServe frame of format 1 to 3 and appends the plaintext to dst. key is the
+// imported data key of LegacyKeyBytes bytes, or the KEM secret for a hybrid frame. See the package documentation for
+// the handling of associated data.
+//
+// It returns ErrCommitment or ErrTag on failure. For any other frame or a key of the wrong length, it does the same
+// work as for a wrong key and returns ErrCommitment.
 func (f *Frame) OpenImported(dst, key, associated []byte) ([]byte, error) {
 	if f.OriginalHybrid && len(key) == KeyBytes {
 		return f.openHybrid1(dst, key, associated)
@@ -200,12 +202,12 @@ func (f *Frame) openBody(dst []byte, s *scheme, dek, associated []byte) ([]byte,
 		return nil, err
 	}
 	defer s.zeroize(key)
-	// ChaCha20-Poly1305 under mode ctr has a nonce of which it uses the beginning.
+	// ChaCha20-Poly1305 with mode ctr uses only the first 12 bytes of the nonce.
 	out, err := aead.OpenUpstream(dst, s.construction, key, f.nonceBuf[:s.construction.NonceBytes()], f.body, associated)
 	return out, tagError(err)
 }
 
-// openHybrid1 opens the original's hybrid frame under the secret that its KEM ciphertext gave.
+// openHybrid1 decrypts an upstream hybrid frame with the decapsulated secret.
 func (f *Frame) openHybrid1(dst, secret, associated []byte) ([]byte, error) {
 	key, err := hkdf.Key(sha256.New, secret, nil, "cryptoserve-hybrid-v1"+f.KeyID, 32)
 	if err != nil {

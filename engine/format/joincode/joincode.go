@@ -14,39 +14,39 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Prefix begins each code.
+// Prefix starts every invitation code.
 const Prefix = "csj1_"
 
-// MaxAddresses is how many addresses a code has at most.
+// MaxAddresses is the maximum number of addresses in a code.
 const MaxAddresses = 3
 
 const (
 	checksumLabel = "cryptoserve/join-code/1"
 	checksumBytes = 4
 	secretBytes   = 32
-	// maxText bounds what Parse looks at: a code with the longest addresses is shorter.
+	// maxText limits the input of Parse. It exceeds the length of any valid code.
 	maxText = 2048
 )
 
-// Secret is what proves that somebody was invited. It prints as its length.
+// Secret authenticates an invitation. It is redacted when printed or logged.
 type Secret [secretBytes]byte
 
-// Hash is what the cluster knows of the secret.
+// Hash returns the SHA-256 hash that the cluster stores in place of the secret.
 func (s Secret) Hash() [32]byte { return sha256.Sum256(s[:]) }
 
-// String shows no secret.
+// String returns a redacted placeholder.
 func (s Secret) String() string { return fmt.Sprintf("secret of %d bytes", len(s)) }
 
-// GoString shows no secret.
+// GoString returns a redacted placeholder.
 func (s Secret) GoString() string { return s.String() }
 
-// LogValue shows no secret.
+// LogValue returns a redacted placeholder.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// Code is an invitation as the new node needs it.
+// Code is a decoded invitation code.
 type Code struct {
-	Addresses   []string // of cluster ports, host:port, 1 to MaxAddresses
-	Fingerprint [32]byte // SHA-256 of the certificate of the cluster CA, DER
+	Addresses   []string // 1 to MaxAddresses cluster addresses, as host:port
+	Fingerprint [32]byte // SHA-256 of the cluster CA's DER certificate
 	ClusterID   string
 	Secret      Secret
 	// Since4 means that the cluster has finalized protocol version 4. The node needs to know that before it creates its
@@ -59,7 +59,7 @@ const since4Mark = 4
 
 var errNoCode = errors.New("this is no invitation code: one begins with " + Prefix + " and is one line")
 
-// check refuses what no code has.
+// check validates the addresses and the cluster ID.
 func (c *Code) check() error {
 	switch {
 	case len(c.Addresses) == 0 || len(c.Addresses) > MaxAddresses:
@@ -75,7 +75,7 @@ func (c *Code) check() error {
 	return nil
 }
 
-// Encode returns the code as text. It is a secret until it is used.
+// Encode returns the code as text. The result must be kept secret until it is used.
 func (c *Code) Encode() (string, error) {
 	if err := c.check(); err != nil {
 		return "", err
@@ -101,7 +101,8 @@ func checksum(b []byte) []byte {
 	return sum[:checksumBytes]
 }
 
-// Parse reads a code. Blanks and line breaks around and in it are left out: mail breaks long lines. Its errors hold nothing of it.
+// Parse decodes an invitation code. It ignores whitespace, because email clients wrap long lines. Errors never include
+// the input.
 func Parse(text string) (Code, error) {
 	if len(text) > maxText {
 		return Code{}, errNoCode
@@ -127,7 +128,7 @@ func Parse(text string) (Code, error) {
 
 var errMistyped = errors.New("the invitation code was typed wrongly or cut: copy the whole line again")
 
-// errUnsupportedVersion is what a code with a right checksum and wrong content is: nobody types that by accident.
+// errUnsupportedVersion is returned for a code with a valid checksum but an unknown layout, which a typo cannot produce.
 var errUnsupportedVersion = errors.New("the invitation code is not one of this version: use the program that the cluster has")
 
 func parse(b []byte) (Code, error) {
@@ -157,7 +158,7 @@ func parse(b []byte) (Code, error) {
 	return c, nil
 }
 
-// part reads what lp.Append wrote.
+// part parses one length-prefixed string written by lp.Append.
 func part(b []byte) (text string, rest []byte, ok bool) {
 	if len(b) < 2 {
 		return "", nil, false

@@ -1,5 +1,5 @@
-// Package lp writes byte strings so that a sequence of them can be read in one way only: each is preceded by its length.
-// Every derivation and every associated data that joins several parts uses it.
+// Package lp encodes length-prefixed byte strings, so that a concatenation of them is unambiguous. It is used wherever
+// KDF input or associated data has several parts.
 package lp
 
 import (
@@ -7,8 +7,8 @@ import (
 	"math"
 )
 
-// Append appends x to dst as uint16 big-endian length || x. It panics when x is longer than 65535 bytes: lengths are
-// bounded where the parts are accepted, long before.
+// Append appends uint16 big-endian len(x) || x to dst. It panics if x is longer than 65535 bytes, so callers must
+// validate lengths first.
 func Append[T string | []byte](dst []byte, x T) []byte {
 	if len(x) > math.MaxUint16 {
 		panic("lp: part longer than 65535 bytes")

@@ -9,18 +9,18 @@ import (
 	"io"
 )
 
-// A stream of frames is
+// A framed stream has this layout:
 //
 //	stream id (16, random) || frames
-//	frame = uint32 big-endian length of blob || blob, sealed as the package comment says
+//	frame = uint32 big-endian blob length || blob, as described in the package documentation
 //
-// The associated data of a frame is that of the stream || stream id || uint64(frame number) || last(1), so that frames
-// cannot be swapped, dropped, repeated, cut off at the end or taken from another stream. The last frame has last = 1 and
-// nothing may follow it.
+// Each frame's associated data is the stream's associated data || stream id || uint64(frame number) || last(1). This
+// detects reordered, dropped, repeated or substituted frames and truncation. The final frame has last = 1 and must not
+// be followed by any data.
 const (
-	// StreamIDBytes is how long the beginning of a stream is, before its first frame.
+	// StreamIDBytes is the length of the stream ID that precedes the first frame.
 	StreamIDBytes = 16
-	// MaxFrame bounds the blob of a frame, and what a reader takes into memory.
+	// MaxFrame limits the size of a frame's blob, and thus a reader's memory use.
 	MaxFrame = 1 << 20
 
 	frameLengthBytes = 4
@@ -28,7 +28,7 @@ const (
 	FrameOverhead = frameLengthBytes + Overhead
 )
 
-// frames is what both sides of a stream know.
+// frames holds the stream state common to readers and writers.
 type frames struct {
 	key        *Key
 	associated []byte
@@ -46,24 +46,24 @@ func (f *frames) data(last bool) []byte {
 	return append(b, 0)
 }
 
-// FrameWriter writes a stream of frames. Goroutines must not share it.
+// FrameWriter writes an encrypted framed stream. It is not safe for concurrent use.
 type FrameWriter struct {
 	w io.Writer
 	frames
 }
 
-// NewFrameWriter writes the beginning of a stream. The associated data must say what the stream is for, and be the same
-// for the reader; it is not stored.
+// NewFrameWriter starts a stream by writing its ID to w. associated must identify the stream's purpose. It is not
+// stored, and the reader must supply the same value.
 func NewFrameWriter(w io.Writer, key *Key, associated []byte) (*FrameWriter, error) {
 	id := make([]byte, StreamIDBytes)
-	_, _ = rand.Read(id) // never returns an error: crypto/rand documents that it ends the program instead
+	_, _ = rand.Read(id) // crypto/rand.Read never returns an error
 	if _, err := w.Write(id); err != nil {
 		return nil, err
 	}
 	return &FrameWriter{w, frames{key: key, associated: associated, id: id}}, nil
 }
 
-// Write seals one frame. After the last one nothing may be written.
+// Write encrypts and writes one frame. It must not be called again after the last frame.
 func (f *FrameWriter) Write(plaintext []byte, last bool) error {
 	if n := len(plaintext) + Overhead; n > MaxFrame {
 		return fmt.Errorf("a frame of %d bytes is too long", n)
@@ -78,14 +78,14 @@ func (f *FrameWriter) Write(plaintext []byte, last bool) error {
 	return err
 }
 
-// FrameReader reads a stream of frames. Goroutines must not share it.
+// FrameReader reads an encrypted framed stream. It is not safe for concurrent use.
 type FrameReader struct {
 	r      *bufio.Reader
 	offset int64
 	frames
 }
 
-// NewFrameReader reads the beginning of a stream. The stream ends where r ends.
+// NewFrameReader reads the stream ID from r. The stream must extend to the end of r.
 func NewFrameReader(r io.Reader, key *Key, associated []byte) (*FrameReader, error) {
 	id := make([]byte, StreamIDBytes)
 	if _, err := io.ReadFull(r, id); err != nil {
@@ -97,11 +97,12 @@ func NewFrameReader(r io.Reader, key *Key, associated []byte) (*FrameReader, err
 // Number returns the number of the next frame, counted from 0.
 func (f *FrameReader) Number() uint64 { return f.number }
 
-// Offset returns where the next frame begins, in bytes from the beginning of the stream.
+// Offset returns the byte offset of the next frame in the stream.
 func (f *FrameReader) Offset() int64 { return f.offset }
 
-// Next returns the plaintext of the next frame and whether it is the last. An error names the frame; it wraps an error of
-// the reader below, io.EOF or io.ErrUnexpectedEOF where the stream was cut, and ErrDamaged for a frame that does not open.
+// Next returns the plaintext of the next frame and reports whether it is the last. Errors include the frame number.
+// They wrap the underlying read error, io.EOF or io.ErrUnexpectedEOF for a truncated stream, or ErrDamaged if
+// authentication fails.
 func (f *FrameReader) Next() (plaintext []byte, last bool, err error) {
 	var n [frameLengthBytes]byte
 	if _, err := io.ReadFull(f.r, n[:]); err != nil {
@@ -115,7 +116,7 @@ func (f *FrameReader) Next() (plaintext []byte, last bool, err error) {
 	if _, err := io.ReadFull(f.r, blob); err != nil {
 		return nil, false, fmt.Errorf("frame %d cannot be read: %w", f.number, err)
 	}
-	// Whether a frame is the last shows by what follows it; the associated data then proves it.
+	// Treat the frame as last if no data follows; the associated data authenticates that assumption.
 	_, err = f.r.Peek(1)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, false, fmt.Errorf("what follows frame %d cannot be read: %w", f.number, err)
@@ -131,14 +132,14 @@ func (f *FrameReader) Next() (plaintext []byte, last bool, err error) {
 	return plaintext, last, nil
 }
 
-// FrameFile is a stream of frames that can be read from any frame on. Goroutines may share it.
+// FrameFile provides random access to a framed stream. It is safe for concurrent use.
 type FrameFile struct {
 	r    io.ReaderAt
 	size int64
 	frames
 }
 
-// OpenFrames reads the beginning of a stream of size bytes.
+// OpenFrames opens a framed stream of size bytes and reads its ID.
 func OpenFrames(r io.ReaderAt, size int64, key *Key, associated []byte) (*FrameFile, error) {
 	f, err := NewFrameReader(io.NewSectionReader(r, 0, size), key, associated)
 	if err != nil {
@@ -147,12 +148,12 @@ func OpenFrames(r io.ReaderAt, size int64, key *Key, associated []byte) (*FrameF
 	return &FrameFile{r, size, f.frames}, nil
 }
 
-// From returns a reader of the frames from one on, of which Number and Offset have told before.
+// From returns a reader that starts at a frame position previously returned by Number and Offset.
 func (f *FrameFile) From(number uint64, offset int64) *FrameReader {
 	next := f.frames
 	next.number = number
 	return &FrameReader{bufio.NewReader(io.NewSectionReader(f.r, offset, f.size-offset)), offset, next}
 }
 
-// ID returns what tells the stream from all others.
+// ID returns the stream's unique ID.
 func (f *FrameFile) ID() []byte { return f.id }

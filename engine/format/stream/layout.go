@@ -12,10 +12,10 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Sizes in bytes, and the number of segments that a stream can have.
+// Sizes in bytes, and the maximum number of segments.
 const (
 	KeyBytes     = 32
-	SegmentBytes = 65536 // of ciphertext, with the tag; for the first, with the header
+	SegmentBytes = 65536 // ciphertext size including the tag and, for segment 0, the header
 	HeaderBytes  = 1 + saltBytes + prefixBytes
 	MaxSegments  = 1<<32 - 1
 
@@ -25,29 +25,29 @@ const (
 	nonceBytes  = 12
 )
 
-// ErrDamaged is the one answer for every stream that is not what a writer made under this key and associated data: changed,
-// cut, extended, put together from others or of a length that no stream has. It reveals nothing else.
+// ErrDamaged is returned for every stream that fails authentication, whether it was modified, truncated, extended or
+// spliced, has an invalid length, or uses a different key or associated data.
 var ErrDamaged = errors.New("stream: the ciphertext is damaged, or was sealed under another key or other associated data")
 
-// ErrRange means a range that is no range (negative, or its end before its beginning) or begins behind the end of the
-// plaintext. The second is said only when the last segment has proved where the end is.
+// ErrRange means that a range is negative or inverted, or starts past the end of the plaintext. The last case is
+// reported only after the final segment has been authenticated.
 var ErrRange error = &fault.Error{Kind: fault.Malformed, Op: "stream", Detail: "the range does not lie within the plaintext",
 	Fields: []fault.Field{{Name: "range", Detail: "begins behind the end of the plaintext, or ends before it begins"}}}
 
 // ErrTooLong means a plaintext that needs more than MaxSegments segments.
 var ErrTooLong error = fault.New(fault.TooLarge, "stream", "a stream holds 256 TiB at most")
 
-// CiphertextLength returns how many bytes the stream of a plaintext with this many bytes has, -1 when there is no such
-// stream: for a negative length and for one that needs more than MaxSegments segments.
+// CiphertextLength returns the stream length for a plaintext length. It returns -1 if the length is negative or needs
+// more than MaxSegments segments.
 func CiphertextLength(plaintextLength int64) int64 { return standard.ciphertextLength(plaintextLength) }
 
-// PlaintextLength returns how many bytes of plaintext a stream with this many bytes holds, ErrDamaged when no stream has
-// this length. It is a claim until the last segment has been opened.
+// PlaintextLength returns the plaintext length for a stream length, or ErrDamaged if no valid stream has that length.
+// The result is unauthenticated until the last segment is decrypted.
 func PlaintextLength(ciphertextLength int64) (int64, error) {
 	return standard.plaintextLength(ciphertextLength)
 }
 
-// layout is the sizes of a stream. All but tests use the standard one.
+// layout holds the segment and header sizes. Only tests use nonstandard values.
 type layout struct {
 	segment int64
 	header  int64
@@ -55,7 +55,7 @@ type layout struct {
 
 var standard = layout{segment: SegmentBytes, header: HeaderBytes}
 
-// The plaintext bytes in a full segment: the first, and each other.
+// firstCapacity and capacity return the plaintext size of a full first segment and of a full later segment.
 func (l layout) firstCapacity() int64 { return l.segment - l.header - tagBytes }
 func (l layout) capacity() int64      { return l.segment - tagBytes }
 
@@ -81,8 +81,8 @@ func (l layout) plaintextLength(ciphertext int64) (int64, error) {
 	return ciphertext - l.header - count*tagBytes, nil
 }
 
-// segments returns how many segments a stream of this length has. Because the header counts to the first, segment i begins
-// at i times the segment size.
+// segments returns the number of segments in a stream of the given length. The header counts toward the first segment,
+// so segment i starts at i times the segment size.
 func (l layout) segments(ciphertext int64) (int64, error) {
 	if ciphertext < l.header+tagBytes {
 		return 0, ErrDamaged
@@ -94,7 +94,7 @@ func (l layout) segments(ciphertext int64) (int64, error) {
 	return count, nil
 }
 
-// index returns the segment that holds byte number p of the plaintext, if the stream is that long.
+// index returns the segment that would contain plaintext offset p.
 func (l layout) index(p int64) int64 {
 	if p < l.firstCapacity() {
 		return 0
@@ -102,7 +102,7 @@ func (l layout) index(p int64) int64 {
 	return (p-l.firstCapacity())/l.capacity() + 1
 }
 
-// start returns the number of the first byte of plaintext in a segment below MaxSegments.
+// start returns the plaintext offset of a segment, which must be below MaxSegments.
 func (l layout) start(segment int64) int64 {
 	if segment == 0 {
 		return 0
@@ -131,7 +131,8 @@ func newAEAD(key, salt, associated []byte) (cipher.AEAD, error) {
 	return aead, nil
 }
 
-// nonce is prefix || number || last flag. It lives in its Writer or Reader, where passing a slice of it allocates nothing.
+// nonce is prefix || segment number || last flag. It is stored in the Writer or Reader so that slicing it does not
+// allocate.
 type nonce [nonceBytes]byte
 
 func newNonce(prefix []byte) nonce {

@@ -8,44 +8,43 @@ import (
 	"math"
 )
 
-// Reader opens a stream or a range of one. It holds one segment in memory and releases authenticated plaintext only.
-// Goroutines must not share it.
+// Reader decrypts a stream or a range of it. It buffers one segment and returns only authenticated plaintext. It is not
+// safe for concurrent use.
 type Reader struct {
-	src      io.Reader // stands at the segment
+	src      io.Reader // positioned at the next segment
 	layout   layout
 	aead     cipher.AEAD
 	nonce    nonce
-	buf      []byte // a segment and one byte, which shows whether another follows
-	ahead    bool   // next has been read
-	next     byte   // the first byte of the segment
-	segment  int64  // the number of the segment to read
-	count    int64  // how many segments there are, -1 when that is not known
-	lastSize int64  // if it is, the length of the last
-	first    int64  // the segment where the range begins; those before it are not opened
-	from, to int64  // the range of plaintext
-	rest     []byte // what Read has not handed out yet
-	err      error  // once set, it stays; io.EOF at the end
+	buf      []byte // one segment plus a lookahead byte
+	ahead    bool   // next is valid
+	next     byte   // first byte of the next segment
+	segment  int64  // number of the next segment
+	count    int64  // total segments, or -1 if unknown
+	lastSize int64  // size of the last segment, if count is known
+	first    int64  // first segment of the range; earlier ones are skipped
+	from, to int64  // plaintext range
+	rest     []byte // plaintext not yet returned by Read
+	err      error  // sticky; io.EOF at the end
 }
 
-// NewReader reads the header of a stream from r and returns a Reader of the whole stream. Neither key (32 bytes) nor
-// associated data is kept. Errors: ErrDamaged, an error of r, wrapped, a key of another length, or a failure of the
-// cryptographic module.
+// NewReader reads the stream header from r and returns a Reader for the whole stream. It does not retain the 32-byte
+// key or the associated data. It returns ErrDamaged for an invalid header, and also fails on a read error, a wrong key
+// length or a cryptographic module failure.
 //
-// A Reader reads one byte beyond a segment before it releases it, to learn whether it is the last, and nothing beyond the
-// end of r.
+// The Reader reads one byte past each segment to determine whether the segment is the last.
 func NewReader(r io.Reader, key, associated []byte) (*Reader, error) {
 	return newReader(r, standard, -1, key, associated, 0, math.MaxInt64)
 }
 
-// NewRangeReader is NewReader for the bytes [from, to) of the plaintext. It reads r from the beginning and skips what lies
-// before the range without opening it; it stops behind the segment in which the range ends. length is the length of the
-// stream in bytes, negative when it is not known; a stream that turns out to have another length is damaged.
+// NewRangeReader is like NewReader but decrypts only the plaintext range [from, to). It reads r from the start, skips
+// earlier segments without decrypting them, and stops after the range's last segment. length is the stream length in
+// bytes, or negative if unknown; a mismatch yields ErrDamaged.
 //
-// A range may end behind the plaintext and then ends with it. One that begins behind it is ErrRange, here or from the
-// first read. An empty range is authenticated like the byte at its place, so that a wrong key never looks like success.
+// A range that extends past the plaintext is clamped. A range that starts past it yields ErrRange, here or on the first
+// read. An empty range still authenticates its segment, so a wrong key never appears to succeed.
 //
-// Every released byte is authentic and at its place. If the range reaches the last segment, that one must authenticate as
-// the last; if not, the stream may have been cut or changed anywhere behind the segment where the range ends.
+// Every returned byte is authentic and correctly positioned. Truncation or modification after the range's last segment
+// is not detected.
 func NewRangeReader(r io.Reader, length int64, key, associated []byte, from, to int64) (*Reader, error) {
 	return newReader(r, standard, length, key, associated, from, to)
 }
@@ -84,15 +83,15 @@ func newReader(src io.Reader, l layout, length int64, key, associated []byte, fr
 	return o, nil
 }
 
-// openFrom returns a Reader of everything in src, which stands behind the header.
+// openFrom returns a Reader for all of src, which must be positioned after the header.
 func openFrom(src io.Reader, l layout, aead cipher.AEAD, prefix []byte) *Reader {
 	return &Reader{src: src, layout: l, aead: aead, nonce: newNonce(prefix), buf: make([]byte, l.segment+1), count: -1, to: math.MaxInt64}
 }
 
-// Next returns the plaintext of the next segment, or the part of it that is in the range, never empty. It is valid until the
-// next call of any method. io.EOF means that everything was released and, if the range reaches the end of the stream, that
-// the end is authentic. Other errors: ErrDamaged, ErrRange, or an error of the source, wrapped (io.ErrUnexpectedEOF
-// in place of one that wraps io.EOF); they stay.
+// Next returns the non-empty part of the next segment that is within the range. The slice is valid until the next
+// method call. io.EOF means that the range is complete and, if it reaches the end of the stream, that the end is
+// authentic. Other errors are sticky: ErrDamaged, ErrRange or a wrapped read error. A read error that wraps io.EOF is
+// reported as io.ErrUnexpectedEOF.
 func (o *Reader) Next() ([]byte, error) {
 	p := o.rest
 	o.rest = nil
@@ -105,10 +104,10 @@ func (o *Reader) Next() ([]byte, error) {
 	return p, nil
 }
 
-// Done reports whether what Next returned last was the end of the range, authenticated: the next call returns io.EOF.
+// Done reports whether the whole range has been authenticated and returned, so that Next would return io.EOF.
 func (o *Reader) Done() bool { return errors.Is(o.err, io.EOF) && len(o.rest) == 0 }
 
-// Read is Next for callers that bring the memory. It implements io.Reader.
+// Read implements io.Reader. It returns the same errors as Next.
 func (o *Reader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -122,8 +121,8 @@ func (o *Reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// WriteTo writes all of the range to w, a segment at a time and without copying. It returns how much was written, and an
-// error of Next or of w, wrapped. After an error of w nothing more can be read.
+// WriteTo writes the range to w one segment at a time, without copying. It returns the number of bytes written and any
+// error from Next or w. After a write error, the Reader is unusable.
 func (o *Reader) WriteTo(w io.Writer) (int64, error) {
 	var total int64
 	for {
@@ -146,7 +145,8 @@ func (o *Reader) WriteTo(w io.Writer) (int64, error) {
 	}
 }
 
-// open returns what the range has of the next segment: nothing of one before it, and io.EOF with the last one.
+// open decrypts the next segment and returns the part within the range. It returns no data for a skipped segment, and
+// io.EOF with the range's last segment.
 func (o *Reader) open() ([]byte, error) {
 	number := o.segment
 	sealed, last, err := o.read()
@@ -157,7 +157,7 @@ func (o *Reader) open() ([]byte, error) {
 		return nil, nil
 	}
 	if last && number > 0 && len(sealed) <= tagBytes {
-		return nil, ErrDamaged // an empty last segment, which no writer makes
+		return nil, ErrDamaged // writers never produce an empty last segment
 	}
 	plaintext, err := o.aead.Open(sealed[:0], o.nonce.at(number, last), sealed, nil)
 	if err != nil {
@@ -178,7 +178,7 @@ func (o *Reader) open() ([]byte, error) {
 	return plaintext[low-start : high-start], err
 }
 
-// read returns the ciphertext of the next segment, which stands in the buffer, and whether it is the last.
+// read reads the next ciphertext segment into the buffer and reports whether it is the last.
 func (o *Reader) read() (sealed []byte, last bool, err error) {
 	if o.segment >= MaxSegments {
 		return nil, false, ErrDamaged
@@ -209,7 +209,7 @@ func (o *Reader) read() (sealed []byte, last bool, err error) {
 			return nil, false, ErrDamaged
 		}
 		return buf, false, nil
-	case o.count >= 0 && int64(n) != o.lastSize: // cut, or more than a last segment
+	case o.count >= 0 && int64(n) != o.lastSize: // truncated or extended
 		return nil, false, ErrDamaged
 	case ended:
 		return buf[:n], true, nil
@@ -218,8 +218,8 @@ func (o *Reader) read() (sealed []byte, last bool, err error) {
 	return buf[:size], false, nil
 }
 
-// readError wraps an error of a source or sink. One that wraps io.EOF becomes io.ErrUnexpectedEOF, because for who reads with
-// errors.Is nothing but the authentic end may be io.EOF.
+// readError wraps an I/O error. It replaces io.EOF with io.ErrUnexpectedEOF, so that errors.Is(err, io.EOF) is true
+// only at the authenticated end.
 func readError(what string, err error) error {
 	if errors.Is(err, io.EOF) {
 		return fmt.Errorf("stream: %s: %w (%v)", what, io.ErrUnexpectedEOF, err) //nolint:errorlint // the end of something else

@@ -8,36 +8,36 @@ import (
 	"io"
 )
 
-// ErrClosed is what a Writer answers after Close.
+// ErrClosed is returned by a Writer after Close.
 var ErrClosed = errors.New("stream: the writer is closed")
 
-// Writer seals what is written to it. It holds one segment in memory and writes whole segments only. Goroutines must not
-// share it.
+// Writer encrypts a stream. It buffers one segment and writes only whole segments. It is not safe for concurrent use.
 type Writer struct {
 	w       io.Writer
 	aead    cipher.AEAD
 	nonce   nonce
-	buf     []byte // a segment; the first one has the header before it
-	start   int    // where the segment begins in buf
-	end     int    // where the plaintext in buf ends, full at most
-	full    int    // where the plaintext of a full segment ends, a tag before the end of buf
+	buf     []byte // current segment, preceded by the header for segment 0
+	start   int    // offset of the segment in buf
+	end     int    // end of the buffered plaintext, at most full
+	full    int    // end of a full segment's plaintext, leaving room for the tag
 	segment int64  // the number of the segment in buf
-	err     error  // once set, it stays: a number must never be used for two segments
+	err     error  // sticky, so that a segment number is never reused
 }
 
-// NewWriter returns a Writer that writes a stream to w, under 32 uniformly random bytes of key. The associated data is not
-// stored: a reader needs the same. Neither slice is kept. Nothing is written before the first segment is full or Close is
-// called. An error is a key of another length or a failure of the cryptographic module.
+// NewWriter returns a Writer that encrypts to w under a uniformly random 32-byte key. The associated data is not stored
+// and must be passed to the reader. Neither slice is retained. Nothing is written until the first segment is full or
+// Close is called. NewWriter fails on a wrong key length or a cryptographic module failure.
 //
-// Without Close the stream is cut, and every reader notices. That is the way to give up: a Close that is deferred would turn
-// what was written before a failure into a whole stream.
+// To abort, do not call Close; readers will detect the stream as truncated. Do not defer Close, because that would turn
+// partial output into a valid stream.
 func NewWriter(w io.Writer, key, associated []byte) (*Writer, error) {
 	var random [saltBytes + prefixBytes]byte
-	_, _ = rand.Read(random[:]) // never returns an error: crypto/rand documents that it ends the program instead
+	_, _ = rand.Read(random[:]) // crypto/rand.Read never returns an error
 	return newWriter(w, standard, key, associated, random[:saltBytes], random[saltBytes:])
 }
 
-// newWriter is NewWriter with a given layout, salt and prefix. Salt and prefix must not come twice with a key.
+// newWriter is like NewWriter with an explicit layout, salt and prefix. A salt and prefix must never be reused with the
+// same key.
 func newWriter(w io.Writer, l layout, key, associated, salt, prefix []byte) (*Writer, error) {
 	aead, err := newAEAD(key, salt, associated)
 	if err != nil {
@@ -57,18 +57,18 @@ func sealTo(w io.Writer, l layout, aead cipher.AEAD, header, prefix []byte) *Wri
 	return s
 }
 
-// Write seals p. It returns how much of p was taken, and an error of w, wrapped, ErrTooLong or ErrClosed; after any of them
-// the Writer takes no more.
+// Write encrypts p and returns the number of bytes consumed. After any error (a wrapped write error, ErrTooLong or
+// ErrClosed), the Writer is unusable.
 func (s *Writer) Write(p []byte) (int, error) {
 	taken := 0
 	for s.err == nil && len(p) > 0 {
-		// A full segment waits until more comes, because the last one carries the flag.
+		// Hold a full segment until more data arrives, because the last segment needs a different nonce.
 		capacity := s.full - s.end
 		switch {
 		case capacity == 0:
 			s.err = s.seal(s.buf[s.start:s.end], false)
 			continue
-		case s.end == s.start && len(p) > capacity: // a whole segment that is not the last: no need to copy it first
+		case s.end == s.start && len(p) > capacity: // a full, non-final segment can be encrypted without copying
 			s.err = s.seal(p[:capacity], false)
 			if s.err != nil {
 				return taken, s.err
@@ -83,13 +83,13 @@ func (s *Writer) Write(p []byte) (int, error) {
 	return taken, s.err
 }
 
-// ReadFrom seals what r has until io.EOF. It reads straight into the segment. It returns how much was read, and an error of
-// r or w, wrapped, ErrTooLong or ErrClosed; after any of them, one of r too, the Writer takes no more and cannot be closed,
-// so that half an input never becomes a whole stream.
+// ReadFrom encrypts data from r until io.EOF, reading directly into the segment buffer, and returns the number of bytes
+// read. After any error, including one from r, the Writer is unusable and Close fails, so partial input never becomes a
+// valid stream.
 func (s *Writer) ReadFrom(r io.Reader) (int64, error) {
 	var total int64
 	for s.err == nil {
-		// One byte more than the segment holds, in the place of its tag, shows whether it is the last.
+		// Read one extra byte, into the space for the tag, to determine whether this segment is the last.
 		n, ended, err := fill(r, s.buf[s.end:s.full+1])
 		s.end += n
 		total += int64(n)
@@ -108,8 +108,8 @@ func (s *Writer) ReadFrom(r io.Reader) (int64, error) {
 	return total, s.err
 }
 
-// Close writes the last segment, which says that the stream is whole. It does not close w. After a failure it writes nothing
-// and returns that failure; a second Close returns ErrClosed.
+// Close writes the final segment, which marks the stream as complete. It does not close w. After a failure it writes
+// nothing and returns the earlier error. A second Close returns ErrClosed.
 func (s *Writer) Close() error {
 	if s.err != nil {
 		return s.err
@@ -121,10 +121,11 @@ func (s *Writer) Close() error {
 	return nil
 }
 
-// seal writes a segment and empties the buffer. The plaintext is what stands in the buffer or lies outside it.
+// seal encrypts and writes one segment and empties the buffer. plaintext is either the buffered data or does not
+// overlap the buffer.
 func (s *Writer) seal(plaintext []byte, last bool) error {
 	if s.segment >= MaxSegments-1 && !last {
-		return ErrTooLong // there would be no number for the last one
+		return ErrTooLong // no number would be left for the last segment
 	}
 	sealed := s.aead.Seal(s.buf[:s.start], s.nonce.at(s.segment, last), plaintext, nil)
 	s.segment++
@@ -139,11 +140,11 @@ func (s *Writer) seal(plaintext []byte, last bool) error {
 	return nil
 }
 
-// maxIdle is how often in a row an io.Reader may return neither a byte nor an error.
+// maxIdle limits consecutive reads that return neither data nor an error.
 const maxIdle = 100
 
-// fill reads until buf is full or r ends. Unlike io.ReadFull it tells the end of r from an io.ErrUnexpectedEOF that r itself
-// returns, which is how net/http reports a body whose connection broke.
+// fill reads until buf is full or r returns io.EOF. Unlike io.ReadFull, it distinguishes the end of r from an
+// io.ErrUnexpectedEOF returned by r, which is how net/http reports a broken connection.
 func fill(r io.Reader, buf []byte) (n int, ended bool, err error) {
 	for idle := 0; n < len(buf); {
 		k, err := r.Read(buf[n:])

@@ -1,5 +1,5 @@
-// Package upstream knows how the public original of the system derived and stored its keys: what an import of a deployment needs,
-// and what can be tried before one.
+// Package upstream implements the key derivation and key storage of upstream CryptoServe, for importing a deployment
+// and for checking its keys beforehand.
 package upstream
 
 import (
@@ -16,13 +16,14 @@ import (
 	"cryptoserve/engine/format/envelope"
 )
 
-// DefaultSalt is the salt of a deployment that set none.
+// DefaultSalt is the salt of an upstream deployment that did not configure one.
 const DefaultSalt = "cryptoserve-local-salt"
 
-// Master is what all keys of a deployment are expanded from: HKDF-Extract (RFC 5869 section 2.2) of its master string and salt.
+// Master is the PRK from which a deployment's keys are expanded: HKDF-Extract (RFC 5869 section 2.2) of its master
+// string and salt.
 type Master [sha256.Size]byte
 
-// Extract returns the master of two strings.
+// Extract computes the Master from a deployment's master string and salt.
 func Extract(master, salt []byte) *Master {
 	mac := hmac.New(sha256.New, salt)
 	mac.Write(master)
@@ -31,7 +32,7 @@ func Extract(master, salt []byte) *Master {
 	return &prk
 }
 
-// Version is a row of its table of keys: a data key that it derives.
+// Version is a row of the upstream key table. It identifies one derived data key.
 type Version struct {
 	KeyID   string
 	Context string
@@ -39,28 +40,28 @@ type Version struct {
 	Number  uint32
 }
 
-// Info is what the data key of so many bytes is expanded with.
+// Info returns the HKDF info for a data key of size bytes.
 func (v *Version) Info(size int) []byte {
 	return fmt.Appendf(nil, "%s:%s:v%d:sz%d", v.Context, v.Tenant, v.Number, size)
 }
 
-// KeyPair is a row of its table of post-quantum keys: the private half of an ML-KEM pair, in the expanded form of FIPS 203, under
-// AES-256-GCM with the associated data "{context}:{key id}:{algorithm}".
+// KeyPair is a row of the upstream post-quantum key table. It holds an ML-KEM private key in the expanded form of FIPS
+// 203, encrypted with AES-256-GCM and the associated data "{context}:{key id}:{algorithm}".
 type KeyPair struct {
 	KeyID     string
 	Context   string
-	Algorithm string // of the hybrid ciphertexts
+	Algorithm string // hybrid algorithm name
 	Nonce     []byte
 	Encrypted []byte
-	// WrapInfo is what the wrapping key is expanded with; empty means the context's version 1 without a tenant, as the later
-	// versions of the original have it.
+	// WrapInfo is the HKDF info of the wrapping key. If it is empty, the info for version 1 of the context without a
+	// tenant is used, as in later upstream releases.
 	WrapInfo string
 }
 
-// WrappingBytes is the length of the key that private halves are under.
+// WrappingBytes is the length of the key that encrypts private keys.
 const WrappingBytes = 32
 
-// Info is what the wrapping key is expanded with.
+// Info returns the HKDF info of the wrapping key.
 func (p *KeyPair) Info() string {
 	if p.WrapInfo != "" {
 		return p.WrapInfo
@@ -68,7 +69,7 @@ func (p *KeyPair) Info() string {
 	return fmt.Sprintf("%s:v1:sz%d", p.Context, WrappingBytes)
 }
 
-// Open returns the private half, which the caller overwrites.
+// Open decrypts the private key. The caller must zeroize it.
 func (p *KeyPair) Open(wrapping []byte) ([]byte, error) {
 	block, err := aes.NewCipher(wrapping)
 	if err != nil {
@@ -84,10 +85,10 @@ func (p *KeyPair) Open(wrapping []byte) ([]byte, error) {
 	return gcm.Open(nil, p.Nonce, p.Encrypted, []byte(p.Context+":"+p.KeyID+":"+p.Algorithm))
 }
 
-// Ciphertext is one that the original or its SDK wrote.
+// Ciphertext is a ciphertext written by upstream CryptoServe or its SDK.
 type Ciphertext struct{ frame envelope.Frame }
 
-// Parse reads a ciphertext, whose bytes it keeps.
+// Parse parses a ciphertext. The result retains b.
 func Parse(b []byte) (*Ciphertext, error) {
 	f, err := envelope.Parse(b)
 	if err != nil || f.Format > 3 {
@@ -96,17 +97,17 @@ func Parse(b []byte) (*Ciphertext, error) {
 	return &Ciphertext{f}, nil
 }
 
-// KeyID returns the id of the key that it names.
+// KeyID returns the key ID in the ciphertext's header.
 func (c *Ciphertext) KeyID() string { return c.frame.KeyID }
 
-// Verdict is what a try has shown.
+// Verdict is the result of testing a master key against upstream data.
 type Verdict uint8
 
-// The verdicts.
+// Values of Verdict.
 const (
-	Mismatch     Verdict = iota + 1 // the master, or the row of the key, is another's
-	Match                           // the key is the one that it was encrypted with
-	Inconclusive                    // it does not open without its associated data, and commits to no key
+	Mismatch     Verdict = iota + 1 // wrong master key or key row
+	Match                           // correct key
+	Inconclusive                    // decryption failed, but associated data may be missing and there is no key commitment
 )
 
 // Try reports whether a ciphertext was encrypted with the data key of a version.
@@ -121,7 +122,7 @@ func (m *Master) Try(c *Ciphertext, v *Version) (Verdict, error) {
 	clear(plaintext)
 	switch {
 	case err == nil, errors.Is(err, envelope.ErrTag) && c.frame.Format == 3:
-		return Match, nil // format 3 commits to its key, which comes before the tag
+		return Match, nil // format 3 verifies the key commitment before the tag
 	case errors.Is(err, envelope.ErrTag):
 		return Inconclusive, nil
 	default:
@@ -129,7 +130,7 @@ func (m *Master) Try(c *Ciphertext, v *Version) (Verdict, error) {
 	}
 }
 
-// TryKeyPair reports whether the private half of a pair opens under the master.
+// TryKeyPair reports whether the master key decrypts the private key of p.
 func (m *Master) TryKeyPair(p *KeyPair) (Verdict, error) {
 	wrapping, err := hkdf.Expand(sha256.New, m[:], p.Info(), WrappingBytes)
 	if err != nil {
