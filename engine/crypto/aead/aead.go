@@ -49,15 +49,15 @@ var suites = map[algs.Name]*suite{
 	algs.AES192GCM: gcmSuite(24),
 	algs.AES256GCM: aes256GCM,
 	algs.AES256CCM: {
-		key: 32, nonce: nonceBytes, tag: tagBytes, max: CCMMaxPlaintext, tooLarge: "AES-256-CCM takes 65536 bytes of plaintext at most",
+		key: 32, nonce: nonceBytes, tag: tagBytes, max: CCMMaxPlaintext, tooLarge: "AES-256-CCM plaintext must be at most 65536 bytes",
 		seal: withRandomNonce(nonceBytes, sealCCM), open: openCCM,
 	},
 	algs.AES256GCMSIV: {
-		key: 32, nonce: nonceBytes, tag: tagBytes, max: gcmSIVMaxPlaintext, tooLarge: "AES-256-GCM-SIV takes 2 GiB of plaintext at most",
+		key: 32, nonce: nonceBytes, tag: tagBytes, max: gcmSIVMaxPlaintext, tooLarge: "AES-256-GCM-SIV plaintext must be at most 2 GiB",
 		seal: sealGCMSIV, open: openGCMSIV,
 	},
 	algs.ChaCha20Poly1305: {
-		key: 32, nonce: nonceBytes, tag: tagBytes, max: chachaMaxPlaintext, tooLarge: "ChaCha20-Poly1305 takes 256 GiB of plaintext at most",
+		key: 32, nonce: nonceBytes, tag: tagBytes, max: chachaMaxPlaintext, tooLarge: "ChaCha20-Poly1305 plaintext must be at most 256 GiB",
 		seal: withRandomNonce(nonceBytes, sealChaCha), open: openChaCha,
 	},
 	algs.AES256CBC: {
@@ -65,7 +65,7 @@ var suites = map[algs.Name]*suite{
 		seal: withRandomNonce(blockBytes, sealCBC), open: openCBC,
 	},
 	algs.AES256CTR: {
-		key: 32 + macBytes, nonce: nonceBytes, tag: macBytes, max: gcmMaxPlaintext, tooLarge: "AES-256-CTR takes 64 GiB of plaintext at most",
+		key: 32 + macBytes, nonce: nonceBytes, tag: macBytes, max: gcmMaxPlaintext, tooLarge: "AES-256-CTR plaintext must be at most 64 GiB",
 		seal: withRandomNonce(nonceBytes, sealCTR), open: openCTR,
 	},
 }
@@ -131,7 +131,7 @@ func find(name algs.Name, key []byte) (*suite, error) {
 		s = suites[name]
 	}
 	if s == nil || len(key) != s.key {
-		return nil, fmt.Errorf("aead: no construction for %q with a key of %d bytes", name, len(key))
+		return nil, fmt.Errorf("aead: unsupported algorithm %q or key length %d", name, len(key))
 	}
 	return s, nil
 }
@@ -139,6 +139,6 @@ func find(name algs.Name, key []byte) (*suite, error) {
 func tooLarge(detail string) error {
 	return &fault.Error{
 		Kind: fault.TooLarge, Op: "aead.seal", Detail: detail,
-		Fields: []fault.Field{{Name: "plaintext", Detail: "longer than the algorithm takes"}},
+		Fields: []fault.Field{{Name: "plaintext", Detail: "exceeds the algorithm's size limit"}},
 	}
 }

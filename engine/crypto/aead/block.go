@@ -19,7 +19,7 @@ const (
 
 func gcmSuite(key int) *suite {
 	return &suite{
-		key: key, nonce: nonceBytes, tag: tagBytes, max: gcmMaxPlaintext, tooLarge: "AES-GCM takes 64 GiB of plaintext at most",
+		key: key, nonce: nonceBytes, tag: tagBytes, max: gcmMaxPlaintext, tooLarge: "AES-GCM plaintext must be at most 64 GiB",
 		seal: sealGCM, open: openGCM,
 	}
 }

@@ -54,7 +54,7 @@ func SealUpstream(c Construction, key, plaintext, associated []byte) ([]byte, er
 		return nil, fmt.Errorf("aead: construction %d does not authenticate associated data", c)
 	}
 	if !c.validKey(key) {
-		return nil, fmt.Errorf("aead: construction %d has no key of %d bytes", c, len(key))
+		return nil, fmt.Errorf("aead: construction %d does not support a %d-byte key", c, len(key))
 	}
 	if s := c.limit(); s != nil && uint64(len(plaintext)) > s.max {
 		return nil, tooLarge(s.tooLarge)
@@ -96,7 +96,7 @@ func sealUpstream(dst []byte, c Construction, key, nonce, plaintext, associated 
 	case UpstreamCTR:
 		return sealMAC(dst, key, nonce, plaintext, hmac.New(sha256.New, macKey(key)), cryptCTR)
 	default:
-		return nil, fmt.Errorf("aead: construction %d is not written", c)
+		return nil, fmt.Errorf("aead: construction %d does not support encryption", c)
 	}
 }
 
@@ -105,7 +105,7 @@ func sealUpstream(dst []byte, c Construction, key, nonce, plaintext, associated 
 // caller must decide whether that is acceptable.
 func OpenUpstream(dst []byte, c Construction, key, nonce, body, associated []byte) ([]byte, error) {
 	if !c.validKey(key) || len(nonce) != c.NonceBytes() {
-		return nil, fmt.Errorf("aead: construction %d has no key of %d and nonce of %d bytes", c, len(key), len(nonce))
+		return nil, fmt.Errorf("aead: construction %d does not support a %d-byte key with a %d-byte nonce", c, len(key), len(nonce))
 	}
 	switch c {
 	case UpstreamGCM:

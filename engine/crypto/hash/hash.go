@@ -84,7 +84,7 @@ func Sum(name algs.Name, data []byte, outputBytes int) ([]byte, error) {
 		d := blake2b.Sum512(data)
 		return d[:], nil
 	default:
-		return nil, fault.New(fault.Internal, "hash.sum", "the hash function has no implementation")
+		return nil, fault.New(fault.Internal, "hash.sum", "the hash function is not implemented")
 	}
 }
 
@@ -93,13 +93,13 @@ func length(name algs.Name, asked int) (int, error) {
 	n, variable := OutputBytes(name)
 	switch {
 	case n == 0:
-		return 0, malformed("algorithm", "not a hash function that this service has")
+		return 0, malformed("algorithm", "is not a supported hash function")
 	case asked == 0 || asked == n:
 		return n, nil
 	case !variable:
-		return 0, malformed("output_bytes", fmt.Sprintf("%s has %d bytes", name, n))
+		return 0, malformed("output_bytes", fmt.Sprintf("%s output is always %d bytes", name, n))
 	case asked < 0 || asked > MaxOutputBytes:
-		return 0, malformed("output_bytes", fmt.Sprintf("1 to %d", MaxOutputBytes))
+		return 0, malformed("output_bytes", fmt.Sprintf("must be 1 to %d", MaxOutputBytes))
 	default:
 		return asked, nil
 	}
@@ -107,7 +107,7 @@ func length(name algs.Name, asked int) (int, error) {
 
 func malformed(field, detail string) *fault.Error {
 	return &fault.Error{
-		Kind: fault.Malformed, Op: "hash.sum", Detail: "the hash cannot be computed as asked",
+		Kind: fault.Malformed, Op: "hash.sum", Detail: "invalid hash parameters",
 		Fields: []fault.Field{{Name: field, Detail: detail}},
 	}
 }

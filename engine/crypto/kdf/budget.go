@@ -76,5 +76,6 @@ func (b *budget) acquire(ctx context.Context, memoryBytes int64, wait time.Durat
 }
 
 func busyError(err error) error {
-	return fault.Wrap(fault.Unavailable, "kdf.acquire", "too many passwords are being worked on; try again in a few seconds", err)
+	return fault.Wrap(fault.Unavailable, "kdf.acquire", "too many password hashing requests are in progress; "+
+		"retry in a few seconds", err)
 }

@@ -64,7 +64,7 @@ func derive(name algs.Name, p *Params) ([]byte, error) {
 	case algs.Scrypt:
 		return scrypt.Key(p.Secret, p.Salt, p.Cost.N, p.Cost.R, p.Cost.P, p.OutputBytes)
 	default:
-		return nil, fault.New(fault.Internal, "kdf.derive", "the key derivation has no implementation")
+		return nil, fault.New(fault.Internal, "kdf.derive", "the key derivation function is not implemented")
 	}
 }
 

@@ -122,7 +122,7 @@ func invalidParams(bad *fault.Field) error {
 		return nil
 	}
 	return &fault.Error{
-		Kind: fault.Malformed, Op: "kdf.derive", Detail: "the key cannot be derived as asked", Fields: []fault.Field{*bad},
+		Kind: fault.Malformed, Op: "kdf.derive", Detail: "invalid key derivation parameters", Fields: []fault.Field{*bad},
 	}
 }
 
@@ -135,7 +135,7 @@ func CheckExisting(name algs.Name, c Cost, outputBytes int) error {
 func check(name algs.Name, p *Params, least minCost) *fault.Field {
 	row, ok := algs.Of(name, algs.ClassKDF, algs.ClassPassword)
 	if !ok || MaxOutput(name) == 0 {
-		return &fault.Field{Name: "algorithm", Detail: "not a key derivation that this service has"}
+		return &fault.Field{Name: "algorithm", Detail: "is not a supported key derivation function"}
 	}
 	var bad *fault.Field
 	if row.Class == algs.ClassKDF {
@@ -158,7 +158,7 @@ func checkSecret(name algs.Name, p *Params, least minCost) *fault.Field {
 		return 0
 	}
 	if bytes.IndexByte(p.Label, 0) >= 0 {
-		return &fault.Field{Name: "label", Detail: "without zero bytes"}
+		return &fault.Field{Name: "label", Detail: "must not contain zero bytes"}
 	}
 	return firstError(
 		checkRange("secret", len(p.Secret), MinSecretBytes, MaxSecretBytes, "bytes"),
@@ -211,18 +211,18 @@ func checkCost(name algs.Name, c Cost, outputBytes int, from minCost) *fault.Fie
 		}
 		blocks := (outputBytes + hashBytes(name) - 1) / hashBytes(name)
 		if c.Iterations*blocks > work {
-			return &fault.Field{Name: "iterations", Detail: fmt.Sprintf("times the blocks of output, %d at most", work)}
+			return &fault.Field{Name: "iterations", Detail: fmt.Sprintf("multiplied by the number of output blocks must be at most %d", work)}
 		}
 	case argon2id:
 		if c.MemoryKiB*c.Time > maxMemoryTimesKiB {
-			return &fault.Field{Name: "memory_kib", Detail: fmt.Sprintf("times time, %d at most", maxMemoryTimesKiB)}
+			return &fault.Field{Name: "memory_kib", Detail: fmt.Sprintf("multiplied by time must be at most %d", maxMemoryTimesKiB)}
 		}
 	case scrypt:
 		if bits.OnesCount(uint(c.N)) != 1 {
-			return &fault.Field{Name: "n", Detail: "a power of two"}
+			return &fault.Field{Name: "n", Detail: "must be a power of two"}
 		}
 		if 128*int64(c.N)*int64(c.R)*int64(c.P) > maxScryptBytes {
-			return &fault.Field{Name: "n", Detail: fmt.Sprintf("times 128, r and p, %d at most", maxScryptBytes)}
+			return &fault.Field{Name: "n", Detail: fmt.Sprintf("multiplied by 128, r and p must be at most %d", maxScryptBytes)}
 		}
 	}
 	return nil
@@ -234,11 +234,11 @@ func checkRange(field string, n, least, most int, unit ...string) *fault.Field {
 	case n >= least && n <= most:
 		return nil
 	case most == 0:
-		return &fault.Field{Name: field, Detail: "the algorithm has none"}
+		return &fault.Field{Name: field, Detail: "is not used by this algorithm"}
 	case len(unit) > 0:
-		return &fault.Field{Name: field, Detail: fmt.Sprintf("%d to %d %s", least, most, unit[0])}
+		return &fault.Field{Name: field, Detail: fmt.Sprintf("must be %d to %d %s", least, most, unit[0])}
 	default:
-		return &fault.Field{Name: field, Detail: fmt.Sprintf("%d to %d", least, most)}
+		return &fault.Field{Name: field, Detail: fmt.Sprintf("must be %d to %d", least, most)}
 	}
 }
 

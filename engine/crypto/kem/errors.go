@@ -22,9 +22,9 @@ func (r reason) Error() string { return string(r) }
 
 // Reasons shared by several schemes.
 const (
-	errPoint   reason = "it is not a point on the curve"
-	errScalar  reason = "it is not a private key of the curve"
-	errModulus reason = "it is not in the form of FIPS 203"
+	errPoint   reason = "not a point on the curve"
+	errScalar  reason = "not a valid private key for the curve"
+	errModulus reason = "not a valid FIPS 203 encoding"
 )
 
 func malformed(op, field, detail string) error {
@@ -38,9 +38,9 @@ func malformed(op, field, detail string) error {
 func badKey(op, field string, err error) error {
 	var r reason
 	if errors.As(err, &r) {
-		return malformed(op, field, "is not usable: "+string(r))
+		return malformed(op, field, "is invalid: "+string(r))
 	}
-	return malformed(op, field, "is not usable with the algorithm")
+	return malformed(op, field, "is not valid for this algorithm")
 }
 
 func wrongLength(op, field string, want int) error {
@@ -48,7 +48,7 @@ func wrongLength(op, field string, want int) error {
 }
 
 func unusablePublic(op, field string) error {
-	return malformed(op, field, "is not usable: it is not on the curve or of low order")
+	return malformed(op, field, "is invalid: the point is not on the curve or has low order")
 }
 
 func wrongAlgorithm(op, detail string) error { return malformed(op, "algorithm", detail) }

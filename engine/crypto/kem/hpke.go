@@ -42,7 +42,7 @@ func (k hpkeKEM) parse(b []byte) (hpke.PrivateKey, error) {
 func (k hpkeKEM) point(b []byte) (hpke.PublicKey, error) {
 	key, err := k.kem.NewPublicKey(b)
 	if err != nil {
-		return nil, reason("it is not a public key of the KEM")
+		return nil, reason("not a valid public key for the KEM")
 	}
 	return key, nil
 }

@@ -78,7 +78,7 @@ func Generate(name algs.Name) (public, private []byte, err error) {
 		return nil, nil, err
 	}
 	if public, private, err = s.generate(); err != nil {
-		return nil, nil, fault.Wrap(fault.Internal, op, "the key pair could not be made", err)
+		return nil, nil, fault.Wrap(fault.Internal, op, "failed to generate the key pair", err)
 	}
 	return public, private, nil
 }
@@ -124,7 +124,7 @@ func (p *PublicKey) Encapsulate() (ciphertext, secret []byte, err error) {
 	const op = "kem.Encapsulate"
 	key, ok := p.key.(encapsulator)
 	if !ok {
-		return nil, nil, wrongAlgorithm(op, "does not encapsulate keys")
+		return nil, nil, wrongAlgorithm(op, "does not support key encapsulation")
 	}
 	if ciphertext, secret, err = key.encapsulate(); err != nil {
 		return nil, nil, fault.Wrap(fault.Internal, op, "", err)
@@ -139,7 +139,7 @@ func (p *PublicKey) Encrypt(plaintext, info, aad []byte) ([]byte, error) {
 	const op = "kem.Encrypt"
 	key, ok := p.key.(encrypter)
 	if !ok {
-		return nil, wrongAlgorithm(op, "does not encrypt to a public key")
+		return nil, wrongAlgorithm(op, "does not support public-key encryption")
 	}
 	if err := checkBound(op, info, aad); err != nil {
 		return nil, err
@@ -205,7 +205,7 @@ func ParseExpanded(name algs.Name, expanded []byte) (*PrivateKey, error) {
 	}
 	e, ok := s.(expander)
 	if !ok {
-		return nil, wrongAlgorithm(op, "has no expanded private keys")
+		return nil, wrongAlgorithm(op, "does not support expanded private keys")
 	}
 	key, err := e.parseExpanded(expanded)
 	if err != nil {
@@ -229,7 +229,7 @@ func use[T any](k *PrivateKey, op, detail string) (T, error) {
 	var none T
 	p := k.key.Load()
 	if p == nil {
-		return none, fault.New(fault.KeyState, op, "the key is no longer there")
+		return none, fault.New(fault.KeyState, op, "the key was destroyed")
 	}
 	key, ok := (*p).(T)
 	if !ok {
@@ -251,7 +251,7 @@ func (k *PrivateKey) Format(f fmt.State, _ rune) {
 // fault.DecryptFailed for a point that is not on the curve.
 func (k *PrivateKey) Decapsulate(ciphertext []byte) ([]byte, error) {
 	const op = "kem.Decapsulate"
-	key, err := use[decapsulator](k, op, "does not encapsulate keys")
+	key, err := use[decapsulator](k, op, "does not support key encapsulation")
 	if err != nil {
 		return nil, err
 	}
@@ -269,7 +269,7 @@ func (k *PrivateKey) Decapsulate(ciphertext []byte) ([]byte, error) {
 // fault.Malformed if the peer's public key is malformed, not on the curve or of low order.
 func (k *PrivateKey) Agree(peerPublic []byte) ([]byte, error) {
 	const op = "kem.Agree"
-	key, err := use[agreer](k, op, "does not agree on keys")
+	key, err := use[agreer](k, op, "does not support key agreement")
 	if err != nil {
 		return nil, err
 	}
@@ -287,7 +287,7 @@ func (k *PrivateKey) Agree(peerPublic []byte) ([]byte, error) {
 // that depends on the ciphertext or key.
 func (k *PrivateKey) Decrypt(ciphertext, info, aad []byte) ([]byte, error) {
 	const op = "kem.Decrypt"
-	key, err := use[decrypter](k, op, "does not encrypt to a public key")
+	key, err := use[decrypter](k, op, "does not support public-key encryption")
 	if err != nil {
 		return nil, err
 	}

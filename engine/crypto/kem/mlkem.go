@@ -125,7 +125,7 @@ type expandable struct{ circlScheme }
 // parseExpanded adds two checks that circl omits: re-encoding verifies that the coefficients are reduced, and a round
 // trip verifies that the encapsulation key matches the secret vector.
 func (s expandable) parseExpanded(b []byte) (privateKey, error) {
-	const damaged reason = "it is not a decapsulation key of FIPS 203"
+	const damaged reason = "not a valid FIPS 203 decapsulation key"
 	key, err := s.kem.UnmarshalBinaryPrivateKey(b)
 	if err != nil {
 		return nil, damaged

@@ -26,9 +26,9 @@ const (
 )
 
 const (
-	errPKCS8          reason = "it is not a PKCS #8 private key in DER"
-	errOtherAlgorithm reason = "it is a key of another algorithm"
-	errMismatch       reason = "its parts do not belong together"
+	errPKCS8          reason = "not a DER-encoded PKCS #8 private key"
+	errOtherAlgorithm reason = "the key is for a different algorithm"
+	errMismatch       reason = "the key's components do not match"
 )
 
 // ImportPKCS8 parses an unencrypted DER PKCS #8 private key (RFC 5958) and returns the key pair in canonical form. It
@@ -206,7 +206,7 @@ func (k pkcs8Key) mlkemSeed(oid string, expand func(seed []byte) ([]byte, error)
 	in := k.key
 	switch {
 	case in.PeekASN1Tag(asn1.OCTET_STRING):
-		return nil, reason("it holds no seed, only the expanded key")
+		return nil, reason("the seed is required, but only the expanded key is present")
 	case in.PeekASN1Tag(asn1.SEQUENCE):
 		if !in.ReadASN1(&seq, asn1.SEQUENCE) || !in.Empty() || !seq.ReadASN1(&seed, asn1.OCTET_STRING) ||
 			!seq.ReadASN1(&expanded, asn1.OCTET_STRING) || !seq.Empty() || len(seed) != seedBytes {

@@ -32,17 +32,17 @@ func (s oaep) generate() (public, private []byte, err error) {
 // check validates the key's size and exponent.
 func (s oaep) check(key *rsa.PublicKey) error {
 	if key.N.BitLen() != s.bits {
-		return reason("its modulus is not of the size that the algorithm names")
+		return reason("the modulus size does not match the algorithm")
 	}
 	if key.E < minExponent || key.E%2 == 0 {
-		return reason("its exponent is even or below 65537")
+		return reason("the public exponent must be odd and at least 65537")
 	}
 	return nil
 }
 
 // parsePublic re-encodes the key and compares, because crypto/x509 ignores trailing fields.
 func (s oaep) parsePublic(b []byte) (publicKey, error) {
-	const notDER reason = "it is not an RSAPublicKey in DER"
+	const notDER reason = "not a DER-encoded RSAPublicKey"
 	if len(b) > s.bits/8+64 {
 		return nil, notDER
 	}
@@ -72,7 +72,7 @@ func (s oaep) parsePrivate(b []byte) (privateKey, error) {
 	return oaepPrivate{key}, nil
 }
 
-const notPrivateDER reason = "it is not a valid RSAPrivateKey in DER"
+const notPrivateDER reason = "not a valid DER-encoded RSAPrivateKey"
 
 func (s oaep) parse(b []byte) (*rsa.PrivateKey, error) {
 	if len(b) > s.bits/8*5 { // eight integers, of which two are as long as the modulus and five half as long
@@ -83,7 +83,7 @@ func (s oaep) parse(b []byte) (*rsa.PrivateKey, error) {
 		return nil, notPrivateDER
 	}
 	if len(key.Primes) != 2 {
-		return nil, reason("it has more than two primes")
+		return nil, reason("multi-prime RSA keys are not supported")
 	}
 	if err := s.check(&key.PublicKey); err != nil {
 		return nil, err

@@ -58,7 +58,8 @@ var (
 func lookup(op string, name algs.Name) (scheme, error) {
 	s, ok := schemes[name]
 	if !ok {
-		return nil, malformed(op, "algorithm", "is not one of key encapsulation, key agreement or public-key encryption")
+		return nil, malformed(op, "algorithm", "is not a key encapsulation, key agreement or public-key "+
+			"encryption algorithm")
 	}
 	return s, nil
 }
@@ -70,7 +71,7 @@ func lookupProtect(op string, name algs.Name) (scheme, error) {
 		return nil, err
 	}
 	if row, ok := algs.Lookup(name); !ok || row.ReadOnly {
-		return nil, fault.New(fault.AlgorithmDisallowed, op, "the algorithm only reads what an imported deployment has written")
+		return nil, fault.New(fault.AlgorithmDisallowed, op, "this algorithm can only decrypt data from an imported deployment")
 	}
 	return s, nil
 }

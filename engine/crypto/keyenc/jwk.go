@@ -39,7 +39,7 @@ func JWK(name algs.Name, kid string, public []byte) ([]byte, error) {
 		return nil, err
 	}
 	if len(kid) > maxKid || !utf8.ValidString(kid) {
-		return nil, malformed(op, "kid", "is not UTF-8 of at most 1024 bytes")
+		return nil, malformed(op, "kid", "must be valid UTF-8 and at most 1024 bytes")
 	}
 	m.Kid, m.Use = kid, "enc"
 	if _, signs := algs.Of(name, algs.ClassSignature); signs {
@@ -64,9 +64,10 @@ func requiredMembers(op string, name algs.Name, public []byte) (jwkMembers, erro
 	}
 	switch {
 	case k.family == familyRawOnly:
-		return jwkMembers{}, malformed(op, "format", "does not exist for the algorithm, whose public keys have the raw form only")
+		return jwkMembers{}, malformed(op, "format", "is not supported for this algorithm; its public keys are "+
+			"available only in raw form")
 	case k.family == familyHashBased || k.family == familyLattice && k.alg == "":
-		return jwkMembers{}, malformed(op, "format", "is not registered for the algorithm, whose public keys have the raw form and PEM")
+		return jwkMembers{}, malformed(op, "format", "is not registered for this algorithm; use raw or PEM")
 	}
 	if err := k.check(name, public); err != nil {
 		return jwkMembers{}, malformed(op, "public_key", err.Error())

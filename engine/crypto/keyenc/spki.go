@@ -71,7 +71,8 @@ func ParseSPKI(name algs.Name, spki []byte) ([]byte, error) {
 func findSPKIKind(op string, name algs.Name) (kind, error) {
 	k, err := find(op, name)
 	if err == nil && k.family == familyRawOnly {
-		err = malformed(op, "format", "does not exist for the algorithm, whose public keys have the raw form only")
+		err = malformed(op, "format", "is not supported for this algorithm; its public keys are available only in "+
+			"raw form")
 	}
 	return k, err
 }
@@ -87,26 +88,26 @@ func (k kind) parse(name algs.Name, spki []byte) ([]byte, error) {
 	if !input.ReadASN1(&body, der.SEQUENCE) || !input.Empty() ||
 		!body.ReadASN1(&algorithm, der.SEQUENCE) || !algorithm.ReadASN1ObjectIdentifier(&oid) ||
 		!body.ReadASN1BitStringAsBytes(&public) || !body.Empty() {
-		return nil, errors.New("is not the DER of a SubjectPublicKeyInfo")
+		return nil, errors.New("is not a DER-encoded SubjectPublicKeyInfo")
 	}
 	if !oid.Equal(k.oid) {
-		return nil, errors.New("is of another algorithm")
+		return nil, errors.New("is for a different algorithm")
 	}
 	switch k.family {
 	case familyEC:
 		var curve asn1.ObjectIdentifier
 		if !algorithm.ReadASN1ObjectIdentifier(&curve) || !curve.Equal(k.curve) {
-			return nil, errors.New("is of another curve, or of one without a name")
+			return nil, errors.New("uses a different or unnamed curve")
 		}
 	case familyRSA:
 		var null cryptobyte.String
 		if !algorithm.ReadASN1(&null, der.NULL) || !null.Empty() {
-			return nil, errors.New("has other parameters than NULL")
+			return nil, errors.New("must have NULL algorithm parameters")
 		}
 	default: // no parameters
 	}
 	if !algorithm.Empty() {
-		return nil, errors.New("has parameters that its algorithm does not have")
+		return nil, errors.New("has unexpected algorithm parameters")
 	}
 	if err := k.check(name, public); err != nil {
 		return nil, err
@@ -139,16 +140,16 @@ func ParsePEM(name algs.Name, text []byte) ([]byte, error) {
 	// pem.Decode skips anything before the first valid block, so check for surrounding data here.
 	text = bytes.TrimSpace(text)
 	if !bytes.HasPrefix(text, []byte(pemBegin)) || bytes.Count(text, []byte(pemBegin)) != 1 {
-		return reject("is not exactly one PEM block")
+		return reject("must be exactly one PEM block")
 	}
 	block, rest := pem.Decode(text)
 	switch {
 	case block == nil || len(rest) != 0:
-		return reject("is not exactly one PEM block")
+		return reject("must be exactly one PEM block")
 	case block.Type != pemType:
-		return reject("is a PEM block of another type than PUBLIC KEY")
+		return reject("must be a PEM block of type PUBLIC KEY")
 	case len(block.Headers) != 0:
-		return reject("has PEM headers")
+		return reject("must not have PEM headers")
 	}
 	public, err := k.parse(name, block.Bytes)
 	if err != nil {

@@ -111,7 +111,7 @@ func nist(arc, last int) asn1.ObjectIdentifier {
 func find(op string, name algs.Name) (kind, error) {
 	k, ok := kinds[name]
 	if !ok {
-		return kind{}, malformed(op, "algorithm", "has no public keys")
+		return kind{}, malformed(op, "algorithm", "does not use public keys")
 	}
 	return k, nil
 }
@@ -122,7 +122,7 @@ func (k kind) check(name algs.Name, public []byte) error {
 		return k.checkRSA(public)
 	}
 	if len(public) != k.size {
-		return errors.New("is not as long as a public key of the algorithm")
+		return errors.New("has the wrong length for this algorithm")
 	}
 	var err error
 	switch {
@@ -140,7 +140,7 @@ func (k kind) check(name algs.Name, public []byte) error {
 		_, err = mlkem.NewEncapsulationKey1024(public)
 	}
 	if err != nil {
-		return errors.New("is not a valid public key of the algorithm")
+		return errors.New("is not a valid public key for this algorithm")
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (k kind) checkRSA(public []byte) error {
 	case err != nil || !bytes.Equal(x509.MarshalPKCS1PublicKey(key), public):
 		return errors.New("is not an RSA public key in PKCS#1 DER")
 	case key.N.BitLen() != k.size || key.N.Bit(0) == 0:
-		return errors.New("has a modulus that is even or of another size than the algorithm's")
+		return errors.New("must have an odd modulus of the algorithm's size")
 	case key.E < 65537 || key.E&1 == 0:
 		return errors.New("has a public exponent that is even or below 65537")
 	default:

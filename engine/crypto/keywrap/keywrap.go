@@ -48,10 +48,10 @@ func Wrap(pub *rsa.PublicKey, hashName algs.Name, key []byte) ([]byte, error) {
 		return nil, badHash(op)
 	}
 	if bits := pub.N.BitLen(); bits < minBits || bits > maxBits {
-		return nil, field(op, "public_key", fmt.Sprintf("it is not an RSA key of %d to %d bits", minBits, maxBits))
+		return nil, field(op, "public_key", fmt.Sprintf("the public key must be an RSA key of %d to %d bits", minBits, maxBits))
 	}
 	if len(key) < MinKey || len(key) > MaxKey {
-		return nil, field(op, "key", fmt.Sprintf("a key to wrap has %d to %d bytes", MinKey, MaxKey))
+		return nil, field(op, "key", fmt.Sprintf("the key to wrap must be %d to %d bytes", MinKey, MaxKey))
 	}
 	transport := make([]byte, transportBytes)
 	defer clear(transport)
@@ -80,7 +80,7 @@ func Unwrap(private *rsa.PrivateKey, hashName algs.Name, wrapped []byte, most in
 	}
 	block := private.Size()
 	if len(wrapped) < block || len(wrapped)-block > min(most, MaxKey)+15 || most < MinKey {
-		return nil, badKey(errors.New("it has another length"))
+		return nil, badKey(errors.New("invalid wrapped key length"))
 	}
 	transport, err := openBlock(private, hashName, wrapped[:block])
 	if err != nil {
@@ -88,7 +88,7 @@ func Unwrap(private *rsa.PrivateKey, hashName algs.Name, wrapped []byte, most in
 	}
 	defer clear(transport)
 	if len(transport) != transportBytes {
-		return nil, badKey(errors.New("the transport key is not of AES-256"))
+		return nil, badKey(errors.New("the transport key is not an AES-256 key"))
 	}
 	key, err := unwrapAES(transport, wrapped[block:])
 	if err != nil {
@@ -116,11 +116,11 @@ func unwrapAES(transport, wrapped []byte) ([]byte, error) {
 }
 
 func badHash(op string) error {
-	return fault.New(fault.AlgorithmDisallowed, op, "keys are wrapped by RSA-OAEP with SHA-256 or SHA-1 only")
+	return fault.New(fault.AlgorithmDisallowed, op, "the RSA-OAEP hash for key wrapping must be SHA-256 or SHA-1")
 }
 
 func badKey(cause error) error {
-	const detail = "it is not a key that was wrapped for this import"
+	const detail = "the wrapped key is invalid; check that it was wrapped for this import"
 	return &fault.Error{Kind: fault.Malformed, Op: "keywrap.Unwrap", Detail: detail, Err: cause,
 		Fields: []fault.Field{{Name: "wrapped_key", Detail: detail}}}
 }

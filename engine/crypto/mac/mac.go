@@ -83,10 +83,10 @@ func Sum(name algs.Name, key, message []byte, o Options) ([]byte, error) {
 	const op = "mac.sum"
 	a, ok := algorithms[name]
 	if !ok {
-		return nil, malformed(op, "algorithm", "not a message authentication code that this service has")
+		return nil, malformed(op, "algorithm", "is not a supported MAC algorithm")
 	}
 	if least, most := KeyLengths(name); len(key) < least || len(key) > most {
-		return nil, malformed(op, "key", fmt.Sprintf("%s takes a key of %d to %d bytes", name, least, most))
+		return nil, malformed(op, "key", fmt.Sprintf("%s requires a key of %d to %d bytes", name, least, most))
 	}
 	n, err := Length(name, o)
 	if err != nil {
@@ -106,15 +106,15 @@ func Length(name algs.Name, o Options) (int, error) {
 	a, ok := algorithms[name]
 	switch {
 	case !ok:
-		return 0, malformed(op, "algorithm", "not a message authentication code that this service has")
+		return 0, malformed(op, "algorithm", "is not a supported MAC algorithm")
 	case !a.custom && len(o.Customization) > 0:
-		return 0, malformed(op, "customization", fmt.Sprintf("%s has none", name))
+		return 0, malformed(op, "customization", fmt.Sprintf("is not supported by %s", name))
 	case len(o.Customization) > MaxCustomizationBytes:
-		return 0, malformed(op, "customization", fmt.Sprintf("%d bytes at most", MaxCustomizationBytes))
+		return 0, malformed(op, "customization", fmt.Sprintf("must be at most %d bytes", MaxCustomizationBytes))
 	case o.OutputBytes == 0:
 		return a.tagBytes, nil
 	case o.OutputBytes < MinTagBytes || o.OutputBytes > a.maxBytes:
-		return 0, malformed(op, "output_bytes", fmt.Sprintf("%d to %d", MinTagBytes, a.maxBytes))
+		return 0, malformed(op, "output_bytes", fmt.Sprintf("must be %d to %d", MinTagBytes, a.maxBytes))
 	default:
 		return o.OutputBytes, nil
 	}
@@ -122,7 +122,7 @@ func Length(name algs.Name, o Options) (int, error) {
 
 func malformed(op, field, detail string) *fault.Error {
 	return &fault.Error{
-		Kind: fault.Malformed, Op: op, Detail: "the message authentication code cannot be computed as asked",
+		Kind: fault.Malformed, Op: op, Detail: "invalid MAC parameters",
 		Fields: []fault.Field{{Name: field, Detail: detail}},
 	}
 }

@@ -39,7 +39,7 @@ type Result struct {
 // and fault.Unavailable if the computation times out in the queue.
 func Hash(ctx context.Context, name algs.Name, password []byte, cost *kdf.Cost) (string, error) {
 	if _, ok := algs.Of(name, algs.ClassPassword); !ok {
-		return "", invalidField("algorithm", "not an algorithm that this service stores passwords with")
+		return "", invalidField("algorithm", "is not a supported password hashing algorithm")
 	}
 	e := encoded{algorithm: name, cost: kdf.DefaultCost(name), salt: make([]byte, SaltBytes)}
 	if cost != nil {
@@ -89,7 +89,7 @@ func Verify(ctx context.Context, hash string, password []byte) (Result, error) {
 		return Result{}, err
 	}
 	if len(password) < kdf.MinPasswordBytes || len(password) > kdf.MaxPasswordBytes {
-		return Result{}, invalidField("password", fmt.Sprintf("%d to %d bytes", kdf.MinPasswordBytes, kdf.MaxPasswordBytes))
+		return Result{}, invalidField("password", fmt.Sprintf("must be %d to %d bytes", kdf.MinPasswordBytes, kdf.MaxPasswordBytes))
 	}
 	valid, err := e.matches(ctx, password)
 	if err != nil {
@@ -130,10 +130,10 @@ func (e *encoded) argon2i(ctx context.Context, password []byte) ([]byte, error) 
 
 func (e *encoded) matchesBcrypt(ctx context.Context, password []byte) (bool, error) {
 	if len(password) > bcryptPasswordBytes {
-		return false, invalidField("password", fmt.Sprintf("bcrypt takes %d bytes at most", bcryptPasswordBytes))
+		return false, invalidField("password", fmt.Sprintf("must be at most %d bytes for bcrypt", bcryptPasswordBytes))
 	}
 	if bytes.IndexByte(password, 0) >= 0 {
-		return false, invalidField("password", "bcrypt takes no zero byte")
+		return false, invalidField("password", "must not contain a zero byte for bcrypt")
 	}
 	release, err := kdf.Acquire(ctx, 0)
 	if err != nil {

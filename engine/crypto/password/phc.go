@@ -72,11 +72,11 @@ func (e *encoded) String() string {
 // parse parses and validates a password hash. It returns fault.Malformed for the field "hash".
 func parse(s string) (*encoded, error) {
 	if len(s) > maxEncodedBytes {
-		return nil, malformed("longer than any hash that this service reads")
+		return nil, malformed("is too long to be a password hash")
 	}
 	fields := strings.Split(s, "$")
 	if len(fields) < 4 || fields[0] != "" {
-		return nil, malformed("not a password hash that this service reads")
+		return nil, malformed("is not a supported password hash")
 	}
 	switch fields[1] {
 	case "2a", "2b", "2y":
@@ -88,7 +88,7 @@ func parse(s string) (*encoded, error) {
 	switch e.algorithm {
 	case algs.Argon2id, Argon2i, Argon2d:
 		if len(fields) != 6 || fields[2] != "v=19" {
-			return nil, malformed("not a hash of Argon2 version 1.3 (v=19)")
+			return nil, malformed("is not an Argon2 version 1.3 (v=19) hash")
 		}
 		ok = numbers(fields[3], []string{"m=", "t=", "p="}, &e.cost.MemoryKiB, &e.cost.Time, &e.cost.Parallelism)
 		text = fields[4:]
@@ -108,19 +108,19 @@ func parse(s string) (*encoded, error) {
 			text = strings.Split(strings.ReplaceAll(strings.Join(text, "$"), ".", "+"), "$")
 		}
 	default:
-		return nil, malformed("not a password hash that this service reads")
+		return nil, malformed("is not a supported password hash")
 	}
 	if !ok || len(text) != 2 {
-		return nil, malformed("its parameters are not as they should be")
+		return nil, malformed("has malformed parameters")
 	}
 	if e.salt, ok = decode(text[0], minSaltBytes, maxSaltBytes, padded); !ok {
-		return nil, malformed(fmt.Sprintf("the salt is not %d to %d bytes of strict base64", minSaltBytes, maxSaltBytes))
+		return nil, malformed(fmt.Sprintf("the salt must be %d to %d bytes in strict base64", minSaltBytes, maxSaltBytes))
 	}
 	if e.hash, ok = decode(text[1], minHashBytes, maxHashBytes, padded); !ok {
-		return nil, malformed(fmt.Sprintf("the hash is not %d to %d bytes of strict base64", minHashBytes, maxHashBytes))
+		return nil, malformed(fmt.Sprintf("the digest must be %d to %d bytes in strict base64", minHashBytes, maxHashBytes))
 	}
 	if kdf.CheckExisting(family(e.algorithm), e.cost, len(e.hash)) != nil {
-		return nil, malformed("it costs more than this service computes, or less than its algorithm allows")
+		return nil, malformed("has a cost outside the supported range")
 	}
 	return e, nil
 }
@@ -152,10 +152,10 @@ func parseBcrypt(s string, fields []string) (*encoded, error) {
 		cost, ok = number(strings.TrimPrefix(fields[0], "0"))
 	}
 	if !ok || strings.Trim(fields[1], "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz") != "" {
-		return nil, malformed("not a hash of bcrypt")
+		return nil, malformed("is not a valid bcrypt hash")
 	}
 	if cost < minBcryptCost || cost > maxBcryptCost {
-		return nil, malformed("it costs more or less than this service computes")
+		return nil, malformed("has a cost outside the supported range")
 	}
 	return &encoded{algorithm: Bcrypt, legacy: true, bcrypt: s}, nil
 }
@@ -202,7 +202,7 @@ func malformed(detail string) *fault.Error { return invalidField("hash", detail)
 
 func invalidField(field, detail string) *fault.Error {
 	return &fault.Error{
-		Kind: fault.Malformed, Op: "password", Detail: "the password cannot be hashed or verified as asked",
+		Kind: fault.Malformed, Op: "password", Detail: "invalid password hashing parameters",
 		Fields: []fault.Field{{Name: field, Detail: detail}},
 	}
 }

@@ -13,7 +13,7 @@ import (
 func Prepare(password []byte) ([]byte, error) {
 	prepared, err := precis.OpaqueString.Bytes(password)
 	if err != nil || !utf8.Valid(password) {
-		return nil, invalidField("password", "has a control character, or one that is in no Unicode version this program knows")
+		return nil, invalidField("password", "must not contain control characters or unassigned Unicode characters")
 	}
 	return prepared, nil
 }

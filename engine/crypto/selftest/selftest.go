@@ -37,7 +37,7 @@ var (
 	associated = []byte("associated data")
 )
 
-var errMismatch = errors.New("the answer differs")
+var errMismatch = errors.New("output does not match the known answer")
 
 // Run tests every algorithm and returns the first failure.
 func Run() error {
@@ -134,7 +134,7 @@ func checkAEAD(a *knownAnswer) error {
 		return err
 	}
 	if _, err := aead.Open(nil, a.Algorithm, key, altered(a.Input), associated); err == nil {
-		return errors.New("an altered ciphertext opens")
+		return errors.New("a modified ciphertext was accepted")
 	}
 	sealed, err := aead.Seal(nil, a.Algorithm, key, message, associated)
 	if err != nil {
@@ -153,7 +153,7 @@ func checkSignature(a *knownAnswer) error {
 		return err
 	}
 	if public.Verify(associated, a.Input, signature.Options{}) == nil {
-		return errors.New("a signature of another message verifies")
+		return errors.New("a signature was accepted for the wrong message")
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func checkDecryption(a *knownAnswer) error {
 		return err
 	}
 	if _, err := key.Decrypt(altered(a.Input), nil, nil); err == nil {
-		return errors.New("an altered ciphertext decrypts")
+		return errors.New("a modified ciphertext was accepted")
 	}
 	return nil
 }

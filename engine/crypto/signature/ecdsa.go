@@ -43,11 +43,11 @@ func (c *ecdsaScheme) generate() (public, private []byte, err error) {
 
 func (c *ecdsaScheme) private(encoded []byte) (signer, error) {
 	if len(encoded) != c.order {
-		return nil, errors.New("is not as long as a scalar of the curve")
+		return nil, errors.New("has the wrong length for the curve")
 	}
 	key, err := ecdsa.ParseRawPrivateKey(c.curve, encoded)
 	if err != nil {
-		return nil, errors.New("is not a scalar of the curve")
+		return nil, errors.New("is not a valid scalar for the curve")
 	}
 	return &ecdsaPrivate{scheme: c, key: key}, nil
 }
@@ -55,7 +55,7 @@ func (c *ecdsaScheme) private(encoded []byte) (signer, error) {
 func (c *ecdsaScheme) public(encoded []byte) (verifier, error) {
 	key, err := ecdsa.ParseUncompressedPublicKey(c.curve, encoded)
 	if err != nil {
-		return nil, errors.New("is not an uncompressed point of the curve")
+		return nil, errors.New("is not an uncompressed point on the curve")
 	}
 	return &ecdsaPublic{scheme: c, key: key}, nil
 }
@@ -114,7 +114,7 @@ func (c *ecdsaScheme) rawFromDER(der []byte) ([]byte, error) {
 	if !input.ReadASN1(&inner, asn1.SEQUENCE) || !input.Empty() ||
 		!inner.ReadASN1Integer(&r) || !inner.ReadASN1Integer(&s) || !inner.Empty() ||
 		len(r) > c.order || len(s) > c.order {
-		return nil, errors.New("ECDSA signature in a form that is not expected")
+		return nil, errors.New("unexpected ECDSA signature encoding")
 	}
 	raw := make([]byte, 2*c.order)
 	copy(raw[c.order-len(r):], r)
@@ -125,7 +125,7 @@ func (c *ecdsaScheme) rawFromDER(der []byte) ([]byte, error) {
 // derFromRaw converts r || s to DER. It validates only the length.
 func (c *ecdsaScheme) derFromRaw(raw []byte) ([]byte, error) {
 	if len(raw) != 2*c.order {
-		return nil, errors.New("is not as long as r || s of the curve")
+		return nil, errors.New("has the wrong length for a raw signature on the curve")
 	}
 	b := cryptobyte.NewFixedBuilder(make([]byte, 0, 2*c.order+9)) // two 2-byte headers, two leading zeros, one 3-byte header
 	b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {

@@ -95,7 +95,7 @@ func validateEd25519(public []byte) error {
 	slices.Reverse(y)
 	n := new(big.Int).SetBytes(y)
 	if n.Cmp(fieldP) >= 0 {
-		return errors.New("is not the canonical form of a point")
+		return errors.New("is not a canonically encoded point")
 	}
 	// x^2 = u/v with u = y^2 - 1 and v = d y^2 + 1 (RFC 8032 section 5.1.3). It has a root when u*v is a square.
 	n.Mul(n, n).Mod(n, fieldP)
@@ -103,7 +103,7 @@ func validateEd25519(public []byte) error {
 	v.Add(v, bigOne)
 	u := n.Sub(n, bigOne)
 	if big.Jacobi(u.Mul(u, v).Mod(u, fieldP), fieldP) < 0 {
-		return errors.New("is not a point of the curve")
+		return errors.New("is not a point on the curve")
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func Digest(name algs.Name, message []byte, o Options) (digest []byte, hash algs
 	switch c.(type) {
 	case *ecdsaScheme, rsaScheme:
 	default:
-		return nil, "", malformed(op, "algorithm", "signs messages, not digests")
+		return nil, "", malformed(op, "algorithm", "does not support signing digests")
 	}
 	s, err := c.resolveOptions(op, o)
 	if err != nil {
@@ -45,7 +45,7 @@ func FromHSM(name algs.Name, raw []byte, format Format) ([]byte, error) {
 	switch c := c.(type) {
 	case *ecdsaScheme:
 		if len(raw) != 2*c.order {
-			return nil, fault.New(fault.HSMUnavailable, op, "the token made a signature of the wrong length")
+			return nil, fault.New(fault.HSMUnavailable, op, "the HSM returned a signature of the wrong length")
 		}
 		if format == FormatRaw {
 			return bytes.Clone(raw), nil
@@ -53,13 +53,13 @@ func FromHSM(name algs.Name, raw []byte, format Format) ([]byte, error) {
 		return c.derFromRaw(raw)
 	case rsaScheme:
 		if format == FormatDER {
-			return nil, malformed(op, "signature_format", "der is only for ECDSA")
+			return nil, malformed(op, "signature_format", "can be der only for ECDSA")
 		}
 		if len(raw) != c.bits/8 {
-			return nil, fault.New(fault.HSMUnavailable, op, "the token made a signature of the wrong length")
+			return nil, fault.New(fault.HSMUnavailable, op, "the HSM returned a signature of the wrong length")
 		}
 		return bytes.Clone(raw), nil
 	default:
-		return nil, malformed(op, "algorithm", "is not one of a token")
+		return nil, malformed(op, "algorithm", "is not supported for HSM-protected keys")
 	}
 }

@@ -35,7 +35,7 @@ func (hybridScheme) generate() (public, private []byte, err error) {
 
 func (hybridScheme) private(encoded []byte) (signer, error) {
 	if len(encoded) != ed25519.SeedSize+mldsaSeed {
-		return nil, errors.New("is not two seeds of 32 bytes")
+		return nil, errors.New("must be two 32-byte seeds")
 	}
 	classical, err := ed25519Scheme{}.private(encoded[:ed25519.SeedSize])
 	if err != nil {
@@ -50,7 +50,8 @@ func (hybridScheme) private(encoded []byte) (signer, error) {
 
 func (hybridScheme) public(encoded []byte) (verifier, error) {
 	if len(encoded) != ed25519.PublicKeySize+mldsa65.PublicKeySize {
-		return nil, errors.New("is not an Ed25519 and an ML-DSA-65 public key, 1984 bytes together")
+		return nil, errors.New("must be an Ed25519 public key followed by an ML-DSA-65 public key, 1984 bytes in " +
+			"total")
 	}
 	classical, err := ed25519Scheme{}.public(encoded[:ed25519.PublicKeySize])
 	if err != nil {

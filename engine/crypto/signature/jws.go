@@ -74,7 +74,7 @@ func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input
 	}
 	candidates := jwsAlgorithms[name]
 	if len(candidates) == 0 {
-		return nil, o, malformed(op, "algorithm", "has no registered name in JWS")
+		return nil, o, malformed(op, "algorithm", "is not registered for JWS")
 	}
 	o = Options{Hash: hash, Format: FormatRaw}
 	s, err := c.resolveOptions(op, o)
@@ -90,17 +90,17 @@ func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input
 		}
 	}
 	if alg == "" {
-		return nil, o, malformed(op, "hash", "has no name in JWS with this algorithm")
+		return nil, o, malformed(op, "hash", "is not registered for JWS with this algorithm")
 	}
 	if len(kid) > maxKid || !utf8.ValidString(kid) {
-		return nil, o, malformed(op, "kid", "is not UTF-8 of at most 1024 bytes")
+		return nil, o, malformed(op, "kid", "must be valid UTF-8 and at most 1024 bytes")
 	}
 	header := append([]byte(`{"alg":"`), alg...)
 	header = append(header, '"')
 	if kid != "" {
 		header = append(header, `,"kid":`...)
 		if header, err = jsontext.AppendQuote(header, kid); err != nil {
-			return nil, o, malformed(op, "kid", "is not UTF-8 of at most 1024 bytes")
+			return nil, o, malformed(op, "kid", "must be valid UTF-8 and at most 1024 bytes")
 		}
 	}
 	header = append(header, '}')
@@ -172,7 +172,7 @@ func parseJWS(jws string) (d detached, err error) {
 	case !dots || bytes.IndexByte(signature, '.') >= 0:
 		return reject("does not have the three parts of a compact JWS")
 	case len(payload) != 0:
-		return reject("has its payload inside: give a detached one")
+		return reject("has an attached payload; use a detached JWS")
 	}
 	text, ok := decodeBase64url(header)
 	if !ok {
@@ -188,13 +188,13 @@ func parseJWS(jws string) (d detached, err error) {
 		return reject("has a header that is not a JSON object with distinct members")
 	}
 	if _, ok := members["crit"]; ok {
-		return reject("has a crit header: no extension is understood")
+		return reject("has a crit header, but no extensions are supported")
 	}
 	if b64, ok := members["b64"]; ok && string(b64) != "true" {
 		return reject("has an unencoded payload (b64), which is not supported")
 	}
 	if d.alg, ok = memberString(members, "alg"); !ok || d.alg == "" {
-		return reject("has no alg header that is a string")
+		return reject("must have a string alg header")
 	}
 	if d.kid, ok = memberString(members, "kid"); !ok || len(d.kid) > maxKid {
 		return reject("has a kid header that is not a string of at most 1024 bytes")

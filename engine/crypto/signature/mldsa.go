@@ -89,7 +89,7 @@ func (c *mldsaScheme[S, P]) expanded(seed []byte) ([]byte, error) {
 
 func (c *mldsaScheme[S, P]) public(encoded []byte) (verifier, error) {
 	if len(encoded) != c.publicBytes {
-		return nil, errors.New("is not as long as a public key of the parameter set")
+		return nil, errors.New("has the wrong length for the parameter set")
 	}
 	key, err := c.unpack(encoded) // any value of the correct length is valid
 	if err != nil {

@@ -49,7 +49,7 @@ func ParseFormat(s string) (Format, error) {
 	case "raw":
 		return FormatRaw, nil
 	default:
-		return FormatDefault, malformed("signature.ParseFormat", "signature_format", "is neither der nor raw")
+		return FormatDefault, malformed("signature.ParseFormat", "signature_format", "must be der or raw")
 	}
 }
 
@@ -104,13 +104,13 @@ func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (se
 	}
 	hash, ok := hashes[name]
 	if !ok {
-		return settings{}, malformed(op, "hash", "is none of SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 and SHA3-512")
+		return settings{}, malformed(op, "hash", "must be SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 or SHA3-512")
 	}
 	if hash.Size() < least {
-		return settings{}, malformed(op, "hash", "is weaker than the curve: at least "+strconv.Itoa(8*least)+" bits are wanted")
+		return settings{}, malformed(op, "hash", "is weaker than the curve; use a hash of at least "+strconv.Itoa(8*least)+" bits")
 	}
 	if len(o.Context) != 0 {
-		return settings{}, malformed(op, "signature_context", "is only for ML-DSA, SLH-DSA and the hybrid")
+		return settings{}, malformed(op, "signature_context", "is supported only by ML-DSA, SLH-DSA and Ed25519+ML-DSA-65")
 	}
 	return settings{hash: hash, prehashed: o.Prehashed}, nil
 }
@@ -120,15 +120,15 @@ func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (se
 func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settings, error) {
 	switch {
 	case o.Prehashed && digest == "":
-		return settings{}, malformed(op, "prehashed", "is not offered by the algorithm: it signs whole messages only")
+		return settings{}, malformed(op, "prehashed", "is not supported by this algorithm; sign the full message")
 	case o.Hash != "" && (o.Hash != digest || !o.Prehashed):
-		return settings{}, malformed(op, "hash", "is not a choice with this algorithm")
+		return settings{}, malformed(op, "hash", "cannot be selected for this algorithm")
 	case len(o.Context) != 0 && !contexts:
-		return settings{}, malformed(op, "signature_context", "is only for ML-DSA, SLH-DSA and the hybrid")
+		return settings{}, malformed(op, "signature_context", "is supported only by ML-DSA, SLH-DSA and Ed25519+ML-DSA-65")
 	case len(o.Context) > maxContext:
 		return settings{}, malformed(op, "signature_context", "is longer than 255 bytes")
 	case o.Format == FormatDER:
-		return settings{}, malformed(op, "signature_format", "der is only for ECDSA")
+		return settings{}, malformed(op, "signature_format", "can be der only for ECDSA")
 	}
 	s := settings{prehashed: o.Prehashed, raw: true, context: o.Context}
 	if o.Prehashed {
@@ -140,7 +140,7 @@ func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settin
 // checkDigest checks the length of a prehashed message.
 func (s settings) checkDigest(op string, message []byte) error {
 	if s.prehashed && len(message) != s.hash.Size() {
-		return malformed(op, "message", "is not as long as a digest of "+string(hashName(s.hash)))
+		return malformed(op, "message", "does not match the digest length of "+string(hashName(s.hash)))
 	}
 	return nil
 }

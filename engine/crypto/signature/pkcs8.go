@@ -47,7 +47,7 @@ func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error)
 	}
 	c, ok := s.(importer)
 	if !ok {
-		return reject("has no PKCS#8 form with this algorithm")
+		return reject("cannot be imported as PKCS#8 for this algorithm")
 	}
 	if len(key) > maxPKCS8 {
 		return reject("is longer than 16 KiB")
@@ -57,7 +57,7 @@ func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error)
 		return reject(err.Error())
 	}
 	if !slices.ContainsFunc(c.oids(), outer.oid.Equal) {
-		return reject("is of another algorithm")
+		return reject("is for a different algorithm")
 	}
 	if private, err = c.fromPKCS8(key, outer.private); err != nil {
 		return reject(err.Error())
@@ -74,7 +74,7 @@ func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error)
 	}
 	if outer.public != nil && !bytes.Equal(outer.public, public) {
 		clear(private)
-		return reject("does not belong to the public key beside it")
+		return reject("does not match its embedded public key")
 	}
 	return public, private, nil
 }
@@ -104,20 +104,20 @@ func parsePKCS8(key []byte) (k oneAsymmetricKey, err error) {
 		!body.ReadASN1(&octets, der.OCTET_STRING) ||
 		!body.SkipOptionalASN1(attributes) ||
 		!body.ReadOptionalASN1(&public, &hasPublic, publicTag) || !body.Empty() {
-		return k, errors.New("is not the DER of a PKCS#8 private key")
+		return k, errors.New("is not a DER-encoded PKCS#8 private key")
 	}
 	k.private, k.parameters = octets, algorithm
 	if hasPublic {
 		// An implicitly tagged BIT STRING: the count of unused bits, then the bytes.
 		if version != 1 || len(public) < 1 || public[0] != 0 {
-			return k, errors.New("is not the DER of a PKCS#8 private key")
+			return k, errors.New("is not a DER-encoded PKCS#8 private key")
 		}
 		k.public = public[1:]
 	}
 	return k, nil
 }
 
-var errOtherAlgorithm = errors.New("is not a private key of the algorithm")
+var errOtherAlgorithm = errors.New("is not a valid private key for this algorithm")
 
 // oids returns id-Ed25519 (RFC 8410 section 3).
 func (ed25519Scheme) oids() []asn1.ObjectIdentifier {
@@ -153,7 +153,7 @@ func (c *ecdsaScheme) fromPKCS8(whole, inner []byte) ([]byte, error) {
 	}
 	defer destroyECDSA(key)
 	if key.Curve != c.curve {
-		return nil, errors.New("is of another curve")
+		return nil, errors.New("uses a different curve")
 	}
 	if err := checkPublicPoint(inner, &key.PublicKey); err != nil {
 		return nil, err
@@ -181,7 +181,7 @@ func checkPublicPoint(inner []byte, key *ecdsa.PublicKey) error {
 		return err
 	}
 	if !bytes.Equal(parsed.Public.RightAlign(), point) {
-		return errors.New("does not belong to the public key beside it")
+		return errors.New("does not match its embedded public key")
 	}
 	return nil
 }
@@ -230,7 +230,7 @@ func (c *mldsaScheme[S, P]) fromPKCS8(_, inner []byte) ([]byte, error) {
 		}
 		defer clear(own)
 		if subtle.ConstantTimeCompare(own, expanded) != 1 {
-			return nil, errors.New("has an expanded key that is not that of its seed")
+			return nil, errors.New("has an expanded key that does not match its seed")
 		}
 		return bytes.Clone(seed), nil
 	case input.PeekASN1Tag(der.OCTET_STRING):

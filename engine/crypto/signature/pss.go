@@ -54,7 +54,7 @@ func PlainRSA(spki []byte) (plain []byte, only algs.Name, err error) {
 	input := cryptobyte.String(spki)
 	if !input.ReadASN1(&body, der.SEQUENCE) || !input.Empty() || !body.ReadASN1(&algorithm, der.SEQUENCE) ||
 		!algorithm.ReadASN1ObjectIdentifier(&identifier) || !body.ReadASN1BitString(&key) || !body.Empty() {
-		return nil, "", malformed(op, field, "is not the DER of a SubjectPublicKeyInfo")
+		return nil, "", malformed(op, field, "is not a DER-encoded SubjectPublicKeyInfo")
 	}
 	if !identifier.Equal(oidPSS) {
 		return spki, "", nil
@@ -67,14 +67,14 @@ func PlainRSA(spki []byte) (plain []byte, only algs.Name, err error) {
 		plain, err = x509.MarshalPKIXPublicKey(public)
 	}
 	if err != nil {
-		return nil, "", malformed(op, field, "holds no RSA key")
+		return nil, "", malformed(op, field, "does not contain an RSA key")
 	}
 	return plain, only, nil
 }
 
 // errRestricted reports RSASSA-PSS key restrictions that this package cannot honor.
-var errRestricted = errors.New("is restricted to a hash, mask or salt that this service does not sign with: it takes one SHA-2 or SHA-3 " +
-	"for all of them, and a salt as long as the hash")
+var errRestricted = errors.New("is restricted to unsupported RSA-PSS parameters; the key must allow the same " +
+	"SHA-2 or SHA-3 hash for the digest and MGF1, and a salt of the hash's length")
 
 // restriction reads RSASSA-PSS-params: RFC 4055 section 3.1.
 func restriction(identifier asn1.ObjectIdentifier, parameters cryptobyte.String) (algs.Name, error) {
@@ -87,7 +87,7 @@ func restriction(identifier asn1.ObjectIdentifier, parameters cryptobyte.String)
 	if !parameters.ReadASN1(&body, der.SEQUENCE) || !parameters.Empty() ||
 		!body.ReadOptionalASN1(&hash, &hasHash, tag(0)) || !body.ReadOptionalASN1(&mask, &hasMask, tag(1)) ||
 		!body.ReadOptionalASN1(&salt, &hasSalt, tag(2)) || !body.SkipOptionalASN1(tag(3)) || !body.Empty() {
-		return "", errors.New("has parameters that are not those of RSASSA-PSS")
+		return "", errors.New("has invalid RSASSA-PSS parameters")
 	}
 	if !hasHash || !hasMask { // SHA-1
 		return "", errRestricted

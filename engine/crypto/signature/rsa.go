@@ -47,10 +47,10 @@ func (c rsaScheme) private(encoded []byte) (signer, error) {
 		return nil, err
 	}
 	if len(key.Primes) != 2 {
-		return nil, errors.New("has other than two primes")
+		return nil, errors.New("must have exactly two primes")
 	}
 	if !bytes.Equal(x509.MarshalPKCS1PrivateKey(key), encoded) {
-		return nil, errors.New("is not the canonical form of an RSA private key")
+		return nil, errors.New("is not a canonically encoded RSA private key")
 	}
 	return &rsaPrivate{scheme: c, key: key}, nil
 }
@@ -73,7 +73,7 @@ func (c rsaScheme) public(encoded []byte) (verifier, error) {
 func (c rsaScheme) check(key *rsa.PublicKey) error {
 	switch {
 	case key.N.BitLen() != c.bits:
-		return errors.New("has a modulus of another size than the algorithm's")
+		return errors.New("has the wrong modulus size for this algorithm")
 	case key.N.Bit(0) == 0:
 		return errors.New("has an even modulus")
 	case key.E < 65537 || key.E&1 == 0:
@@ -84,7 +84,7 @@ func (c rsaScheme) check(key *rsa.PublicKey) error {
 
 func (c rsaScheme) resolveOptions(op string, o Options) (settings, error) {
 	if o.Format == FormatDER {
-		return settings{}, malformed(op, "signature_format", "der is only for ECDSA")
+		return settings{}, malformed(op, "signature_format", "can be der only for ECDSA")
 	}
 	return prehashSettings(op, o, c.hash, 0)
 }

@@ -57,14 +57,14 @@ func (c *slhdsaScheme) consistent(encoded []byte) error {
 	}
 	defer clear(again)
 	if subtle.ConstantTimeCompare(again, encoded) != 1 {
-		return errors.New("has a root that does not belong to its seeds")
+		return errors.New("has a root that does not match its seeds")
 	}
 	return nil
 }
 
 func (c *slhdsaScheme) private(encoded []byte) (signer, error) {
 	if len(encoded) != 4*c.n {
-		return nil, errors.New("is not as long as a private key of the parameter set")
+		return nil, errors.New("has the wrong length for the parameter set")
 	}
 	key := slhdsa.PrivateKey{ID: c.id}
 	if err := key.UnmarshalBinary(encoded); err != nil {
@@ -75,7 +75,7 @@ func (c *slhdsaScheme) private(encoded []byte) (signer, error) {
 
 func (c *slhdsaScheme) public(encoded []byte) (verifier, error) {
 	if len(encoded) != 2*c.n {
-		return nil, errors.New("is not as long as a public key of the parameter set")
+		return nil, errors.New("has the wrong length for the parameter set")
 	}
 	key := slhdsa.PublicKey{ID: c.id}
 	if err := key.UnmarshalBinary(encoded); err != nil {

@@ -55,9 +55,9 @@ func (a *Account) Check(id any, valid bool, err error) {
 	a.line.Cases++
 	switch {
 	case valid && err != nil:
-		a.t.Errorf("%s from %s, case %v: valid, and refused: %v", a.line.Algorithm, a.line.Source, id, err)
+		a.t.Errorf("%s from %s, case %v: valid input was rejected: %v", a.line.Algorithm, a.line.Source, id, err)
 	case !valid && err == nil:
-		a.t.Errorf("%s from %s, case %v: invalid, and accepted", a.line.Algorithm, a.line.Source, id)
+		a.t.Errorf("%s from %s, case %v: invalid input was accepted", a.line.Algorithm, a.line.Source, id)
 	default:
 		a.line.Passed++
 		if valid {

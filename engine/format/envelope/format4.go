@@ -144,7 +144,7 @@ func tagError(err error) error {
 // prefix || caller's associated data. Streams require format 4, AES-256-GCM and a DEK of KeyBytes bytes.
 func StreamHeader(p Params, dek []byte) (prefix, key []byte, err error) {
 	if p.Format != 4 || p.Algorithm != algs.AES256GCM || len(p.Encapsulated) > 0 {
-		return nil, nil, fmt.Errorf("envelope: no stream of %q in format %d", p.Algorithm, p.Format)
+		return nil, nil, fmt.Errorf("envelope: streaming is not supported for %q in format %d", p.Algorithm, p.Format)
 	}
 	if err := p.check(dek, KeyBytes); err != nil {
 		return nil, nil, err

@@ -109,7 +109,7 @@ func readFull(r io.Reader, b []byte) error {
 		return ErrFrame
 	}
 	if err != nil {
-		return fmt.Errorf("envelope: read the header: %w", err)
+		return fmt.Errorf("envelope: read header: %w", err)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func NewMessageKey(p Params, dek []byte) (head, key []byte, err error) {
 func messageKey(p *Params, dek []byte, salt *[SaltBytes]byte) (head, key []byte, err error) {
 	l := layouts4[p.Algorithm]
 	if p.Format != 4 || !HasMessageKeys(p.Algorithm) || l.hybrid != (len(p.Encapsulated) > 0) {
-		return nil, nil, fmt.Errorf("envelope: no message key of %q in format %d", p.Algorithm, p.Format)
+		return nil, nil, fmt.Errorf("envelope: message keys are not supported for %q in format %d", p.Algorithm, p.Format)
 	}
 	if err := p.check(dek, KeyBytes); err != nil {
 		return nil, nil, err

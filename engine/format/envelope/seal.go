@@ -12,7 +12,7 @@ import (
 
 // Errors returned by Open. They are recorded in the audit log and never shown to API callers.
 var (
-	ErrCommitment = errors.New("envelope: key commitment differs")
+	ErrCommitment = errors.New("envelope: key commitment mismatch")
 	ErrTag        = errors.New("envelope: authentication failed")
 )
 
@@ -45,7 +45,7 @@ func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, erro
 			return nil, err
 		}
 		if l.hybrid != (len(p.Encapsulated) > 0) || len(p.Encapsulated) > MaxEncapsulated {
-			return nil, fmt.Errorf("envelope: %q with an encapsulated key of %d bytes", p.Algorithm, len(p.Encapsulated))
+			return nil, fmt.Errorf("envelope: %q does not accept a %d-byte encapsulated key", p.Algorithm, len(p.Encapsulated))
 		}
 		var salt [SaltBytes]byte
 		_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error
@@ -57,8 +57,8 @@ func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, erro
 				return nil, p.unsupportedError()
 			}
 			return nil, &fault.Error{
-				Kind: fault.Malformed, Op: "envelope.seal", Detail: "the algorithm is not written in format 3",
-				Fields: []fault.Field{{Name: "algorithm", Detail: "needs format 4"}},
+				Kind: fault.Malformed, Op: "envelope.seal", Detail: "format 3 does not support this algorithm",
+				Fields: []fault.Field{{Name: "algorithm", Detail: "requires format 4"}},
 			}
 		}
 		if err := p.check(dek, s.dek); err != nil {
@@ -71,16 +71,16 @@ func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, erro
 }
 
 func (p *Params) unsupportedError() error {
-	return fmt.Errorf("envelope: %q is not written in format %d", p.Algorithm, p.Format)
+	return fmt.Errorf("envelope: %q cannot encrypt in format %d", p.Algorithm, p.Format)
 }
 
 // check validates the key length and the names in the header.
 func (p *Params) check(dek []byte, want int) error {
 	if len(dek) != want {
-		return fmt.Errorf("envelope: %q in format %d with a key of %d bytes", p.Algorithm, p.Format, len(dek))
+		return fmt.Errorf("envelope: %q in format %d does not accept a %d-byte key", p.Algorithm, p.Format, len(dek))
 	}
 	if !validName(p.Context) || !validName(p.KeyID) {
-		return errors.New("envelope: name with characters that no header holds")
+		return errors.New("envelope: invalid context name or key ID")
 	}
 	return nil
 }

@@ -57,19 +57,19 @@ type Code struct {
 // since4Mark is the trailing byte for Code.Since4.
 const since4Mark = 4
 
-var errNoCode = errors.New("this is no invitation code: one begins with " + Prefix + " and is one line")
+var errNoCode = errors.New("invalid invitation code: expected one line that starts with " + Prefix + "; copy the complete code")
 
 // check validates the addresses and the cluster ID.
 func (c *Code) check() error {
 	switch {
 	case len(c.Addresses) == 0 || len(c.Addresses) > MaxAddresses:
-		return fmt.Errorf("an invitation code has 1 to %d addresses", MaxAddresses)
+		return fmt.Errorf("an invitation code must have 1 to %d addresses", MaxAddresses)
 	case c.ClusterID == "" || len(c.ClusterID) > 128:
-		return errors.New("an invitation code has the id of a cluster")
+		return errors.New("an invitation code must have a valid cluster ID")
 	}
 	for _, a := range c.Addresses {
 		if !directory.ValidNodeAddress(a) {
-			return errors.New("an invitation code has addresses such as node-1.example.com:8444")
+			return errors.New("the addresses in an invitation code must be host:port, such as node-1.example.com:8444")
 		}
 	}
 	return nil
@@ -126,10 +126,11 @@ func Parse(text string) (Code, error) {
 	return c, c.check()
 }
 
-var errMistyped = errors.New("the invitation code was typed wrongly or cut: copy the whole line again")
+var errMistyped = errors.New("the invitation code is mistyped or truncated; copy the whole line again")
 
 // errUnsupportedVersion is returned for a code with a valid checksum but an unknown layout, which a typo cannot produce.
-var errUnsupportedVersion = errors.New("the invitation code is not one of this version: use the program that the cluster has")
+var errUnsupportedVersion = errors.New("the invitation code has an unsupported format; install the same version " +
+	"that the cluster runs")
 
 func parse(b []byte) (Code, error) {
 	var c Code

@@ -89,7 +89,7 @@ type FrameReader struct {
 func NewFrameReader(r io.Reader, key *Key, associated []byte) (*FrameReader, error) {
 	id := make([]byte, StreamIDBytes)
 	if _, err := io.ReadFull(r, id); err != nil {
-		return nil, fmt.Errorf("its beginning cannot be read: %w", err)
+		return nil, fmt.Errorf("failed to read the stream header: %w", err)
 	}
 	return &FrameReader{bufio.NewReader(r), StreamIDBytes, frames{key: key, associated: associated, id: id}}, nil
 }
@@ -106,25 +106,26 @@ func (f *FrameReader) Offset() int64 { return f.offset }
 func (f *FrameReader) Next() (plaintext []byte, last bool, err error) {
 	var n [frameLengthBytes]byte
 	if _, err := io.ReadFull(f.r, n[:]); err != nil {
-		return nil, false, fmt.Errorf("frame %d cannot be read: %w", f.number, err)
+		return nil, false, fmt.Errorf("failed to read frame %d: %w", f.number, err)
 	}
 	length := binary.BigEndian.Uint32(n[:])
 	if length < Overhead || length > MaxFrame {
-		return nil, false, fmt.Errorf("frame %d has the impossible length %d", f.number, length)
+		return nil, false, fmt.Errorf("frame %d has invalid length %d", f.number, length)
 	}
 	blob := make([]byte, length)
 	if _, err := io.ReadFull(f.r, blob); err != nil {
-		return nil, false, fmt.Errorf("frame %d cannot be read: %w", f.number, err)
+		return nil, false, fmt.Errorf("failed to read frame %d: %w", f.number, err)
 	}
 	// Treat the frame as last if no data follows; the associated data authenticates that assumption.
 	_, err = f.r.Peek(1)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, false, fmt.Errorf("what follows frame %d cannot be read: %w", f.number, err)
+		return nil, false, fmt.Errorf("failed to read past frame %d: %w", f.number, err)
 	}
 	last = err != nil
 	plaintext, err = f.key.Open(nil, f.data(last), blob)
 	if err != nil {
-		return nil, false, fmt.Errorf("frame %d does not open: it was changed or belongs elsewhere, or the stream was cut after it: %w",
+		return nil, false, fmt.Errorf("frame %d failed authentication: it was modified or moved, or the stream is "+
+			"truncated after it: %w",
 			f.number, err)
 	}
 	f.number++

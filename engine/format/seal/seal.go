@@ -43,7 +43,8 @@ const (
 
 // ErrDamaged is returned for every blob that fails to decrypt, whether it was modified, truncated, or encrypted under a
 // different key or associated data.
-var ErrDamaged = errors.New("seal: the blob is damaged, or was sealed under another key or for another purpose")
+var ErrDamaged = errors.New("seal: the data is corrupt, or was encrypted under a different key or for a different " +
+	"purpose")
 
 // Key encrypts and decrypts blobs. It is safe for concurrent use.
 type Key struct {
@@ -54,7 +55,7 @@ type Key struct {
 // when it is no longer needed.
 func New(key secret.Bytes) (*Key, error) {
 	if key.Len() != KeyBytes {
-		return nil, fmt.Errorf("seal: the key has %d bytes, not %d", key.Len(), KeyBytes)
+		return nil, fmt.Errorf("seal: key is %d bytes, expected %d", key.Len(), KeyBytes)
 	}
 	return &Key{key: key}, nil
 }
@@ -100,7 +101,7 @@ func (k *Key) aead(salt []byte) (cipher.AEAD, error) {
 	info = lp.Append(info, salt)
 	blobKey, err := hkdf.Expand(sha256.New, k.key.Reveal(), string(info), KeyBytes)
 	if err != nil {
-		return nil, fmt.Errorf("seal: derive the blob's key: %w", err)
+		return nil, fmt.Errorf("seal: derive blob key: %w", err)
 	}
 	defer clear(blobKey)
 	block, err := aes.NewCipher(blobKey)

@@ -27,15 +27,15 @@ const (
 
 // ErrDamaged is returned for every stream that fails authentication, whether it was modified, truncated, extended or
 // spliced, has an invalid length, or uses a different key or associated data.
-var ErrDamaged = errors.New("stream: the ciphertext is damaged, or was sealed under another key or other associated data")
+var ErrDamaged = errors.New("stream: the ciphertext is damaged, or the key or associated data is wrong")
 
 // ErrRange means that a range is negative or inverted, or starts past the end of the plaintext. The last case is
 // reported only after the final segment has been authenticated.
-var ErrRange error = &fault.Error{Kind: fault.Malformed, Op: "stream", Detail: "the range does not lie within the plaintext",
-	Fields: []fault.Field{{Name: "range", Detail: "begins behind the end of the plaintext, or ends before it begins"}}}
+var ErrRange error = &fault.Error{Kind: fault.Malformed, Op: "stream", Detail: "the range is outside the plaintext",
+	Fields: []fault.Field{{Name: "range", Detail: "starts past the end of the plaintext or ends before it starts"}}}
 
 // ErrTooLong means a plaintext that needs more than MaxSegments segments.
-var ErrTooLong error = fault.New(fault.TooLarge, "stream", "a stream holds 256 TiB at most")
+var ErrTooLong error = fault.New(fault.TooLarge, "stream", "a stream must be at most 256 TiB")
 
 // CiphertextLength returns the stream length for a plaintext length. It returns -1 if the length is negative or needs
 // more than MaxSegments segments.
@@ -113,11 +113,11 @@ func (l layout) start(segment int64) int64 {
 // newAEAD returns AES-256-GCM under the key of one stream.
 func newAEAD(key, salt, associated []byte) (cipher.AEAD, error) {
 	if len(key) != KeyBytes {
-		return nil, fmt.Errorf("stream: the key has %d bytes, not %d", len(key), KeyBytes)
+		return nil, fmt.Errorf("stream: key is %d bytes, expected %d", len(key), KeyBytes)
 	}
 	streamKey, err := hkdf.Key(sha256.New, key, salt, string(associated), KeyBytes)
 	if err != nil {
-		return nil, fmt.Errorf("stream: derive the key of the stream: %w", err)
+		return nil, fmt.Errorf("stream: derive stream key: %w", err)
 	}
 	defer clear(streamKey)
 	block, err := aes.NewCipher(streamKey)

@@ -80,7 +80,7 @@ func (p *KeyPair) Open(wrapping []byte) ([]byte, error) {
 		return nil, err
 	}
 	if len(p.Nonce) != gcm.NonceSize() {
-		return nil, errors.New("the nonce has not 12 bytes")
+		return nil, errors.New("the nonce must be 12 bytes")
 	}
 	return gcm.Open(nil, p.Nonce, p.Encrypted, []byte(p.Context+":"+p.KeyID+":"+p.Algorithm))
 }
@@ -92,7 +92,7 @@ type Ciphertext struct{ frame envelope.Frame }
 func Parse(b []byte) (*Ciphertext, error) {
 	f, err := envelope.Parse(b)
 	if err != nil || f.Format > 3 {
-		return nil, errors.New("it is no ciphertext of the public original")
+		return nil, errors.New("not an upstream CryptoServe ciphertext")
 	}
 	return &Ciphertext{f}, nil
 }
