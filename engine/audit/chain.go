@@ -6,34 +6,37 @@ import (
 	"fmt"
 )
 
-// Chain checks lines outside of their log, in their order and as Log.Lines gives them. The headers between them are not needed: their bytes
-// follow from the lines before. The zero Chain begins with any record of any node. One goroutine uses it.
+// Chain verifies the hash chain of exported lines, in the order that Log.Lines returns them. Segment headers are not
+// needed, because they can be recomputed from the preceding line. The zero Chain accepts any record of any node as its
+// first line. A Chain is not safe for concurrent use.
 type Chain struct {
 	node string
 	next uint64          // 0 before the first line
-	prev [HashBytes]byte // of the line before
+	prev [HashBytes]byte // hash of the previous line
 }
 
-// Line is the place of a record in its log.
+// Line identifies a record's position in its log.
 type Line struct {
-	Node     string // empty when it is withheld
+	Node     string // empty if the record is withheld
 	Sequence uint64
 	Hash     [HashBytes]byte
-	// Prev is the hash that the line before has to have, unless a segment begins here. It is zero when the record is withheld.
+	// Prev is the hash of the previous record, or of the segment header if this record starts a segment. It is zero if
+	// the record is withheld.
 	Prev [HashBytes]byte
-	// Withheld says that there is no more of the record, so the hash is only a claim until the tree confirms it.
+	// Withheld reports that the line holds only a sequence number and a hash. The hash is unverified until it is
+	// checked against the Merkle tree.
 	Withheld bool
-	// Time and Action are those of the record, as its line has them. They are part of the line.
+	// Time and Action are the raw field values of the record. They alias the line.
 	Time, Action []byte
 }
 
-// The ways in which a line is not what was written.
+// Errors returned by Chain.Next.
 var (
 	ErrInvalidLine = errors.New("this is not a line of an audit log, or not the line that was written: it does not match its hash")
 	ErrBrokenChain = errors.New("it does not go on from the record before: one of both was changed")
 )
 
-// Next checks the line that follows, with its newline. After an error the chain is where it was.
+// Next verifies the next line, which must include its newline. After an error, the chain is unchanged.
 func (c *Chain) Next(b []byte) (Line, error) {
 	l, v := parseLine(b)
 	line := Line{Node: string(l.node), Sequence: l.seq, Hash: l.hash, Prev: l.prev, Time: l.time, Action: l.action}
@@ -60,10 +63,10 @@ func (c *Chain) Next(b []byte) (Line, error) {
 	return line, nil
 }
 
-// NextSequence returns the number of the record that comes next, 0 before the first.
+// NextSequence returns the expected sequence number of the next record, or 0 before the first record.
 func (c *Chain) NextSequence() uint64 { return c.next }
 
-// header returns the hash of the header of a segment that begins here.
+// header returns the hash that a segment header would have at the current position.
 func (c *Chain) header(node string) [HashBytes]byte {
 	prev := hexOf(c.prev)
 	_, hash := appendHash(appendHeaderStart(nil, node, c.next, &prev), 0, new([hashHex]byte))
@@ -77,7 +80,7 @@ func describeRange(from, to uint64) string {
 	return fmt.Sprintf("each from %d to %d", from, to)
 }
 
-// parseWithheld reads what stands for a record that somebody may not see.
+// parseWithheld parses the placeholder line for a record that the caller is not permitted to see.
 func parseWithheld(b []byte) (Line, parseStatus) {
 	c := cursor{b: b}
 	l := Line{Withheld: true}
@@ -92,7 +95,8 @@ func parseWithheld(b []byte) (Line, parseStatus) {
 	return l, lineValid
 }
 
-// LastLine returns the number of the last record in whole lines, or 0.
+// LastLine returns the sequence number of the last record in lines, or 0 if there is none. The input must consist of
+// complete lines.
 func LastLine(lines []byte) uint64 {
 	lines = bytes.TrimSuffix(lines, []byte("\n"))
 	sequence, _ := sequenceOf(lines[bytes.LastIndexByte(lines, '\n')+1:])

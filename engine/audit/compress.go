@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// scratchName is the file into which the next segment is compressed. It is made ahead, so that a full disk has room
-	// for packing.
+	// scratchName is the file into which the next segment is compressed. It is preallocated so that compression works
+	// on a full disk.
 	scratchName = "audit-packing"
-	// scratchDivisor sizes that file as a fraction of a segment. Records take an eighth.
+	// scratchDivisor is the ratio of the segment size to the scratch file size. Records compress to about one eighth.
 	scratchDivisor = 4
 	// compressRetryDelay is the wait before retrying a segment that could not be compressed.
 	compressRetryDelay = 5 * time.Minute
 )
 
-// compressOldest compresses the oldest of the first n segments that is due. One that cannot be packed stays as it is,
-// and the next has its turn.
+// compressOldest compresses the oldest of the first n segments that is due. A segment that cannot be compressed is left
+// unchanged and skipped for compressRetryDelay.
 func (k *RetentionWorker) compressOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
 	now := k.Now()
 	for i, ref := range refs[:n] {
@@ -52,14 +52,14 @@ func (k *RetentionWorker) compressOldest(ctx context.Context, refs []segmentRef,
 	return false, nil
 }
 
-// compressSegment replaces a plain segment with a compressed one. The plain one goes when the packed one has been read
-// back from the disk.
+// compressSegment replaces an uncompressed segment with a compressed one. It removes the original only after reading
+// the compressed file back from disk.
 func (k *RetentionWorker) compressSegment(ctx context.Context, ref segmentRef) error {
 	from, size, err := ref.open()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = from.Close() }() // it was only read
+	defer func() { _ = from.Close() }() // opened read-only
 	if size, err = contentEnd(from, size); err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (k *RetentionWorker) compressTo(ctx context.Context, path string, from segm
 	return errors.Join(err, room.Close())
 }
 
-// syncingWriter syncs a file after every megabyte, so that the log never waits behind a large sync.
+// syncingWriter syncs a file after every megabyte, so that appends to the log never wait behind a large sync.
 type syncingWriter struct {
 	file             *os.File
 	written, pending int64
@@ -115,7 +115,8 @@ func (s *syncingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// verifyCompressed checks that a compressed segment decompresses. The checksum in it is that of the plain one.
+// verifyCompressed checks that a compressed segment decompresses to the expected size and matches its embedded checksum
+// of the original data.
 func (k *RetentionWorker) verifyCompressed(ctx context.Context, path string, size int64) error {
 	file, uncompressedSize, err := segmentRef{path: path, compressed: true}.open()
 	if err != nil {
@@ -135,8 +136,7 @@ func (k *RetentionWorker) verifyCompressed(ctx context.Context, path string, siz
 	return errors.Join(err, file.Close())
 }
 
-// preallocateScratch reserves the file for compression, which otherwise needs free space. Without it packing needs free
-// space.
+// preallocateScratch allocates the scratch file if it does not exist. Without it, compression requires free disk space.
 func (k *RetentionWorker) preallocateScratch(ctx context.Context) {
 	path := filepath.Join(k.dir, scratchName)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -151,7 +151,7 @@ func (k *RetentionWorker) preallocateScratch(ctx context.Context) {
 	}
 }
 
-// startTime returns when the first record of a segment was written, or now when it has none.
+// startTime returns the timestamp of a segment's first record, or the current time if the segment has no records.
 func (k *RetentionWorker) startTime(ref segmentRef) (time.Time, error) {
 	if at, ok := k.startTimes[ref.first]; ok {
 		return at, nil
@@ -174,7 +174,7 @@ func (k *RetentionWorker) startTime(ref segmentRef) (time.Time, error) {
 	return at, nil
 }
 
-// readHeader returns the header of a segment, or nil when nothing was written to it yet.
+// readHeader returns the header of a segment, or nil if the segment is still empty.
 func readHeader(ref segmentRef) (*line, error) {
 	b, err := readStart(ref)
 	if err != nil {

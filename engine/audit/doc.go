@@ -1,111 +1,119 @@
-// Package audit keeps the record of every operation: durable before the operation is answered, and chained, so that no
-// line can be changed, removed, moved or added unseen.
+// Package audit implements the audit log. The record of an operation is made durable before the response is sent, and
+// records are hash-chained so that modifying, removing, reordering or inserting a line is detectable.
 //
 // # Files
 //
-// A folder holds one node's log as segments of a fixed size, audit-<first sequence, 20 digits>.log, mode 0600. A segment
-// is made ahead as audit-spare, filled with zeros and synced, and gets its name when the one before is full; what is not
-// written yet are zeros. A segment holds lines, each a JSON object (RFC 8259) in one fixed form: members in this order,
-// no spaces, empty text and a zero format left out. So the bytes of a line follow from its values.
+// A directory holds one node's log as fixed-size segments named audit-<first sequence, 20 digits>.log, with mode 0600.
+// Each segment is preallocated as audit-spare, filled with zeros and synced, and is renamed when the previous segment
+// is full. Unwritten space remains zero. Each line is a JSON object (RFC 8259) in canonical form: members appear in the
+// order shown below, without whitespace, and empty strings and a zero format are omitted. A line's values therefore
+// determine its bytes.
 //
-// The first line is the segment's header:
+// The first line is the segment header:
 //
 //	{"v":1,"segment":"cryptoserve-audit","node":NODE,"first":N,"prev":HASH,"hash":HASH}
 //
-// All others are records:
+// All other lines are records:
 //
 //	{"v":1,"seq":N,"synced":N,"prev":HASH,"time":TIME,"node":NODE,"request_id":..,"tenant":..,"subject":..,"kind":..,
 //	"source":..,"user_agent":..,"action":..,"resource":..,"context":..,"key_id":..,"algorithm":..,"format":N,"in":N,
 //	"out":N,"items":[ITEM,ITEM,..],"result":"success|denied|failed|started","code":..,"cause":..,"policies":..,
 //	"latency_us":N,"hash":HASH}
 //
-// user_agent is what the caller's program calls itself. Logs of programs that did not know version 3 of the commands have none, and
-// neither have those of a cluster that is not finalised at it, since those programs do not open a log that has one.
+// user_agent identifies the client. It is omitted until cluster protocol version 3 is finalized, because earlier
+// releases cannot open a log that contains it.
 //
-// policies are the names of policies that the operation did not meet, comma separated: those that refused it, warned of it or
-// only take note of it.
+// policies is a comma-separated list of the policies that the operation violated, whether they denied it, warned about
+// it or only recorded it.
 //
-// A result of started stands before a change; the record of its end follows under the same request id.
+// A record with the result started is written before a change. A second record with the same request ID reports the
+// outcome.
 //
-// TIME is RFC 3339 in UTC with up to nine digits of fraction; in and out are bytes, at most 2^63-1: a stream may take them
-// past 2^53, which a reader of JSON must not round; HASH is 64 lower-case hex digits.
+// TIME is RFC 3339 in UTC with up to nine fractional digits. in and out are byte counts of at most 2^63-1; streams can
+// exceed 2^53, so JSON parsers must not round them. HASH is 64 lowercase hex digits.
 //
-// Several operations that came in one request are items of one record, in the order of the request, 1 to 1000 of them;
-// other records have no such member. In and out of the record are then sums. An ITEM has one of the forms
+// A batch request produces one record whose items member lists its 1 to 1000 operations in request order, and whose in
+// and out are totals. Other records have no items member. An ITEM has one of the forms
 //
 //	[IN,OUT]  [IN,OUT,CODE]  [IN,OUT,CODE,CAUSE]  [IN,OUT,CODE,CAUSE,KEY_ID]
 //
-// and ends with the last text that is not empty. No code means that the operation succeeded; no key id means the record's
-// own, which is never repeated.
+// with trailing empty strings omitted. An empty code means success. The key ID is omitted if it equals the record's.
 //
-// Text is at most 256 bytes in the line, user_agent and policies 128, an item's code and cause 64 and its key id 128, cut between characters
-// and then ended by "…". A line is at most 4608 bytes long without items and 311,618 with them. Controls, line separators and
-// the characters that change the direction or the joining of text are written as \uXXXX; invalid UTF-8 becomes U+FFFD.
+// Encoded strings are limited to 256 bytes, except user_agent, policies and an item's key ID (128) and an item's code
+// and cause (64). Longer values are truncated at a character boundary and end with "…". A line is at most 4608 bytes
+// without items and 311,618 bytes with them. Control characters, line separators, and bidirectional and joining
+// controls are escaped as \uXXXX. Invalid UTF-8 becomes U+FFFD.
 //
-// # Chain
+// # Hash chain
 //
-// hash is SHA-256 (FIPS 180-4) over the bytes of the line before `,"hash":`. prev is the hash of the line before, headers
-// included, across segments; the first line of all has 64 zeros. Sequence numbers count records from 1 without a gap;
-// headers have none.
+// hash is the SHA-256 (FIPS 180-4) of the bytes of the line before `,"hash":`. prev is the hash of the previous line,
+// including headers and across segments; in the very first line it is 64 zeros. Records are numbered consecutively from
+// 1. Headers have no sequence number.
 //
 // # Durability
 //
-// One goroutine writes. While it waits for the disk the next records gather; they share one write and one fdatasync.
-// Strict durability answers after that sync. Relaxed durability answers at the hand-over and syncs within 50 ms: a power
-// cut can lose that much.
+// A single goroutine writes the log. Records that arrive while it waits for the disk are committed as a group with one
+// write and one fdatasync. With Strict durability, Append returns after that sync. With Relaxed durability, Append
+// returns once the record is queued and the sync follows within 50 ms, so a power failure can lose the last 50 ms of
+// records.
 //
-// After an error of a write or a sync nothing is written any more and everything is refused until the log is opened
-// again, since a second sync of the same file may succeed without the data. When no spare can be made, as on a full disk,
-// ordinary records are refused once only the reserve is left, long ones before short ones; administrative ones may use it;
-// a spare is tried again and again and service resumes by itself. A line never passes the end of its segment: one that does
-// not fit opens the next, and the smallest segment has room for any line beside the largest reserve.
+// After a write or sync error, the log rejects all records until it is reopened, because a second sync of the same file
+// can succeed even though the data was lost. If the next segment cannot be preallocated, as on a full disk, ordinary
+// records are rejected once only the reserve is left, long records first. Administrative records may use the reserve.
+// Preallocation is retried, and service resumes automatically when it succeeds. A line never spans segments: a line
+// that does not fit starts the next segment, and the minimum segment size has room for the longest line in addition to
+// the largest reserve.
 //
-// synced says which records were on the disk before the line was written. It tells two things apart when a log is
-// opened. A write that was cut off leaves the beginning of a line, or, as a disk writes its sectors in any order, zeros
-// in place of whole sectors with lines behind them that do not claim the missing ones durable: nothing in it was ever
-// answered for, so it is set to zeros and the log goes on. Anything else, such as a line that does not match its hash or
-// a hole that a later line claims durable, means that the log was changed or that the disk lost what it had confirmed: the
-// log is not opened. A record that is found after a failure says what was attempted: its caller may have been refused.
+// synced is the highest sequence number that was durable when the line was written. Open uses it to distinguish a torn
+// write from corruption. A torn write leaves either a partial line or, because disks reorder sector writes, zeroed
+// sectors followed by lines that do not claim the missing records as durable. None of those records was acknowledged as
+// durable, so Open zeroes them and continues. Anything else, such as a line that does not match its hash or a hole that
+// a later line claims as durable, means that the log was modified or the disk lost acknowledged data, and Open fails. A
+// record found after a failure shows only that the operation was attempted; its caller may have received an error.
 //
-// # Keeping
+// # Retention
 //
-// A Keeper packs and removes closed segments, the oldest first, one at a time; the newest two are never touched. A packed segment is
-// audit-<first sequence>.log.zst: its lines, without the zeros behind them, as one Zstandard frame (RFC 8878). It is written to
-// audit-packing, a file made ahead so that a full disk can be packed, read back, and named; then the plain one goes.
+// A RetentionWorker compresses and removes closed segments one at a time, oldest first, and never touches the newest
+// two. A compressed segment, audit-<first sequence>.log.zst, holds the lines without the trailing zeros as one
+// Zstandard frame (RFC 8878). It is written to audit-packing, which is preallocated so that compression works on a full
+// disk, and is then verified and renamed before the original is deleted.
 //
-// audit-statement is what the node says, signed by its key in the token: the end of the last closed segment, and the last word of all
-// that was removed by rule: up to which record, its hash, the time that the records cover, who removed them, by which rule, and the
-// Merkle tree over them (RFC 6962), so that a tree over the whole log can go on from there. It has two slots of 8 KiB, which take turns,
-// each with a line
+// audit-statement holds the retention statement, signed with the node's key in the HSM. It records the end of the last
+// closed segment and summarizes all records removed by the retention policy: the last sequence number and hash, the
+// time range, the actor, the rule, and the Merkle tree (RFC 6962) state from which a tree over the whole log can
+// continue. The file has two alternating 8 KiB slots, each holding one line:
 //
 //	{"v":1,"statement":"cryptoserve-audit","node":NODE,"revision":N,"time":TIME,"closed":{"sequence":N,"hash":HASH},
 //	"removed":{"sequence":N,"hash":HASH,"missing":N,"from":TIME,"to":TIME,"at":TIME,"by":"appliance","rule":TEXT,"tree":[HASH,..]},
 //	"key":SPKI,"signature":HEX}
 //
-// What somebody still needs stays past its time, such as records that a collector has not got yet.
+// Records that are still needed, such as those not yet forwarded to a collector, are kept beyond the retention period.
 //
-// A segment is removed in this order: it is read and must be as written; an audit record says that it will be removed; the statement has
-// its last word; the file goes; a record says that it is gone. What stands before the place in the last word is not missing, everything
-// else is. A second copy of the statement lies outside of the folder, so that a folder that was emptied is noticed: the sequence numbers
-// then go on behind a gap.
+// To remove a segment, the worker verifies it, writes an audit record announcing the removal, signs a statement that
+// covers it, deletes the file, and writes a record confirming the removal. Absent records up to the position in the
+// statement were removed legitimately; any other absent record is reported as missing. A second copy of the statement
+// is stored outside the directory so that an emptied directory is detected, in which case sequence numbers resume after
+// a gap.
 //
 // # Index
 //
-// A closed segment has an index beside it, audit-<first sequence>.index, of about a hundredth of its size: in which of its blocks of 256 KiB
-// a request id, subject, context, key, action, result or code can stand, the times and sequence numbers of each block, and what its records
-// add up to by month, tenant, subject and action. That of the segment that is written to is in memory. A Keeper makes them in the
-// background, from segments that are as they were written, and Search and Log.Work pass over what cannot have anything for them.
+// Each closed segment has an index, audit-<first sequence>.index, about 1% of its size. The index records which 256 KiB
+// blocks may contain a given request ID, subject, context, key, action, result or code, the time range and sequence
+// numbers of each block, and usage totals by month, tenant, subject and action. The index of the active segment is kept
+// in memory. The RetentionWorker builds indexes in the background from segments that pass verification, and searches
+// and usage reports use them to skip irrelevant blocks.
 //
-// An index can be removed at any time: without it records are read one by one until there is a new one. The node signs it with its key, and it
-// names the last line and the checksum of its segment, so one that was changed, cut off, brought in, or left from another segment is not used.
-// Whoever can write the files cannot hide a record by it, only by a change of the segment, which Verify finds. Verify, and a search by
-// sequence number, read no index at all.
+// An index can be deleted at any time; the segment is scanned until the index is rebuilt. An index is signed with the
+// node's key and identifies its segment by last line and checksum, so an index that was modified, truncated, forged or
+// left over from another segment is ignored. An attacker with write access to the files therefore cannot hide a record
+// through the index, only by modifying the segment, which Verify detects. Verify and lookups by sequence number never
+// use an index.
 //
-// What later programs put beside a segment has its name with another suffix.
+// Any per-segment file added by a future release must use the segment's name with a different suffix.
 //
-// # What it does not show
+// # Limitations
 //
-// A chain does not show that its end was cut off, and who can write the files can rewrite all of it from some record
-// on. The statement shows both up to the last closed segment; for what comes after it, only what is kept elsewhere does: the receipts
-// that callers got, and the checkpoints that package notary has others sign.
+// A hash chain alone does not reveal truncation, and an attacker with write access to the files can rewrite it from any
+// record onward. The statement reveals both, up to the last closed segment. For later records, only external evidence
+// does: the receipts returned to callers, and the checkpoints that package notary submits for cosigning.
 package audit

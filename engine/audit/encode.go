@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// HashBytes is the length of a line's hash: SHA-256.
+// HashBytes is the length of a line's SHA-256 hash.
 const HashBytes = sha256.Size
 
 const (
@@ -16,17 +16,18 @@ const (
 
 	// maxString bounds a string value in the line, in bytes after escaping and without the quotes.
 	maxString = 256
-	// maxPolicies bounds the names of policies in the same way, maxUserAgent the name of the caller's program.
+	// maxPolicies and maxUserAgent bound the policies and user_agent values in the same way.
 	maxPolicies  = 128
 	maxUserAgent = 128
-	// ellipsis ends a value that was cut. Its bytes count towards the bound.
+	// ellipsis terminates a truncated value. Its bytes count toward the bound.
 	ellipsis = "…"
 
-	// shortLine bounds a line without items, with its newline: twelve strings of maxString, two shorter ones and everything around them.
+	// shortLine bounds a line without items, including its newline: twelve strings of maxString, two shorter strings
+	// and the surrounding JSON.
 	shortLine = 4608
 	// maxLine bounds any line, with its newline.
 	maxLine = shortLine + maxItems
-	// minLineBytes is less than any record's line takes.
+	// minLineBytes is a lower bound on the length of a record line.
 	minLineBytes = 250
 	// maxHeader bounds a segment's header line.
 	maxHeader = 512
@@ -48,8 +49,9 @@ const (
 	headerFirst = `","first":`
 )
 
-// body is the part of a line that does not depend on its place in the chain, from `,"time"` to the latency. It is made outside the lock.
-// One body serves many records, one after the other: what appendShared wrote for the last is copied while its fields stay the same.
+// body is the part of a line that does not depend on its position in the chain, from `,"time"` through the latency. It
+// is encoded outside the log's lock. A body is reused for successive records and caches the output of appendShared
+// while those fields stay the same.
 type body struct {
 	text       []byte
 	shared     sharedFields
@@ -62,7 +64,7 @@ type sharedFields struct {
 	format                                                                                int
 }
 
-// write makes the body of a record.
+// write encodes r into w.text.
 func (w *body) write(node string, at time.Time, r *Record) {
 	b := append(w.text[:0], `,"time":"`...)
 	b = at.UTC().AppendFormat(b, time.RFC3339Nano)
@@ -77,7 +79,7 @@ func (w *body) write(node string, at time.Time, r *Record) {
 	w.text = appendRest(append(b, w.sharedText...), r)
 }
 
-// appendShared appends sharedFields.
+// appendShared appends the fields of r that are listed in sharedFields.
 func appendShared(b []byte, r *Record) []byte {
 	b = appendField(b, `,"tenant":`, r.Tenant)
 	b = appendField(b, `,"subject":`, r.Subject)
@@ -112,8 +114,8 @@ func appendRest(b []byte, r *Record) []byte {
 	return appendNumber(b, `,"latency_us":`, r.Latency.Microseconds())
 }
 
-// appendRecordStart appends a record line up to the body. Everything up to the sequence number synced was durable before
-// this line was written to its file.
+// appendRecordStart appends the part of a record line that precedes the body. synced is the highest sequence number
+// that is durable before this line is written.
 func appendRecordStart(b []byte, seq, synced uint64, prev *[hashHex]byte) []byte {
 	b = append(b, lineStart+lineSeq...)
 	b = strconv.AppendUint(b, seq, 10)
@@ -135,7 +137,8 @@ func appendHeaderStart(b []byte, node string, first uint64, prev *[hashHex]byte)
 	return append(b, '"')
 }
 
-// appendHash ends the line that begins at b[from:] with its hash, which it also returns, raw and in hex.
+// appendHash completes the line that starts at b[from:] by appending its hash. It returns the hash and stores its hex
+// form in text.
 func appendHash(b []byte, from int, text *[hashHex]byte) ([]byte, [HashBytes]byte) {
 	sum := sha256.Sum256(b[from:])
 	hex.Encode(text[:], sum[:])
@@ -144,7 +147,7 @@ func appendHash(b []byte, from int, text *[hashHex]byte) ([]byte, [HashBytes]byt
 	return append(b, lineEnd...), sum
 }
 
-// hexOf returns a hash as it stands in a line.
+// hexOf returns the hex encoding of a hash, as used in a line.
 func hexOf(sum [HashBytes]byte) (text [hashHex]byte) {
 	hex.Encode(text[:], sum[:])
 	return text
@@ -161,9 +164,9 @@ func appendNumber(b []byte, name string, n int64) []byte {
 	return strconv.AppendInt(append(b, name...), max(n, 0), 10)
 }
 
-// appendString appends s as a JSON string of at most limit bytes that is safe to show: invalid UTF-8 becomes U+FFFD,
-// and what could steer a terminal or reorder text is escaped. A longer value is cut between runes and ends with an
-// ellipsis.
+// appendString appends s as a JSON string of at most limit bytes that is safe to display. Invalid UTF-8 becomes U+FFFD,
+// and characters that could control a terminal or reorder text are escaped. A longer value is truncated at a rune
+// boundary and ends with an ellipsis.
 func appendString(b []byte, s string, limit int) []byte {
 	b = append(b, '"')
 	if len(s) <= limit && isPlain(s) {
@@ -186,7 +189,7 @@ func appendString(b []byte, s string, limit int) []byte {
 	return append(b, '"')
 }
 
-// isPlain reports whether s stands in the line as it is.
+// isPlain reports whether s is printable ASCII that needs no escaping.
 func isPlain(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
@@ -208,9 +211,9 @@ func appendRune(b []byte, r rune) []byte {
 	}
 }
 
-// mustEscape tells the runes that are written as \uXXXX: controls, line separators, and the invisible ones that change
-// the direction or the joining of text. The set is part of the format: it is fixed, not taken from a Unicode table that
-// changes between releases. All of it lies in the basic plane.
+// mustEscape reports whether r is written as \uXXXX. This applies to control characters, line separators, and invisible
+// bidirectional and joining controls, all of which are in the Basic Multilingual Plane. The set is part of the log
+// format, so it is hard-coded instead of taken from a Unicode table that changes between releases.
 func mustEscape(r rune) bool {
 	switch {
 	case r < ' ', r >= 0x7f && r <= 0x9f:

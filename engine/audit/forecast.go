@@ -9,26 +9,26 @@ import (
 )
 
 const (
-	// MaxDaysLeft stands for that many days and more, and for a disk that does not get full because old records go as new ones come.
+	// MaxDaysLeft caps the disk space forecast. It is also reported when retention frees space as fast as the log grows.
 	MaxDaysLeft = 3650
-	// compressionRatio is the compression ratio that the forecast assumes. Seen was a seventh to an eighth.
+	// compressionRatio is the ratio that the forecast assumes. Observed ratios are 7 to 8.
 	compressionRatio = 6
 	oneDay           = 24 * time.Hour
 )
 
-// warnAtDaysLeft are the days left at which the log says that the disk gets full.
+// warnAtDaysLeft lists the thresholds, in days until the disk is full, at which a warning is logged.
 var warnAtDaysLeft = []int{21, 7, 2, 1}
 
 // diskUsage is the disk space that a log uses.
 type diskUsage struct {
-	free       int64 // what nobody has taken
-	plain      int64 // closed segments that can be packed
+	free       int64 // free bytes on the disk
+	plain      int64 // closed segments that can be compressed
 	compressed int64
-	daily      int64 // what is written in a day, as it is written
+	daily      int64 // uncompressed bytes written per day
 }
 
-// daysLeft returns in how many days the disk is full, if the log goes on growing as it does: 1 to MaxDaysLeft. Keep is how long
-// segments are kept, zero for ever.
+// daysLeft estimates the number of days until the disk is full at the current growth rate, from 1 to MaxDaysLeft. keep
+// is the retention period; zero means indefinite.
 func (o diskUsage) daysLeft(keep time.Duration) int {
 	daily := o.daily / compressionRatio
 	if daily == 0 {
@@ -41,14 +41,15 @@ func (o diskUsage) daysLeft(keep time.Duration) int {
 	return int(min(max(room/daily, 1), MaxDaysLeft))
 }
 
-// forecast computes the days left and warns of a disk that gets full. What other programs write to the disk is not foreseen.
+// forecast updates the estimate of days until the disk is full and logs a warning when it crosses a threshold. It does
+// not account for writes by other processes.
 func (k *RetentionWorker) forecast(refs []segmentRef) error {
 	o, err := k.measureDisk(refs)
 	if err != nil {
 		return err
 	}
 	keep := k.Retention
-	if k.held { // nobody knows how long
+	if k.held { // segments are held for an unknown time
 		keep = 0
 	}
 	days := o.daysLeft(keep)
@@ -85,7 +86,7 @@ func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error
 			o.plain += info.Size()
 		}
 	}
-	// The busier of the last day and the last week counts: one sees a sudden growth, the other the weekdays.
+	// Use the higher of two rates: the last day reflects sudden growth, and the last week reflects weekday load.
 	for _, window := range []time.Duration{oneDay, 7 * oneDay} {
 		daily, err := k.dailyGrowth(refs, window)
 		if err != nil {
@@ -96,7 +97,8 @@ func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error
 	return o, nil
 }
 
-// dailyGrowth returns how many bytes were written in a day, over a time before now, or less when the log is younger.
+// dailyGrowth returns the average number of bytes written per day during the most recent window, or since the log began
+// if it is younger.
 func (k *RetentionWorker) dailyGrowth(refs []segmentRef, window time.Duration) (int64, error) {
 	now := k.Now()
 	var failed error
@@ -114,7 +116,8 @@ func (k *RetentionWorker) dailyGrowth(refs []segmentRef, window time.Duration) (
 	return int64(float64(last-min(from.first, last)+1) * length / max(1, now.Sub(since).Hours()/24)), nil
 }
 
-// lineLength returns the sequence number of the last record and how long records are, in bytes: those since the log was opened.
+// lineLength returns the sequence number of the last record and the average length in bytes of the records appended
+// since the log was opened.
 func (l *Log) lineLength() (last uint64, length float64) {
 	const usual = 600
 	l.mu.Lock()

@@ -17,39 +17,39 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// The index of a closed segment says in which of its blocks a text can stand, and what its records add up to. It is
-// audit-<first sequence>.index:
+// The index of a closed segment maps field values to the blocks that may contain them, and holds the segment's usage
+// totals. It is stored in audit-<first sequence>.index:
 //
-//	magic, length of the root (4 bytes), root, length of the signature (2 bytes), signature, pages, sums
+//	magic, root length (4 bytes), root, signature length (2 bytes), signature, pages, usage totals
 //
-// Numbers of fixed length are big-endian, all others varints. The root has the SHA-256 of each page and of the sums, and the node signs it
-// with the key in its token: whoever can write the files of a node cannot have its searches pass over a record, unless they change the
-// record itself, which Verify shows.
+// Fixed-length integers are big-endian; all others are varints. The root contains the SHA-256 of each page and of the
+// usage totals, and is signed with the node's key in the HSM. An attacker with write access to the files therefore
+// cannot hide a record from searches without modifying the record itself, which Verify detects.
 
 const (
 	indexSuffix = ".index"
 	indexMagic  = "cryptoserve audit index 1\n"
-	// indexReadAhead is how much of an index is read at first. The root of a segment of 64 MiB is shorter.
+	// indexReadAhead is the size of the first read from an index file. It covers the root of a 64 MiB segment.
 	indexReadAhead = 16 << 10
 	maxRoot        = 16 << 20
 
-	// defaultBlockBytes is about how long a block is: some hundred records.
+	// defaultBlockBytes is the approximate size of a block, which holds a few hundred records.
 	defaultBlockBytes = 256 << 10
 	maxBlocks         = 1 << 16
-	// maxBlockTerms is how many terms of a block are kept. One with more counts as having all.
+	// maxBlockTerms limits the terms indexed per block. A block with more terms matches every term.
 	maxBlockTerms = 4096
-	// pageTerms is about how many terms share a page.
+	// pageTerms is the approximate number of terms per page.
 	pageTerms = 1500
 )
 
-// index is the root of an index.
+// index is the decoded root of an index file.
 type index struct {
 	node     string
 	first    uint64 // sequence number of the segment's first record
-	size     int64  // of its lines
-	lastLine int64  // the length of the last one
-	last     Hash   // the hash of that
-	sum      uint64 // XXH64 of all lines, the lower half of which a packed segment has at its end
+	size     int64  // total length of the segment's lines
+	lastLine int64  // length of the last line
+	last     Hash   // hash of the last line
+	sum      uint64 // XXH64 of all lines; a compressed segment ends with its low 32 bits
 	began    time.Time
 	blocks   []block
 	actions  []posting
@@ -58,20 +58,20 @@ type index struct {
 	usage    section
 }
 
-// block is a run of whole lines.
+// block is a run of complete lines in a segment.
 type block struct {
-	start    int64  // its place in the segment
+	start    int64  // offset in the segment
 	first    uint64 // sequence number of its first record
-	from, to int64  // the earliest and the latest time in it, in Unix seconds
+	from, to int64  // earliest and latest timestamp, in Unix seconds
 }
 
-// posting is a text with the blocks in which it stands.
+// posting is a field value and the set of blocks that contain it.
 type posting struct {
 	text string
 	in   bitmap
 }
 
-// section is a part of the file behind the root.
+// section describes a page or the usage totals, which follow the signed root in the file.
 type section struct {
 	length int64
 	hash   Hash
@@ -96,7 +96,7 @@ func (m bitmap) intersect(o bitmap) {
 	}
 }
 
-// termKind is the field in which a text stands.
+// termKind identifies the record field that a term comes from.
 type termKind uint8
 
 const (
@@ -107,29 +107,29 @@ const (
 	inAction
 	inResult
 	inCode
-	inKey // key id, resource, or the last text of an item
+	inKey // key ID, resource, or the last string of an item
 )
 
-// termBits is the part of a term that tells it from others: the rest has the number of a block.
+// termBits masks the hash bits of a term. The remaining low bits hold a block number.
 const termBits = ^uint64(maxBlocks - 1)
 
-// termOf returns the hash of a text in a field. Two texts may share one: a search then looks at a block for nothing.
+// termOf hashes a field value to a term. A collision only causes a search to scan a block needlessly.
 func termOf(kind termKind, text []byte) uint64 {
 	return (xxhash.Sum64(text) + uint64(kind)*0x9e3779b97f4a7c15) & termBits
 }
 
-// pageOf returns on which of n pages a term stands.
+// pageOf returns which of n pages holds a term.
 func pageOf(term uint64, n int) int {
 	page, _ := bits.Mul64(term, uint64(n)) // #nosec G115 -- a length
 	return int(page)                       // #nosec G115 -- less than n
 }
 
-// termTag is what stands for a term on its page: the end of what is not the number of a block.
+// termTag returns the tag that identifies a term within its page: the low three bytes of its hash bits.
 func termTag(term uint64) []byte { return binary.BigEndian.AppendUint64(nil, term)[3 : 3+termTagBytes] }
 
 const termTagBytes = 3
 
-// encodePages returns the pages of terms, which are in order, each with the number of a block.
+// encodePages encodes a sorted list of terms, each combined with a block number, into pages.
 func encodePages(terms []uint64, blocks int) [][]byte {
 	if len(terms) == 0 {
 		return nil
@@ -148,7 +148,8 @@ func encodePages(terms []uint64, blocks int) [][]byte {
 	return pages
 }
 
-// appendBlocks appends the blocks of a term: their count and the distances between them, or 0 and a bitmap where that is no longer.
+// appendBlocks appends the set of blocks that contain a term, either as a count followed by deltas or, if that would be
+// longer, as 0 followed by a bitmap.
 func appendBlocks(b []byte, terms []uint64, blocks int) []byte {
 	if all := newBitmap(blocks); len(terms) > len(all) {
 		for _, t := range terms {
@@ -165,7 +166,7 @@ func appendBlocks(b []byte, terms []uint64, blocks int) []byte {
 	return b
 }
 
-// findTerm adds the blocks of a term on its page to a bitmap.
+// findTerm looks up a term in a page and adds its blocks to the bitmap to.
 func findTerm(page []byte, term uint64, to bitmap, blocks int) error {
 	r, mark := fieldReader{b: page}, termTag(term)
 	for len(r.b) > 0 && !r.bad {
@@ -188,7 +189,7 @@ func findTerm(page []byte, term uint64, to bitmap, blocks int) error {
 	return r.err()
 }
 
-// encode returns the root as it stands in the file.
+// encode returns the on-disk encoding of the root.
 func (x *index) encode() []byte {
 	b := appendText(nil, x.node)
 	b = binary.AppendUvarint(b, x.first)
@@ -219,7 +220,7 @@ func (x *index) encode() []byte {
 	return b
 }
 
-// decodeIndex reads what encode wrote.
+// decodeIndex is the inverse of encode.
 func decodeIndex(b []byte) (*index, error) {
 	r, x := fieldReader{b: b}, &index{}
 	x.node = string(r.take(r.count(maxNode)))
@@ -262,7 +263,7 @@ func appendCount[N int | int64](b []byte, n N) []byte { return binary.AppendUvar
 
 func appendText(b []byte, s string) []byte { return append(appendCount(b, len(s)), s...) }
 
-// fieldReader reads the fields of an index. Once they are no fields it is bad, and gives zeros.
+// fieldReader decodes the fields of an index. After malformed input, it sets bad and its results are meaningless.
 type fieldReader struct {
 	b   []byte
 	bad bool
@@ -333,21 +334,21 @@ func (r *fieldReader) section() section {
 	return s
 }
 
-// indexFile is an index that is open, with a root that the node signed.
+// indexFile is an open index file whose root signature has been verified.
 type indexFile struct {
 	*index
 
 	file  *os.File
-	after int64 // where the sections begin
+	after int64 // offset of the first section
 }
 
-// indexPath returns where the index of a segment is, packed or not.
+// indexPath returns the path of a segment's index, which is the same whether or not the segment is compressed.
 func (s segmentRef) indexPath() string {
 	return strings.TrimSuffix(strings.TrimSuffix(s.path, compressedSuffix), segmentSuffix) + indexSuffix
 }
 
-// openIndex opens an index and returns the hash of its root, which trusted knows or the key has signed. The error of one that is not as it was
-// written is a damagedError.
+// openIndex opens an index and returns it with the hash of its root. The root must either hash to trusted or be signed
+// by key. A corrupt index yields a damagedError.
 func openIndex(path string, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -375,7 +376,7 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 		return nil, Hash{}, errIndex
 	}
 	signed := head + length + 2
-	if n == len(start) && signed+maxSignature > n { // the root is a long one
+	if n == len(start) && signed+maxSignature > n { // the root exceeds the read-ahead
 		start = make([]byte, signed+maxSignature)
 		if n, err = f.ReadAt(start, 0); err != nil && !errors.Is(err, io.EOF) {
 			return nil, Hash{}, err
@@ -396,10 +397,10 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 	return &indexFile{x, f, int64(signed + signature)}, root, err
 }
 
-// maxSignature is above the length of an ECDSA signature on P-256, as DER.
+// maxSignature is an upper bound on the length of a DER-encoded ECDSA P-256 signature.
 const maxSignature = 128
 
-// section reads a part of the file that lies so far behind the root.
+// section reads and verifies the section at the given offset from the first section.
 func (x *indexFile) section(offset int64, s section) ([]byte, error) {
 	if s.length > maxRoot {
 		return nil, damaged(errIndex)
@@ -414,7 +415,7 @@ func (x *indexFile) section(offset int64, s section) ([]byte, error) {
 	return b, nil
 }
 
-// find adds the blocks in which a term can stand.
+// find adds the blocks that may contain a term to the bitmap to.
 func (x *indexFile) find(term uint64, to bitmap) error {
 	if len(x.pages) == 0 {
 		return nil
@@ -430,7 +431,7 @@ func (x *indexFile) find(term uint64, to bitmap) error {
 	return damaged(findTerm(b, term, to, len(x.blocks)))
 }
 
-// totals returns what the records add up to.
+// totals returns the segment's usage totals.
 func (x *indexFile) totals() (usageTotals, error) {
 	offset := int64(0)
 	for _, s := range x.pages {
@@ -444,7 +445,7 @@ func (x *indexFile) totals() (usageTotals, error) {
 	return all, damaged(err)
 }
 
-// checkSegment reports whether the index is that of a segment as it is on the disk. It reads the end of the segment alone.
+// checkSegment verifies that the index belongs to the segment on disk. It does not read the whole segment.
 func (x *index) checkSegment(ref segmentRef, node string) error {
 	if x.first != ref.first || x.node != node {
 		return damaged(fmt.Errorf("it is that of the segment from record %d of node %s", x.first, x.node))
@@ -465,7 +466,7 @@ func (x *index) checkSegment(ref segmentRef, node string) error {
 	return err
 }
 
-// matchesPlain compares the last line.
+// matchesPlain reports whether an uncompressed segment ends with the last line recorded in the index.
 func (x *index) matchesPlain(f *os.File) (bool, error) {
 	b := make([]byte, x.lastLine+1)
 	n, err := f.ReadAt(b, x.size-x.lastLine)
@@ -477,7 +478,7 @@ func (x *index) matchesPlain(f *os.File) (bool, error) {
 	return bytes.HasSuffix(line, []byte(lineHash+string(hash[:])+lineEnd)) && len(bytes.Trim(after, "\x00")) == 0, nil
 }
 
-// matchesCompressed compares the length and checksum of a compressed segment.
+// matchesCompressed reports whether a compressed segment has the size and checksum recorded in the index.
 func (x *index) matchesCompressed(f *os.File) (bool, error) {
 	info, err := f.Stat()
 	if err != nil {

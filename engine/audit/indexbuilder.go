@@ -18,19 +18,19 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// indexBuilder builds the index of a segment block by block, and can be searched meanwhile. It takes at most
-// maxBlockTerms terms of 8 bytes a block, and an entry for each application and operation.
+// indexBuilder builds a segment's index block by block and can be searched while it does. It uses at most maxBlockTerms
+// 8-byte terms per block, plus one usage entry per application and operation.
 type indexBuilder struct {
 	ref  segmentRef
 	node string
 
 	mu    sync.RWMutex
 	root  index
-	terms []uint64 // of all blocks, each with the number of one
+	terms []uint64 // terms of all blocks, each combined with its block number
 	usage usageTotals
-	at    chainPos // where the chain stands
+	at    chainPos // current position in the hash chain
 	sum   *xxhash.Digest
-	// broken says that the segment is not as it was written. Nothing here counts then.
+	// broken is set if the segment failed verification. The index must not be used in that case.
 	broken bool
 }
 
@@ -41,8 +41,8 @@ func newIndexBuilder(ref segmentRef, node string) *indexBuilder {
 	return &indexBuilder{ref: ref, node: node, root: index{node: node, first: ref.first}, usage: usageTotals{}, sum: xxhash.New()}
 }
 
-// extend goes on with what was written, as far as whole blocks of blockBytes reach. With closed, nothing more will be written, and the last
-// block may be a short one. Rest runs after each block, without the lock.
+// extend indexes the newly written data in complete blocks of about blockBytes. If closed is set, the segment is final
+// and its last block may be shorter. It calls rest after each block, without holding the lock.
 func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed bool, rest func() error) error {
 	buffer := make([]byte, 0, blockBytes+shortLine)
 	for off := x.root.size; off < size; off = x.root.size {
@@ -65,7 +65,7 @@ func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed b
 	if !closed {
 		return nil
 	}
-	// What stands behind the last line would be found by a search without an index.
+	// Reject data after the last line, because an unindexed search would find it and an indexed search would not.
 	s := scan{file: file, size: size}
 	if end, err := s.lastByte(x.root.size); err != nil || end > x.root.size {
 		return errors.Join(err, errSegmentCorrupt)
@@ -79,7 +79,8 @@ func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed b
 	return nil
 }
 
-// nextBlock reads the lines from off on that make a block. When they end before that it returns those that are there.
+// nextBlock reads one block of lines starting at off. If the data ends before the block is full, it returns the
+// remaining complete lines and whole is false.
 func nextBlock(file io.ReaderAt, off, size, blockBytes int64, buffer []byte) (lines []byte, whole bool, err error) {
 	for _, ahead := range [...]int64{shortLine, int64(maxLine)} { // nearly all lines are short
 		want := min(size-off, blockBytes+ahead)
@@ -103,7 +104,7 @@ func nextBlock(file io.ReaderAt, off, size, blockBytes int64, buffer []byte) (li
 	return nil, false, errSegmentCorrupt
 }
 
-// add adds a block of whole lines.
+// add indexes a block of complete lines.
 func (x *indexBuilder) add(lines []byte) (err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -141,15 +142,15 @@ func (x *indexBuilder) add(lines []byte) (err error) {
 		fresh = nil
 	}
 	x.terms = x.terms[:from+len(fresh)]
-	if k.from > k.to { // a header alone
+	if k.from > k.to { // the block holds only a header
 		k.from, k.to = 0, 0
 	}
-	_, _ = x.sum.Write(lines) // a hash takes all
+	_, _ = x.sum.Write(lines) // hash writes never fail
 	x.root.blocks, x.root.size, x.root.last = append(x.root.blocks, k), x.root.size+int64(len(lines)), x.at.prev
 	return nil
 }
 
-// advance reports whether a line goes on with the chain, and takes it on.
+// advance reports whether l continues the hash chain and, if so, moves the chain position past it.
 func (x *indexBuilder) advance(l *line) bool {
 	if startTimes := x.at.next == 0; startTimes != l.header || startTimes && (l.seq != x.ref.first || string(l.node) != x.node) {
 		return false
@@ -163,10 +164,10 @@ func (x *indexBuilder) advance(l *line) bool {
 	return true
 }
 
-// addRecord adds a record to the block with a number.
+// addRecord indexes a record in the block with the given number.
 func (x *indexBuilder) addRecord(l *line, number int, k *block) {
 	at, err := time.Parse(time.RFC3339Nano, string(l.time))
-	if err != nil { // there is no such date: searches take it for the zero time
+	if err != nil { // searches also treat an invalid date as the zero time
 		at = time.Time{}
 	}
 	if x.root.began.IsZero() {
@@ -192,7 +193,8 @@ func (x *indexBuilder) addRecord(l *line, number int, k *block) {
 	x.usage.add(l)
 }
 
-// addAction notes in which block an action stands. There are some hundred actions at most.
+// addAction records that a block contains an action. A linear search suffices because there are at most a few hundred
+// actions.
 func (x *index) addAction(action []byte, number int) {
 	i := slices.IndexFunc(x.actions, func(p posting) bool { return p.text == string(action) })
 	if i < 0 {
@@ -202,7 +204,7 @@ func (x *index) addAction(action []byte, number int) {
 	x.actions[i].in.set(number)
 }
 
-// find adds the blocks in which a term can stand. The lock is held.
+// find adds the blocks that may contain a term to the bitmap to. The caller must hold x.mu.
 func (x *indexBuilder) find(term uint64, to bitmap) error {
 	for _, t := range x.terms {
 		if t&termBits == term {
@@ -212,7 +214,7 @@ func (x *indexBuilder) find(term uint64, to bitmap) error {
 	return nil
 }
 
-// marshal returns the index as it stands in its file.
+// marshal returns the signed index file.
 func (x *indexBuilder) marshal(key crypto.Signer) ([]byte, error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -239,7 +241,8 @@ func (x *indexBuilder) marshal(key crypto.Signer) ([]byte, error) {
 	return append(append(b, signature...), bytes.Join(parts, nil)...), nil
 }
 
-// totals returns what the records so far add up to, when they began, and where they end; nil when there is nothing that counts.
+// totals returns the usage totals of the records indexed so far, the time of the first record, and the offset at which
+// the indexed data ends. The totals are nil if the index is empty or broken.
 func (x *indexBuilder) totals() (all usageTotals, began time.Time, end int64) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()

@@ -11,25 +11,27 @@ import (
 	"time"
 )
 
-// indexCache holds the verified indexes of a log. Without the node's key, which a Keeper brings, there are none.
+// indexCache tracks the verified indexes of a log. No index file is used until a RetentionWorker supplies the node's
+// public key.
 type indexCache struct {
 	node string
 	key  atomic.Pointer[ecdsa.PublicKey]
-	// active is the index of the segment that is written to, in memory.
+	// active is the in-memory index of the active segment.
 	active atomic.Pointer[indexBuilder]
 
 	mu    sync.Mutex
-	known map[uint64]cachedIndex // by the first record of its segment
+	known map[uint64]cachedIndex // keyed by the segment's first sequence number
 }
 
-// cachedIndex is an index that was found to be right.
+// cachedIndex is the cached result of verifying an index.
 type cachedIndex struct {
 	root    Hash
-	segment fs.FileInfo // as it was then
-	from    int64       // the earliest and the latest time in it, in Unix seconds
+	segment fs.FileInfo // segment metadata at verification time
+	from    int64       // earliest and latest timestamp, in Unix seconds
 	to      int64
 	began   time.Time
-	// damage says what is wrong with a part of it that a search needed. Nothing else counts then, until the index is made anew.
+	// damage is set if a search found part of the index corrupt. The other fields are then invalid until the index is
+	// rebuilt.
 	damage error
 }
 
@@ -39,15 +41,15 @@ func (x *indexCache) trust(key crypto.PublicKey) {
 	}
 }
 
-// has reports whether the index of a segment is known to be right.
+// has reports whether a segment has a verified index.
 func (x *indexCache) has(first uint64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.known[first].segment != nil
 }
 
-// invalidate has the index of a segment checked again. The reason may be nil. One that is damage has the index made anew: it can be in a part
-// that a check does not read.
+// invalidate forces a segment's index to be verified again. why may be nil. If it is a damagedError, the index is
+// rebuilt instead, because the damage may be in a section that verification does not read.
 func (x *indexCache) invalidate(first uint64, why error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -57,7 +59,7 @@ func (x *indexCache) invalidate(first uint64, why error) {
 	}
 }
 
-// store keeps what is known of an index. The lock is held.
+// store caches the result for an index. The caller must hold x.mu.
 func (x *indexCache) store(first uint64, k cachedIndex) {
 	if x.known == nil {
 		x.known = map[uint64]cachedIndex{}
@@ -65,8 +67,8 @@ func (x *indexCache) store(first uint64, k cachedIndex) {
 	x.known[first] = k
 }
 
-// openFile opens the index of a closed segment if there is one that is right. It is checked whenever it, or the segment, is another than last
-// time.
+// openFile opens the index of a closed segment, or fails if there is no valid index. It verifies the index again
+// whenever the index or the segment has changed.
 func (x *indexCache) openFile(ref segmentRef) (*indexFile, error) {
 	key := x.key.Load()
 	if key == nil {
@@ -103,7 +105,8 @@ func (x *indexCache) openFile(ref segmentRef) (*indexFile, error) {
 	return file, nil
 }
 
-// excludes returns when a segment began, if its index is known and no record of it is of the time between two others.
+// excludes reports whether the cached index shows that a segment has no records between from and to. It also returns
+// the time of the segment's first record.
 func (x *indexCache) excludes(ref segmentRef, from, to time.Time) (time.Time, bool) {
 	x.mu.Lock()
 	k := x.known[ref.first]
@@ -119,7 +122,7 @@ func sameFile(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// timeRange returns the earliest and the latest time of blocks.
+// timeRange returns the earliest and latest timestamps in blocks.
 func timeRange(blocks []block) (from, to int64) {
 	for i, k := range blocks {
 		if i == 0 || k.from < from {
@@ -132,22 +135,24 @@ func timeRange(blocks []block) (from, to int64) {
 	return from, to
 }
 
-// overlaps reports whether a time between two seconds can lie from one time to before another. A zero time is no limit.
+// overlaps reports whether the range of Unix seconds [first, last] may overlap the interval [from, to). A zero time
+// means no bound.
 func overlaps(first, last int64, from, to time.Time) bool {
 	return (from.IsZero() || last >= from.Unix()) && (to.IsZero() || first <= to.Unix())
 }
 
-// byteRange is a part of a segment, of whole lines.
+// byteRange is a range of complete lines in a segment.
 type byteRange struct{ from, to int64 }
 
-// candidates is what an index says to a search.
+// candidates is the result of an index lookup.
 type candidates struct {
 	began  time.Time
-	ranges []byteRange // the blocks that can have what is wanted, in order
-	end    int64       // how far the index reaches
+	ranges []byteRange // blocks that may contain matches, in order
+	end    int64       // offset at which the indexed data ends
 }
 
-// candidates returns the blocks that can have records of a search. Find adds those with a term to a bitmap.
+// candidates returns the blocks that may contain records matching the search. find adds the blocks that contain a term
+// to a bitmap.
 func (s *search) candidates(x *index, find func(uint64, bitmap) error) (*candidates, error) {
 	c := &candidates{began: x.began, end: x.size}
 	in := newBitmap(len(x.blocks))
@@ -188,7 +193,7 @@ func (s *search) candidates(x *index, find func(uint64, bitmap) error) (*candida
 	return c, nil
 }
 
-// lookup returns what the index of a segment says, or nil when it has none that is right.
+// lookup returns the candidate blocks of a segment, or nil if the segment has no valid index.
 func (x *indexCache) lookup(ref segmentRef, s *search) *candidates {
 	if x == nil {
 		return nil
@@ -199,7 +204,7 @@ func (x *indexCache) lookup(ref segmentRef, s *search) *candidates {
 		if open.broken || len(open.root.blocks) == 0 {
 			return nil
 		}
-		c, _ := s.candidates(&open.root, open.find) // memory does not fail
+		c, _ := s.candidates(&open.root, open.find) // an in-memory lookup cannot fail
 		return c
 	}
 	if began, ok := x.excludes(ref, s.From, s.To); ok {
@@ -218,5 +223,5 @@ func (x *indexCache) lookup(ref segmentRef, s *search) *candidates {
 	return c
 }
 
-// wholeSegment is above the length of every segment.
+// wholeSegment is an offset beyond the end of any segment.
 const wholeSegment = maxSequence

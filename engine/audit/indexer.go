@@ -15,23 +15,22 @@ import (
 )
 
 const (
-	// indexInterval is the time between two looks at what was written meanwhile. Searches read it line by line until then.
+	// indexInterval is how often new records are indexed. Until then, searches scan them line by line.
 	indexInterval = 2 * time.Second
-	// indexTempName is the file in which an index is written.
+	// indexTempName is the temporary file to which an index is written before it is renamed.
 	indexTempName = "audit-indexing"
 )
 
-// indexer makes the indexes of a log: that of the segment that is written to in memory, and those of closed segments beside them, the
-// newest first.
+// indexer builds a log's indexes: in memory for the active segment, and on disk for closed segments, newest first.
 type indexer struct {
 	worker      *RetentionWorker
-	retryAt     map[uint64]time.Time // when a segment may be tried again that could not have an index
-	errorLogged bool                 // the log knows that indexes cannot be made
+	retryAt     map[uint64]time.Time // when to retry a segment that could not be indexed
+	errorLogged bool                 // the current failure has been logged
 }
 
-// run makes indexes until ctx ends.
+// run builds indexes until ctx is canceled.
 func (x *indexer) run(ctx context.Context) {
-	runtime.LockOSThread() // its processor time is measured
+	runtime.LockOSThread() // throttling measures this thread's CPU time
 	defer runtime.UnlockOSThread()
 	x.removeOrphans()
 	tick := time.NewTicker(indexInterval)
@@ -47,8 +46,8 @@ func (x *indexer) run(ctx context.Context) {
 	}
 }
 
-// next runs a round and reports whether there is another to run at once. It logs the first error until an index can be made again: a log
-// without indexes is only slower to search.
+// next runs one round and reports whether another should follow immediately. It logs only the first of consecutive
+// errors, since missing indexes merely slow down searches.
 func (x *indexer) next(ctx context.Context) (more bool) {
 	more, err := x.round(ctx)
 	if err != nil && ctx.Err() == nil && !x.errorLogged {
@@ -58,12 +57,12 @@ func (x *indexer) next(ctx context.Context) (more bool) {
 	return more && ctx.Err() == nil
 }
 
-// removeOrphans removes indexes whose segments are gone, and one that was being written.
+// removeOrphans removes the indexes of deleted segments and any partially written index.
 func (x *indexer) removeOrphans() {
-	_ = os.Remove(filepath.Join(x.worker.dir, indexTempName)) // the next one takes its place
+	_ = os.Remove(filepath.Join(x.worker.dir, indexTempName)) // on failure, the next index replaces the file
 	entries, err := os.ReadDir(x.worker.dir)
 	if err != nil {
-		return // the keeper says so
+		return // the retention worker reports this error
 	}
 	segments := map[string]bool{}
 	for _, e := range entries {
@@ -74,12 +73,13 @@ func (x *indexer) removeOrphans() {
 	for _, e := range entries {
 		name, ok := strings.CutSuffix(e.Name(), indexSuffix)
 		if _, own := parseSegmentName(name + segmentSuffix); ok && own && !segments[name] {
-			_ = os.Remove(filepath.Join(x.worker.dir, e.Name())) // it is tried again at the next start
+			_ = os.Remove(filepath.Join(x.worker.dir, e.Name())) // retried at the next startup
 		}
 	}
 }
 
-// round goes on with the open segment, and makes the index of one closed segment that has none. More says that others may wait.
+// round indexes one closed segment that lacks an index and extends the index of the active segment. It reports whether
+// more closed segments may need indexing.
 func (x *indexer) round(ctx context.Context) (more bool, err error) {
 	refs, err := listSegments(x.worker.dir)
 	if err != nil || len(refs) == 0 {
@@ -94,7 +94,7 @@ func (x *indexer) round(ctx context.Context) (more bool, err error) {
 		if err = x.indexClosed(ctx, ref); err != nil {
 			wait := compressRetryDelay
 			if errors.Is(err, errSegmentCorrupt) {
-				wait, err = recheckDelay, nil // Verify says so, and the keeper when its time has come
+				wait, err = recheckDelay, nil // reported by Verify, and by the retention worker on expiry
 			}
 			x.retryAt[ref.first] = now.Add(wait)
 		} else {
@@ -110,7 +110,7 @@ func (x *indexer) round(ctx context.Context) (more bool, err error) {
 	return more, errors.Join(err, x.indexActive(ctx, newest))
 }
 
-// indexActive goes on with the index of the segment that is written to.
+// indexActive extends the in-memory index of the active segment.
 func (x *indexer) indexActive(ctx context.Context, ref segmentRef) error {
 	known := &x.worker.Log.indexes
 	builder := known.active.Load()
@@ -123,7 +123,7 @@ func (x *indexer) indexActive(ctx context.Context, ref segmentRef) error {
 	}
 	err := x.extend(ctx, builder, ref, false)
 	if errors.Is(err, errSegmentCorrupt) {
-		return nil // it is searched line by line
+		return nil // searches fall back to a scan
 	}
 	return err
 }
@@ -143,7 +143,7 @@ func (x *indexer) extend(ctx context.Context, builder *indexBuilder, ref segment
 	return errors.Join(err, file.Close())
 }
 
-// indexClosed sees to it that a closed segment has an index that is right.
+// indexClosed ensures that a closed segment has a valid index.
 func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
 	known := &x.worker.Log.indexes
 	switch file, err := known.openFile(ref); {
@@ -182,7 +182,8 @@ func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
 // errLowDiskSpace postpones indexing so that records get the remaining space.
 var errLowDiskSpace = errors.New("the disk is nearly full")
 
-// write puts an index beside its segment. It is not synced: after a power cut a part that is missing is noticed, and the index made anew.
+// write stores an index next to its segment. It does not sync, because an index damaged by a power failure is detected
+// and rebuilt.
 func (x *indexer) write(ref segmentRef, b []byte) error {
 	if err := x.worker.beforeStep("write an index"); err != nil {
 		return err
@@ -191,7 +192,7 @@ func (x *indexer) write(ref segmentRef, b []byte) error {
 	if err := atomicfile.Write(ref.indexPath(), b, opts); err != nil {
 		return err
 	}
-	if _, err := os.Stat(ref.path); errors.Is(err, fs.ErrNotExist) { // it was packed or removed meanwhile; then the next start cleans up
+	if _, err := os.Stat(ref.path); errors.Is(err, fs.ErrNotExist) { // the segment was compressed or removed concurrently
 		ref.path += compressedSuffix
 		if _, err := os.Stat(ref.path); errors.Is(err, fs.ErrNotExist) {
 			return removeIfExists(ref.indexPath())
@@ -200,7 +201,7 @@ func (x *indexer) write(ref segmentRef, b []byte) error {
 	return nil
 }
 
-// removeIfExists removes a file that may not be there.
+// removeIfExists removes a file, ignoring fs.ErrNotExist.
 func removeIfExists(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err

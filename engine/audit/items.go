@@ -6,34 +6,34 @@ import (
 	"strconv"
 )
 
-// MaxItems is how many items one record may have.
+// MaxItems is the maximum number of items in one record.
 const MaxItems = 1000
 
 const (
-	// maxItemWord bounds an item's code and its cause, maxItemKey its key id: in bytes of the line, without the quotes.
+	// maxItemWord bounds an item's code and cause, and maxItemKey its key ID, in encoded bytes without the quotes.
 	maxItemWord = 64
 	maxItemKey  = 128
 
-	// maxDigits is the length of the largest size: 2^63-1.
+	// maxDigits is the number of digits in the largest size, 2^63-1.
 	maxDigits = 19
 
 	itemsStart = `,"items":[`
 	// maxItem bounds one item and the comma after it: [IN,OUT,"CODE","CAUSE","KEY_ID"],
 	maxItem = len(`[,,"","",""],`) + 2*maxDigits + 2*maxItemWord + maxItemKey
-	// maxItems bounds the whole member: a bracket stands in place of the last comma.
+	// maxItems bounds the entire items member. The closing bracket replaces the last comma.
 	maxItems = len(itemsStart) + MaxItems*maxItem
 )
 
-// itemText bounds the strings of an item, in their order: code, cause, key id.
+// itemText holds the size limits of an item's strings, in order: code, cause, key ID.
 var itemText = [...]int{maxItemWord, maxItemWord, maxItemKey}
 
-// appendItems appends the member of a batch's items. Empty strings at the end of an item are left out, and so is a key id
-// that is the record's own.
+// appendItems appends the items member of a batch record. It omits an item's trailing empty strings, and its key ID if
+// that equals the record's.
 func appendItems(b []byte, r *Record) []byte {
 	if len(r.Items) == 0 {
 		return b
 	}
-	var buffer [maxString + 16]byte // on the stack; appendString needs room for the quotes and for a rune that it then cuts off
+	var buffer [maxString + 16]byte // on the stack, with room for the quotes and one rune past the limit
 	keyID := unquoted(appendString(buffer[:0], r.KeyID, maxString))
 	b = append(b, itemsStart...)
 	for i := range r.Items {
@@ -55,8 +55,8 @@ func appendItems(b []byte, r *Record) []byte {
 	return b
 }
 
-// appendItemText appends the strings of an item up to the last that says something. Two key ids may differ only in what is
-// not shown; the line says so once.
+// appendItemText appends an item's strings up to the last non-empty one. The key ID is omitted if its encoding equals
+// keyID, which can happen for distinct IDs after truncation.
 func appendItemText(b []byte, text [len(itemText)]string, keyID []byte) []byte {
 	end := len(b)
 	for i, s := range text {
@@ -70,10 +70,10 @@ func appendItemText(b []byte, text [len(itemText)]string, keyID []byte) []byte {
 	return b[:end]
 }
 
-// unquoted returns what stands between the quotes.
+// unquoted strips the enclosing quotes.
 func unquoted(b []byte) []byte { return b[1 : len(b)-1] }
 
-// items reads the items of a batch from behind the colon.
+// items parses the value of the items member.
 func (c *cursor) items(l *line) {
 	c.literal(`[`)
 	start := c.i
@@ -91,9 +91,10 @@ func (c *cursor) items(l *line) {
 	c.literal(`]`)
 }
 
-// lastTexts calls f with the last text of each item of a batch that has one: its key id, where the record has another.
+// lastTexts calls f with the last string of each batch item that has one. That string is the item's key ID if it
+// differs from the record's.
 func lastTexts(batch []byte, f func([]byte)) {
-	for c := (cursor{b: batch}); !c.stopped(); c.i++ { // over the comma
+	for c := (cursor{b: batch}); !c.stopped(); c.i++ { // skip the comma
 		if text := c.item(nil); len(text) > 0 {
 			f(text)
 		}
@@ -103,7 +104,8 @@ func lastTexts(batch []byte, f func([]byte)) {
 	}
 }
 
-// item reads one item in the one form that appendItems gives it, in a line whose own key id is keyID. It returns the item's last text.
+// item parses one item in the canonical form written by appendItems and returns its last string. keyID is the key ID of
+// the enclosing record.
 func (c *cursor) item(keyID []byte) []byte {
 	c.literal(`[`)
 	c.size()
@@ -125,7 +127,7 @@ func (c *cursor) item(keyID []byte) []byte {
 	return text
 }
 
-// comma reads a comma and reports whether it was there.
+// comma consumes a comma and reports whether there was one.
 func (c *cursor) comma() bool {
 	ch, ok := c.peek()
 	if !ok || ch != ',' {
@@ -135,5 +137,5 @@ func (c *cursor) comma() bool {
 	return true
 }
 
-// size reads a number that fits in an int of 64 bits, as all sizes do.
+// size parses a byte count, which must fit in an int64.
 func (c *cursor) size() uint64 { return c.numberUpTo(math.MaxInt64) }

@@ -9,28 +9,29 @@ import (
 	"time"
 )
 
-// LinesBytes is about how long an answer of Log.Lines is. One long line more has room in a message between nodes.
+// LinesBytes is the approximate size of a result of Log.Lines. A peer RPC message has room for this much plus one
+// maximum-length line.
 const LinesBytes = 1 << 20
 
-// LinesQuery says which lines of a log are wanted.
+// LinesQuery selects a range of lines from a log.
 type LinesQuery struct {
-	After uint64 `json:"after,omitempty"` // the record before the first
-	Last  uint64 `json:"last,omitempty"`  // 0 is the newest
-	// Tenant and Appliance are those of a Query.
+	After uint64 `json:"after,omitempty"` // exclusive lower bound
+	Last  uint64 `json:"last,omitempty"`  // inclusive upper bound; 0 means none
+	// Tenant and Appliance restrict visibility, as in Query.
 	Tenant    string `json:"tenant,omitempty"`
 	Appliance bool   `json:"appliance,omitempty"`
 }
 
-// Lines returns the lines of records as they were written, about LinesBytes of them and at least one, in their order. It is empty when no
-// durable record follows. A record that may not be seen is a line
+// Lines returns the raw record lines that follow q.After, in order. It returns about LinesBytes bytes and at least one
+// line, unless no durable record follows. A record that the caller may not see is replaced with
 //
 //	{"v":1,"seq":N,"hash":HASH}
 //
-// so that the chain and the tree can be checked without it.
+// so that the hash chain and the Merkle tree can still be verified.
 func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	now := l.Status()
 	last := now.Durable
-	if q.After >= last && l.waitSynced(ctx, now.Sequence) == nil { // the caller may know of a record that is not on the disk yet
+	if q.After >= last && l.waitSynced(ctx, now.Sequence) == nil { // the caller may know of a record that is not durable yet
 		last = now.Sequence
 	}
 	if q.Last > 0 {
@@ -41,7 +42,7 @@ func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	}
 	r := l.ReadFrom(q.After + 1)
 	run, err := r.Next(ctx, LinesBytes)
-	if errors.Is(err, fs.ErrNotExist) { // the segment was removed meanwhile
+	if errors.Is(err, fs.ErrNotExist) { // the segment was removed concurrently
 		run, err = r.Next(ctx, LinesBytes)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
@@ -60,7 +61,7 @@ func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	return text, nil
 }
 
-// linesUpTo returns the lines of records up to the last one that is wanted.
+// linesUpTo returns the prefix of lines with sequence numbers up to and including last.
 func linesUpTo(lines []byte, last uint64) []byte {
 	end := 0
 	for end < len(lines) {
@@ -72,7 +73,7 @@ func linesUpTo(lines []byte, last uint64) []byte {
 	return lines[:end]
 }
 
-// withhold leaves of the records that may not be seen only number and hash.
+// withhold reduces each record that the caller may not see to its sequence number and hash.
 func withhold(lines []byte, s *search) []byte {
 	seen := make([]byte, 0, len(lines))
 	for line := range bytes.Lines(lines) {
@@ -86,15 +87,16 @@ func withhold(lines []byte, s *search) []byte {
 	return seen
 }
 
-// Extent is which records of a log a time covers: from the first one that is not older up to the last one before its end. After a step of
-// the clock some between them are of another time. First is 0 when there is none.
+// Extent is the range of records that covers a time interval, from the first record at or after its start to the last
+// record before its end. After a clock step, the range may include records with timestamps outside the interval. First
+// is 0 if the range is empty.
 type Extent struct {
 	First uint64 `json:"first,omitempty"`
 	Last  uint64 `json:"last,omitempty"`
 }
 
-// Extent finds the records from a time to before another; a zero time is no limit. When there is no time to look for the first one it may be
-// some that are older, too.
+// Extent returns the range of records in the interval [from, to). A zero time means no bound. If the search times out,
+// the range may also include older records.
 func (l *Log) Extent(ctx context.Context, from, to time.Time) (Extent, error) {
 	end := searchDeadline(ctx)
 	done, err := l.acquireSearch(ctx, end)
@@ -111,7 +113,7 @@ func (l *Log) Extent(ctx context.Context, from, to time.Time) (Extent, error) {
 		case len(found.Records) > 0:
 			e.Last = min(e.Last, found.Records[0].Sequence)
 		default:
-			e.Last = max(found.Next, 1) - 1 // there is none from there on, and no time to look before it
+			e.Last = max(found.Next, 1) - 1 // no match found; include whatever was not searched
 		}
 	}
 	e.First, err = l.firstSince(end, from)
@@ -121,7 +123,8 @@ func (l *Log) Extent(ctx context.Context, from, to time.Time) (Extent, error) {
 	return e, err
 }
 
-// firstSince returns the first record that is not older than a time, or 0. When the time to look is over it is the first that was not looked at.
+// firstSince returns the sequence number of the first record at or after from, or 0 if there is none. If the deadline
+// end passes, it returns the first record that was not searched.
 func (l *Log) firstSince(end, from time.Time) (uint64, error) {
 	refs, err := listSegments(l.cfg.Dir)
 	if err != nil {
@@ -133,14 +136,14 @@ func (l *Log) firstSince(end, from time.Time) (uint64, error) {
 			return ref.first, nil
 		}
 		first, err := s.oldest(ref, l.indexes.lookup(ref, s))
-		if first > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) { // one that was removed meanwhile has none
+		if first > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) { // skip a segment that was removed concurrently
 			return first, err
 		}
 	}
 	return 0, nil
 }
 
-// oldest returns the first record of a segment that is wanted, or 0.
+// oldest returns the sequence number of the first matching record in a segment, or 0 if there is none.
 func (s *search) oldest(ref segmentRef, index *candidates) (first uint64, err error) {
 	index = cmp.Or(index, new(candidates))
 	if index.end == wholeSegment && len(index.ranges) == 0 {

@@ -12,61 +12,64 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Durability says what Append waits for.
+// Durability determines when Append returns.
 type Durability uint8
 
-// The durabilities. The zero value is Strict.
+// Durability modes. The zero value is Strict.
 const (
-	// Strict answers when the record is on the disk.
+	// Strict returns once the record has been synced to disk.
 	Strict Durability = iota
-	// Relaxed answers when the record is handed over. A power cut loses what was handed over in the 50 ms before it; a
-	// killed process loses what it had not written yet: about 1 ms, and more while the disk is busy with a sync.
+	// Relaxed returns once the record is queued. A power failure loses the records queued in the last 50 ms. A killed
+	// process loses the records not yet written: about 1 ms worth, or more while the disk is busy with a sync.
 	Relaxed
 )
 
 const (
 	defaultSegmentBytes = 64 << 20
 	defaultReserveBytes = 1 << 20
-	// minSegmentBytes leaves room for a header and any line beside the largest reserve, in whole 64 KiB: whatever does not
-	// fit into a segment any more fits into the next.
+	// minSegmentBytes has room for a header and the longest line in addition to the largest reserve, rounded up to 64
+	// KiB. Any line therefore fits in a new segment.
 	minSegmentBytes = int64(2*(maxHeader+maxLine)+64<<10-1) >> 16 << 16
 
-	// retentionReserveDivisor is the part of the reserve for the records of removals, which free the disk.
+	// retentionReserveDivisor sets the fraction of the reserve that is kept for the audit records of segment removals,
+	// which free disk space.
 	retentionReserveDivisor = 32
 
-	// maxQueued bounds the bytes that wait for the disk; Append blocks above it.
+	// maxQueued bounds the bytes waiting to be written. Append blocks when it is reached.
 	maxQueued = 4 << 20
-	// maxBody is how large a buffer for one record's body is kept for the next: enough for a batch of MaxItems without
-	// much text.
+	// maxBody is the size of the largest body buffer that is reused. It is enough for a batch of MaxItems items with
+	// short strings.
 	maxBody = 32 << 10
 )
 
-// Config says where a log is and how it is kept.
+// Config configures a Log.
 type Config struct {
-	// Dir is the folder of the log. It is made, with mode 0700, if it does not exist. The caller makes sure that no other
+	// Dir is the log directory. It is created with mode 0700 if it does not exist. The caller must ensure that no other
 	// process uses it.
 	Dir string
-	// Node is the name of this node: 1 to 64 letters, digits, '.', '_' and '-'. A folder holds one node's log.
+	// Node is the name of this node: 1 to 64 letters, digits, '.', '_' and '-'. A directory holds the log of only one
+	// node.
 	Node string
 	// SegmentBytes is the size of a segment, at least 640 KiB. Zero means 64 MiB. Existing segments keep their size.
 	SegmentBytes int64
-	// ReserveBytes at the end of the last segment are kept for administrative records when no further segment can be
-	// made. Zero means 1 MiB, or a quarter of a segment if that is less. At most half a segment.
+	// ReserveBytes is the space at the end of the last segment that is reserved for administrative records when no new
+	// segment can be allocated. It must not exceed half a segment. Zero means 1 MiB or a quarter of a segment,
+	// whichever is less.
 	ReserveBytes int64
 	Durability   Durability
-	// StatementCopy is a file outside of Dir for a second copy of the node's Statement: it remembers a log whose whole folder was
-	// emptied. Empty means none.
+	// StatementCopy is an optional path outside Dir for a second copy of the node's Statement, which makes it possible
+	// to detect that Dir was emptied.
 	StatementCopy string
-	// Log gets what an operator should know. If nil, nothing is logged.
+	// Log receives operational messages. If nil, nothing is logged.
 	Log *slog.Logger
 
 	storage    storage       // nil means the disk
-	retry      time.Duration // first wait before another try to make a spare; zero means 1 s
+	retry      time.Duration // initial backoff for allocating a spare; zero means 1 s
 	minSegment int64         // zero means minSegmentBytes; for tests without long lines
-	blockBytes int64         // of an index; zero means defaultBlockBytes
+	blockBytes int64         // index block size; zero means defaultBlockBytes
 }
 
-// validate fills in what zero means.
+// validate checks the configuration and fills in defaults.
 func (c *Config) validate() error {
 	var errs []error
 	if c.Dir == "" {
@@ -117,66 +120,67 @@ func validNode(name string) bool {
 	return name != "" && len(name) <= maxNode
 }
 
-// Log is one node's audit log, open for appending. Goroutines share it.
+// Log is a node's audit log, open for appending. It is safe for concurrent use.
 type Log struct {
 	cfg Config
 
 	mu      sync.Mutex
-	changed sync.Cond // mu: space, queue or state may let a waiting Append go on
+	changed sync.Cond // uses mu; signaled when a blocked Append may proceed
 
-	seq  uint64        // last sequence number given out
+	seq  uint64        // last assigned sequence number
 	head [hashHex]byte // hash of the last line, in hex
-	seg  *segment      // where the next line goes, at off
+	seg  *segment      // segment that receives the next line, at off
 	off  int64
 
 	spare        *segment
-	spareMissing bool // the last try to make it failed
+	spareMissing bool // the last attempt to allocate the spare failed
 	spareReason  string
 
-	queue   []*batch // what waits for the writer, in order
-	free    [][]byte // buffers for batches
-	queued  int      // bytes in queue and in the writer's hands
-	durable uint64   // sequence number up to which all is on the disk
+	queue   []*batch // batches waiting for the writer, in order
+	free    [][]byte // reusable batch buffers
+	queued  int      // bytes queued or being written
+	durable uint64   // highest sequence number synced to disk
 
 	seqAtOpen     uint64       // last sequence number when the log was opened
-	bytesAppended int64        // bytes that were added since then
-	daysLeft      atomic.Int64 // of the disk, 0 while not known; the keeper's
+	bytesAppended int64        // bytes appended since the log was opened
+	daysLeft      atomic.Int64 // disk forecast from the retention worker; 0 if unknown
 
-	searches chan struct{} // a place for each that runs
+	searches chan struct{} // semaphore with one slot per search
 	indexes  indexCache
 
-	lastWritten time.Time // when the last record was written before the log was opened; zero when there was none
+	lastWritten time.Time // time of the last record before Open; zero if none
 
-	failure error // why everything is refused until the log is opened again
+	failure error // latched error; all appends fail until the log is reopened
 	closing bool
 
-	// want is the number of waiting records at which full is signalled; 0 when nobody waits for it.
+	// want is the number of pending records at which full is signaled. It is 0 unless the writer is waiting for a batch
+	// to fill.
 	want uint64
 	full chan struct{}
 
 	wake      chan struct{} // the queue is no longer empty
-	wantSpare chan struct{} // the name of the spare is free again
+	wantSpare chan struct{} // the spare's file name is free again
 	stop      chan struct{} // closed by Close
 	closeOnce sync.Once
 	closeErr  error
 	workers   sync.WaitGroup
-	writing   *segment // the writer's own
+	writing   *segment // owned by the writer goroutine
 }
 
-// batch is what one write puts into one segment. Its appenders wait for done.
+// batch is a group of lines written to one segment with a single write. Its appenders wait on done.
 type batch struct {
 	seg    *segment
 	off    int64
 	buf    []byte
-	synced uint64 // claim of its lines: up to here all was durable before they were written
+	synced uint64 // value of the synced field in the batch's lines
 	last   uint64
-	done   chan struct{} // nil when nobody waits
+	done   chan struct{} // nil with Relaxed durability
 	err    error         // set before done is closed
 }
 
-// Open opens the log in cfg.Dir or begins one, and goes on with its chain. The end of a write that was cut off is set to
-// zeros and logged. A log that is not what was written is a CorruptError: nothing is changed then. Every error has the
-// kind fault.AuditUnavailable.
+// Open opens or creates the log in cfg.Dir and resumes its hash chain. A torn write at the end of the log is zeroed and
+// logged. If the log is corrupt, Open returns a CorruptError and modifies nothing. All errors have the kind
+// fault.AuditUnavailable.
 func Open(cfg Config) (*Log, error) {
 	l, err := open(cfg)
 	if err != nil {
@@ -217,10 +221,10 @@ func open(cfg Config) (*Log, error) {
 
 var bodies = sync.Pool{New: func() any { return new(body) }}
 
-// Append gives the record its place in the chain and returns when it is as durable as the log's Durability says. The
-// record is not kept. Errors: fault.AuditUnavailable when it cannot be written, fault.Internal for a record without a
-// result, with more than MaxItems items or with a year that has no four digits. After an error of the disk the record may be on it all the same: it
-// then says what was attempted.
+// Append adds a record to the hash chain and returns once the log's Durability is satisfied. It does not retain r. It
+// returns fault.AuditUnavailable if the record cannot be written, and fault.Internal if the record has no result, more
+// than MaxItems items or a year outside 0 to 9999. After a disk error, the record may still have been written; it then
+// shows only that the operation was attempted.
 func (l *Log) Append(r *Record) (Receipt, error) {
 	if r.Result < Success || r.Result > Started {
 		return Receipt{}, fault.New(fault.Internal, "audit.Append", "the record has no result")
@@ -280,7 +284,7 @@ func recycle(b *body) {
 	}
 }
 
-// signal leaves a token in a channel of capacity 1, if it is empty.
+// signal performs a non-blocking send on a channel of capacity 1.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -288,8 +292,8 @@ func signal(c chan struct{}) {
 	}
 }
 
-// admit waits until a line of at most n bytes may be added, and moves to the next segment when it has to. The lock is
-// held.
+// admit waits until a line of up to n bytes can be appended, moving to the next segment if necessary. The caller must
+// hold l.mu.
 func (l *Log) admit(n int, r *Record) error {
 	for {
 		switch {
@@ -322,7 +326,7 @@ func (l *Log) admit(n int, r *Record) error {
 	}
 }
 
-// roll makes the spare the segment that is written to and puts its header into the chain. The lock is held.
+// roll makes the spare the active segment and appends its header to the chain. The caller must hold l.mu.
 func (l *Log) roll() {
 	l.seg, l.spare, l.off = l.spare, nil, 0
 	l.seg.first = l.seq + 1
@@ -336,7 +340,7 @@ func (l *Log) roll() {
 	}
 }
 
-// tailBatch returns the batch that the next line of the current segment joins. The lock is held.
+// tailBatch returns the batch for the next line of the active segment. The caller must hold l.mu.
 func (l *Log) tailBatch() *batch {
 	if n := len(l.queue); n > 0 && l.queue[n-1].seg == l.seg {
 		return l.queue[n-1]
@@ -354,33 +358,35 @@ func (l *Log) tailBatch() *batch {
 	return b
 }
 
-// advance accounts for n bytes that were added to the last batch. The lock is held.
+// advance accounts for n bytes added to the last batch. The caller must hold l.mu.
 func (l *Log) advance(n int) {
 	l.off += int64(n)
 	l.queued += n
 	l.bytesAppended += int64(n)
 }
 
-// Status is the state of a log at one moment.
+// Status is a snapshot of a log's state.
 type Status struct {
-	// Latched says that a write or a sync failed and everything is refused until the node starts again; Reason says why.
+	// Latched reports that a write or sync failed. All appends fail until the node restarts.
 	Latched bool
-	// Reason is for the operator: why the log is latched, or why the spare is missing.
+	// Reason tells the operator why the log is latched or the spare is missing.
 	Reason string
-	// Sequence is the last one given out, Durable the last one known to be on the disk.
+	// Sequence is the last assigned sequence number. Durable is the last one synced to disk.
 	Sequence, Durable uint64
-	// SpareMissing says that the next segment cannot be made, as when the disk is full. It is tried again and again.
+	// SpareMissing reports that the next segment cannot be allocated, for example because the disk is full. The log
+	// keeps retrying.
 	SpareMissing bool
-	// BytesLeft is the space that is prepared for ordinary records. Those that need more are refused while SpareMissing
-	// holds; a record of a batch may need a lot more than others.
+	// BytesLeft is the preallocated space available to ordinary records. While SpareMissing is set, records that need
+	// more are rejected. Batch records can be much larger than other records.
 	BytesLeft int64
-	// BytesQueued wait for the disk.
+	// BytesQueued is the number of bytes waiting to be written.
 	BytesQueued int
-	// DaysLeft is in how many days the disk is full if the log goes on growing as it does, 1 to MaxDaysLeft; 0 while that is not known.
+	// DaysLeft is the estimated number of days until the disk is full at the current growth rate, from 1 to
+	// MaxDaysLeft, or 0 if unknown.
 	DaysLeft int
 }
 
-// Status returns the state of the log. It makes no call to the disk.
+// Status returns the state of the log. It performs no disk I/O.
 func (l *Log) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -399,8 +405,8 @@ func (l *Log) Status() Status {
 	return s
 }
 
-// Close refuses new records, waits until those in hand are on the disk, and closes the files. Later calls return what
-// the first one did.
+// Close rejects new records, waits until the queued records are durable, and closes the files. Later calls return the
+// result of the first.
 func (l *Log) Close() error {
 	l.closeOnce.Do(func() {
 		l.mu.Lock()
@@ -414,7 +420,7 @@ func (l *Log) Close() error {
 	return l.closeErr
 }
 
-// closeFiles runs when no worker does.
+// closeFiles closes all open files. The workers must have stopped.
 func (l *Log) closeFiles() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,25 +9,25 @@ import (
 	"unicode/utf8"
 )
 
-// parseStatus is what the parser says about the bytes of a line.
+// parseStatus is the result of parsing a line.
 type parseStatus uint8
 
 const (
-	lineInvalid parseStatus = iota // no line of this format starts so
-	linePartial                    // a line of this format starts so, and has not ended
-	lineValid                      // one whole line, its hash is right
+	lineInvalid parseStatus = iota // not a valid line or a prefix of one
+	linePartial                    // an incomplete prefix of a valid line
+	lineValid                      // a complete line with a correct hash
 )
 
-// line is what the chain needs to know of a line. A header has no sequence number of its own: seq is that of the first
-// record it announces.
+// line holds the parsed fields of a line. A header has no sequence number of its own, so its seq is that of the
+// segment's first record.
 type line struct {
 	header bool
-	node   []byte // aliases the parsed bytes, as all text here does
-	time   []byte // between its quotes
-	keyID  []byte // as it stands between the quotes; nil when there is none
+	node   []byte // aliases the input, like all byte slices here
+	time   []byte // without quotes
+	keyID  []byte // still escaped, without quotes; nil if absent
 	items  int
-	batch  []byte // the items, without the brackets around them
-	// What indexes are made of, between the quotes; nil when there is none.
+	batch  []byte // the items, without the enclosing brackets
+	// Indexed fields, without quotes; nil if absent.
 	requestID, tenant, subject, action, resource, context, result, code []byte
 
 	seq    uint64
@@ -36,9 +36,9 @@ type line struct {
 	hash   [HashBytes]byte
 }
 
-// field is one member of a record's body, in the order of the line.
+// field describes one JSON member of a record's body.
 type field struct {
-	key      string // with the comma before and the colon behind it
+	key      string // including the leading comma and trailing colon
 	required bool
 	read     func(*cursor, *line)
 }
@@ -81,14 +81,13 @@ func (c *cursor) result(l *line) {
 	}
 }
 
-// parseLine reads one line, newline included. It accepts exactly what the log writes: each record has one form, so a
-// line that parses but was not written by a log is not possible by a change of spelling. Anything after the newline
-// makes the line bad.
+// parseLine parses one line, including its newline. It accepts only the canonical encoding that the log writes, so a
+// record has no alternative spellings. Any data after the newline makes the line invalid.
 func parseLine(b []byte) (line, parseStatus) {
 	if len(b) > maxLine {
 		return line{}, lineInvalid
 	}
-	// The table of fields makes both escape: they are allocated at once.
+	// Both values escape through bodyFields, so allocate them together.
 	p := struct {
 		cursor cursor
 		line   line
@@ -153,8 +152,8 @@ func (c *cursor) header(l *line) {
 	}
 }
 
-// cursor holds, by node ID, the Query.Before at which a search resumes. Once the bytes cannot be a line it is bad; once
-// they end where a line could go on it is short. After either every method does nothing.
+// cursor is the parser's position in a line. It sets bad if the input is invalid, and short if the input ends in the
+// middle of a valid line. Once either is set, all methods do nothing.
 type cursor struct {
 	b     []byte
 	i     int
@@ -172,7 +171,7 @@ func (c *cursor) fail() {
 
 func (c *cursor) rest() []byte { return c.b[c.i:] }
 
-// peek returns the next byte, or stops short.
+// peek returns the next byte. At the end of the input, it sets short.
 func (c *cursor) peek() (byte, bool) {
 	if c.stopped() {
 		return 0, false
@@ -199,7 +198,7 @@ func (c *cursor) literal(s string) {
 	}
 }
 
-// oneOf reads one of the literals and returns its index, or -1. None is a prefix of another.
+// oneOf consumes one of the literals and returns its index, or -1. No literal may be a prefix of another.
 func (c *cursor) oneOf(literals ...string) int {
 	if c.stopped() {
 		return -1
@@ -221,7 +220,7 @@ func (c *cursor) oneOf(literals ...string) int {
 	return -1
 }
 
-// member reads `,"name":` and reports whether it was there. A required one that is not there fails.
+// member consumes `,"name":` and reports whether it was present. A missing required member makes the line invalid.
 func (c *cursor) member(f *field) bool {
 	if c.stopped() {
 		return false
@@ -238,10 +237,11 @@ func (c *cursor) member(f *field) bool {
 	return true
 }
 
-// number reads an unsigned decimal of 64 bits without leading zeros. A number at the very end may go on.
+// number parses an unsigned 64-bit decimal without leading zeros. A number at the end of the input is treated as
+// incomplete.
 func (c *cursor) number() uint64 { return c.numberUpTo(math.MaxUint64) }
 
-// numberUpTo reads a number of at most limit, which is at least 1e18.
+// numberUpTo parses a number no greater than limit, which must be at least 1e18.
 func (c *cursor) numberUpTo(limit uint64) uint64 {
 	if _, ok := c.peek(); !ok {
 		return 0
@@ -250,7 +250,7 @@ func (c *cursor) numberUpTo(limit uint64) uint64 {
 	start := c.i
 	for c.i < len(c.b) && c.b[c.i] >= '0' && c.b[c.i] <= '9' {
 		d := uint64(c.b[c.i] - '0')
-		// Below 1e17 no digit takes n past a limit: most numbers cost no division.
+		// Below 1e17, another digit cannot exceed the limit, so most numbers avoid the division.
 		if n >= 1e17 && n > (limit-d)/10 || c.i > start && c.b[start] == '0' {
 			c.fail()
 			return 0
@@ -267,7 +267,7 @@ func (c *cursor) numberUpTo(limit uint64) uint64 {
 	return n
 }
 
-// hash reads 64 lower-case hex digits.
+// hash parses 64 lowercase hex digits.
 func (c *cursor) hash(into *[HashBytes]byte) {
 	if c.stopped() {
 		return
@@ -288,7 +288,7 @@ func (c *cursor) hash(into *[HashBytes]byte) {
 	c.i += n
 }
 
-// name reads a node's name.
+// name parses a node name.
 func (c *cursor) name() []byte {
 	if c.stopped() {
 		return nil
@@ -308,8 +308,8 @@ func (c *cursor) name() []byte {
 	return c.b[start:c.i]
 }
 
-// timestamp reads a quoted RFC 3339 time in UTC with up to nine digits of fraction, none of them a trailing zero, and returns
-// what stands between the quotes.
+// timestamp parses a quoted RFC 3339 UTC time with up to nine fractional digits and no trailing zeros. It returns the
+// text without quotes.
 func (c *cursor) timestamp() []byte {
 	begin := c.i + 1
 	for _, p := range []byte(`"dddd-dd-ddTdd:dd:dd`) {
@@ -342,7 +342,7 @@ func (c *cursor) timestamp() []byte {
 	return c.b[begin : c.i-1]
 }
 
-// value reads the text of a member, which is not empty.
+// value parses a non-empty string value.
 func (c *cursor) value() []byte { return c.valueUpTo(maxString) }
 
 func (c *cursor) valueUpTo(limit int) []byte {
@@ -353,8 +353,8 @@ func (c *cursor) valueUpTo(limit int) []byte {
 	return text
 }
 
-// text reads a JSON string of at most limit bytes in the one form that appendString gives it, and returns what stands
-// between its quotes.
+// text parses a JSON string of at most limit bytes in the canonical form written by appendString. It returns the
+// still-escaped text without quotes.
 func (c *cursor) text(limit int) []byte {
 	c.literal(`"`)
 	start := c.i
@@ -398,7 +398,7 @@ func (c *cursor) text(limit int) []byte {
 	}
 }
 
-// escape reads \" or \\ or the \uXXXX of a rune that has to be escaped.
+// escape parses \", \\, or the \uXXXX form of a rune that must be escaped.
 func (c *cursor) escape() {
 	c.literal(`\`)
 	ch, ok := c.peek()
@@ -435,7 +435,7 @@ func (c *cursor) escape() {
 	}
 }
 
-// isNameByte tells the bytes a node's name may hold.
+// isNameByte reports whether b is allowed in a node name.
 func isNameByte(b byte) bool {
 	return b >= 'a' && b <= 'z' || b >= 'A' && b <= 'Z' || b >= '0' && b <= '9' || b == '-' || b == '_' || b == '.'
 }

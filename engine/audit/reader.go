@@ -8,33 +8,33 @@ import (
 	"fmt"
 )
 
-// Reader reads the records of a log in their order while the log grows, as for a copy elsewhere. It gives only what is on the disk.
-// One goroutine uses it.
+// Reader tails a log, returning its records in order, for example to forward them. It returns only durable records. A
+// Reader is not safe for concurrent use.
 type Reader struct {
 	log  *Log
 	next uint64 // sequence number of the next record
 
 	ref      segmentRef
-	file     segmentReader // nil while none is open
+	file     segmentReader // nil if no segment is open
 	size     int64
 	off      int64
 	window   []byte
-	afterGap bool // the segment does not continue any other
+	afterGap bool // the segment does not chain to a previous one
 }
 
-// Run is a run of whole lines of one segment, without its header.
+// Run is a sequence of complete record lines from one segment.
 type Run struct {
 	First, Last   uint64 // sequence numbers
-	Text          []byte // the lines, each with its newline; valid until the next call
-	StartsSegment bool   // the first line is the first record of its segment, so it goes on from a header
-	// AfterGap says that the log began anew with First, behind a gap: nobody knows how many records it had there.
+	Text          []byte // newline-terminated lines; valid until the next call
+	StartsSegment bool   // the first line chains to a segment header
+	// AfterGap reports that the log restarted at First after a gap in which an unknown number of records was lost.
 	AfterGap bool
 }
 
-// ReadFrom returns a reader that begins with a record.
+// ReadFrom returns a Reader that starts at the given sequence number.
 func (l *Log) ReadFrom(sequence uint64) *Reader { return &Reader{log: l, next: max(sequence, 1)} }
 
-// Oldest returns the sequence number with which the log begins now.
+// Oldest returns the first sequence number that the log still holds.
 func (l *Log) Oldest() (uint64, error) {
 	refs, err := listSegments(l.cfg.Dir)
 	if err != nil || len(refs) == 0 {
@@ -43,8 +43,9 @@ func (l *Log) Oldest() (uint64, error) {
 	return refs[0].first, nil
 }
 
-// Next returns the records that follow, of about limit bytes together, and at least one. It waits for it until ctx ends. When First is
-// not the record behind the last one, those between are not in the log any more: a rule removed them, or somebody did.
+// Next returns about limit bytes of the next records. It blocks until at least one record is available or ctx is
+// canceled. If First does not directly follow the previous run, the records in between were removed, either by the
+// retention policy or externally.
 func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 	for {
 		durable, err := r.log.awaitDurable(ctx, r.next)
@@ -55,7 +56,7 @@ func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 			if err := r.seek(); err != nil {
 				return Run{}, err
 			}
-			if r.next > durable { // it is the first of a log that went on behind a gap
+			if r.next > durable { // the log restarted after a gap
 				continue
 			}
 		}
@@ -75,7 +76,7 @@ func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 	}
 }
 
-// Close closes the segment that the reader has open. The reader can be used again.
+// Close closes the open segment. The Reader remains usable.
 func (r *Reader) Close() error {
 	if r.file == nil {
 		return nil
@@ -85,7 +86,7 @@ func (r *Reader) Close() error {
 	return err
 }
 
-// seek opens the segment that has the next record, or the oldest behind it.
+// seek opens the segment that contains the next record, or the oldest segment if that record was removed.
 func (r *Reader) seek() error {
 	refs, err := listSegments(r.log.cfg.Dir)
 	if err != nil {
@@ -103,7 +104,7 @@ func (r *Reader) seek() error {
 	return r.open(at)
 }
 
-// nextSegment goes on from the end of a segment to the next one.
+// nextSegment advances to the following segment.
 func (r *Reader) nextSegment() error {
 	refs, err := listSegments(r.log.cfg.Dir)
 	if err != nil {
@@ -135,7 +136,7 @@ func (r *Reader) open(ref segmentRef) error {
 	return nil
 }
 
-// read returns lines from the place in the segment on, up to a record; none at the segment's end.
+// read returns lines from the current offset up to the record last. It returns an empty Run at the end of the segment.
 func (r *Reader) read(last uint64, limit int) (Run, error) {
 	for r.off < r.size {
 		if cap(r.window) < limit {
@@ -153,7 +154,7 @@ func (r *Reader) read(last uint64, limit int) (Run, error) {
 	return Run{}, nil
 }
 
-// take returns the whole lines at the start of b from the next record up to the last, and how many bytes it went through.
+// take returns the complete lines in b from record r.next up to the record last, and the number of bytes consumed.
 func (r *Reader) take(b []byte, last uint64) (run Run, n int, err error) {
 	start := 0
 	for n < len(b) && b[n] != 0 {
@@ -168,7 +169,7 @@ func (r *Reader) take(b []byte, last uint64) (run Run, n int, err error) {
 			return Run{}, n, fmt.Errorf("no line of this log at offset %d; run 'cryptoserved audit verify %s'", r.off+int64(n), r.log.cfg.Dir)
 		case sequence > last:
 			return run, n, nil
-		case sequence < r.next: // also a header
+		case sequence < r.next: // also skips the header
 			start = n + length
 		default:
 			if run.First == 0 {
@@ -184,7 +185,7 @@ func (r *Reader) take(b []byte, last uint64) (run Run, n int, err error) {
 	return run, n, err
 }
 
-// HashOf returns the hash at the end of a record's line. It does not check it.
+// HashOf extracts the hash from the end of a record line without verifying it.
 func HashOf(line []byte) (sum [HashBytes]byte, err error) {
 	digits, ok := bytes.CutSuffix(line, []byte(lineEnd))
 	from := len(digits) - hashHex

@@ -8,63 +8,64 @@ import (
 	"time"
 )
 
-// Record says what one operation did, for whom, and how it ended. It never holds a payload, a key, a token or a PIN.
-// Sequence number, node, chain values and line format are the log's business.
+// Record describes one operation, its caller and its outcome. It never contains a payload, key, credential or PIN. The
+// log adds the sequence number, node and chain hashes.
 //
-// Strings may be hostile: the log escapes them and cuts each at 256 bytes of the line, user agent and policies at 128, those
-// of an item at 64 and its key id at 128. Negative numbers are written as 0.
+// Strings may be untrusted. The log escapes them and truncates them to 256 encoded bytes, except UserAgent, Policies
+// and an item's KeyID (128) and an item's other strings (64). Negative numbers are written as 0.
 type Record struct {
-	Time      time.Time     // when the operation ended; zero means now
+	Time      time.Time     // when the operation finished; zero means now
 	RequestID string        //
-	Tenant    string        // empty when not known
-	Subject   string        // id of the application or user, empty when not authenticated
+	Tenant    string        // empty if unknown
+	Subject   string        // application or user ID; empty if unauthenticated
 	Kind      string        // application, user, appliance or empty
 	Source    string        // network address of the caller
-	UserAgent string        // what the caller's program calls itself; cut at 128 bytes
-	Action    string        // as in package rbac
-	Resource  string        // what the action was about, if it has no field of its own
+	UserAgent string        // client identification; truncated to 128 bytes
+	Action    string        // an action name from package rbac
+	Resource  string        // object of the action, unless another field names it
 	Context   string        //
 	KeyID     string        //
 	Algorithm string        //
-	Format    int           // ciphertext format, 0 when none
-	In, Out   int           // sizes in bytes; of a batch the sums
-	Items     []Item        // of a batch: what became of each, in the order of the request; at most MaxItems
+	Format    int           // ciphertext format, or 0
+	In, Out   int           // sizes in bytes; totals for a batch
+	Items     []Item        // per-item outcomes of a batch, in request order; at most MaxItems
 	Result    Result        //
 	Code      string        // fault code when the result is not Success
-	Cause     string        // a fixed word for the auditor, never shown to the caller, such as "tag" or "commitment"
-	Policies  string        // names of the policies that were not met, comma separated; cut at 128 bytes
+	Cause     string        // fixed reason code such as "tag" or "commitment"; never shown to the caller
+	Policies  string        // comma-separated names of violated policies; truncated to 128 bytes
 	Latency   time.Duration // written in microseconds
-	// Administrative records may use the reserve that is left when the disk is full. One with items takes as much of it as
-	// its line is long.
+	// Administrative allows the record to use the reserved space when the disk is full. A batch record consumes its
+	// full line length from the reserve.
 	Administrative bool
 
-	// retention is for records of the log's keeper, who frees the disk: something of the reserve is theirs alone.
+	// retention marks records of the retention worker. Part of the reserve is kept for them alone, because the worker
+	// frees disk space.
 	retention bool
 }
 
-// Item is one operation of a batch, which has one record.
+// Item is one operation within a batch record.
 type Item struct {
-	KeyID   string // empty when it is the record's
+	KeyID   string // empty if equal to the record's KeyID
 	In, Out int    // sizes in bytes
 	Code    string // fault code, empty when the operation succeeded
 	Cause   string // as in Record
 }
 
-// Result is how an operation ended. The zero value is unknown and is refused by Append.
+// Result is the outcome of an operation. Append rejects the zero value.
 type Result uint8
 
-// The results.
+// Result values.
 const (
 	ResultUnknown Result = iota
 	Success
-	Denied // refused: not authenticated, not allowed, wrong input, wrong state
-	Failed // something broke
-	// Started stands before a change; the record of its end follows under the same request id. A Started without an end
-	// means that the node stopped, or could not write, in between.
+	Denied // rejected: unauthenticated, forbidden, invalid input or wrong state
+	Failed // internal or dependency failure
+	// Started is recorded before a change, and a second record with the same request ID reports the outcome. If the
+	// second record is missing, the node stopped or was unable to write it.
 	Started
 )
 
-// String returns the word that stands in the line.
+// String returns the result as it appears in a log line.
 func (r Result) String() string {
 	switch r {
 	case Success:
@@ -80,15 +81,15 @@ func (r Result) String() string {
 	return "unknown"
 }
 
-// Receipt is the place of a record in its node's log, for the caller to keep.
+// Receipt identifies a record in a node's log. The caller can keep it as evidence.
 type Receipt struct {
 	Node     string
 	Sequence uint64
-	Hash     [HashBytes]byte // of the record's line
+	Hash     [HashBytes]byte // hash of the record's line
 }
 
-// String returns node/sequence/hash, the hash in lower-case hex: the value of the header Audit-Receipt. The zero Receipt
-// gives the empty string.
+// String returns the value of the Audit-Receipt header: node/sequence/hash, with the hash in lowercase hex. It returns
+// "" for the zero Receipt.
 func (r Receipt) String() string {
 	if r.Sequence == 0 {
 		return ""
@@ -101,7 +102,7 @@ func (r Receipt) String() string {
 	return string(hex.AppendEncode(b, r.Hash[:]))
 }
 
-// ParseReceipt reads what String returns.
+// ParseReceipt parses the output of Receipt.String.
 func ParseReceipt(s string) (Receipt, error) {
 	node, rest, ok := strings.Cut(s, "/")
 	number, sum, more := strings.Cut(rest, "/")

@@ -14,11 +14,11 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// recheckDelay is how long the oldest segment is left alone once it was read and something is wrong with it.
+// recheckDelay is the delay before retrying the oldest segment after it failed verification or could not be removed.
 const recheckDelay = time.Hour
 
-// removeOldest removes the oldest segment if a rule says so, and ends a removal that was cut off. Only the first n segments are
-// closed.
+// removeOldest removes the oldest segment if it has expired, or completes an interrupted removal. Only the first n
+// segments are eligible.
 func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
 	if n == 0 {
 		return false, nil
@@ -52,18 +52,18 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef, n
 		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
 		return false, err
 	}
-	if now.Sub(removal.To) <= k.Retention { // its last records came later than the first ones of the next segment
+	if now.Sub(removal.To) <= k.Retention { // its last records are newer than the start of the next segment
 		k.recheckAt, k.removalErr = removal.To.Add(k.Retention), nil
 		return false, nil
 	}
-	if k.Needed(span, k.diskNearlyFull()) { // since it was read, or for a record whose time is out of order
+	if k.Needed(span, k.diskNearlyFull()) { // check again: time has passed, and the span may have widened
 		k.recheckAt, k.removalErr = now.Add(recheckDelay), nil
 		return false, nil
 	}
 	next := *k.statement
 	next.Removed = removal
 	if err := k.signAndStore(next, func() error { return k.recordRemoval(ref, removal, Started) }); err != nil {
-		// Each try has a record, and there is little room for them on a full disk.
+		// Back off, because each attempt writes an audit record and a full disk has little room for them.
 		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
 		return false, err
 	}
@@ -71,8 +71,8 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef, n
 	return err == nil, err
 }
 
-// endTime returns an upper bound for the time of a segment: the first record of the next segment that is not dated in the
-// future.
+// endTime returns an upper bound for the timestamps in a segment: the start time of the first later segment that is not
+// future-dated.
 func (k *RetentionWorker) endTime(later []segmentRef, now clock.Reading) (at time.Time, err error) {
 	for _, ref := range later {
 		if at, err = k.startTime(ref); err != nil || !now.Future(at) {
@@ -82,9 +82,9 @@ func (k *RetentionWorker) endTime(later []segmentRef, now clock.Reading) (at tim
 	return at, err
 }
 
-// prepareRemoval verifies the oldest segment, widens its span to the times of all its records, and returns the
-// statement of its removal. A segment that is not as written stays. A record dated in the future counts as written at
-// the end of the span.
+// prepareRemoval verifies the oldest segment, widens span to cover the timestamps of all its records, and returns the
+// Removal to sign. It fails if the segment does not verify. A future-dated record is treated as written at the end of
+// the span.
 func (k *RetentionWorker) prepareRemoval(
 	ctx context.Context, ref segmentRef, from chainPos, span *Span, now clock.Reading,
 ) (*Removal, error) {
@@ -137,7 +137,7 @@ func (k *RetentionWorker) prepareRemoval(
 	return removal, nil
 }
 
-// scanSegment walks a closed segment from a place of the chain and returns the place after it.
+// scanSegment verifies a closed segment starting at the chain position from, and returns the position after it.
 func (k *RetentionWorker) scanSegment(ctx context.Context, ref segmentRef, from chainPos, record func(*line)) (chainPos, []Finding, error) {
 	file, size, err := ref.open()
 	if err != nil {
@@ -152,8 +152,8 @@ func (k *RetentionWorker) scanSegment(ctx context.Context, ref segmentRef, from 
 	return s.at, found, errors.Join(err, file.Close())
 }
 
-// finishRemoval removes a segment that the signed statement already lists as removed. Any other that stands before it
-// was brought in by somebody.
+// finishRemoval removes a segment that ends exactly where the signed statement says removal ended. Any other segment in
+// the removed range was placed there externally and is reported instead.
 func (k *RetentionWorker) finishRemoval(ctx context.Context, ref segmentRef) (bool, error) {
 	removal := k.statement.Removed
 	end, _, err := k.scanSegment(ctx, ref, chainPos{unknown: true}, nil)
@@ -185,11 +185,11 @@ func (k *RetentionWorker) removeSegment(ref segmentRef, removal *Removal) error 
 	}
 	delete(k.startTimes, ref.first)
 	k.Log.indexes.invalidate(ref.first, nil)
-	_ = os.Remove(ref.indexPath()) // one that stays is removed at the next start
+	_ = os.Remove(ref.indexPath()) // on failure, removed at the next startup
 	return k.recordRemoval(ref, removal, Success)
 }
 
-// recordRemoval writes an audit record of a removal, durably.
+// recordRemoval writes the audit record of a removal and waits until it is durable.
 func (k *RetentionWorker) recordRemoval(ref segmentRef, removal *Removal, result Result) error {
 	if err := k.beforeStep("record " + result.String()); err != nil {
 		return err
@@ -205,13 +205,13 @@ func (k *RetentionWorker) recordRemoval(ref segmentRef, removal *Removal, result
 	return k.Log.waitSynced(context.Background(), receipt.Sequence)
 }
 
-// waitSynced waits until a record is on the disk, or ctx ends. It fails on a log that can be written no more.
+// waitSynced waits until a record is durable or ctx is canceled. It fails if the log is latched.
 func (l *Log) waitSynced(ctx context.Context, sequence uint64) error {
 	_, err := l.awaitDurable(ctx, sequence)
 	return cmp.Or(l.failed(), err)
 }
 
-// awaitDurable waits until a record is on the disk, and returns the last one that is.
+// awaitDurable waits until a record is durable and returns the highest durable sequence number.
 func (l *Log) awaitDurable(ctx context.Context, sequence uint64) (uint64, error) {
 	defer context.AfterFunc(ctx, func() {
 		l.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// resume finds where the log ends and gets its newest segment ready to be written, or makes the first one.
+// resume finds the end of the log and prepares its newest segment for writing, or creates the first segment.
 func (l *Log) resume() error {
 	refs, err := listSegments(l.cfg.Dir)
 	if err != nil {
@@ -26,17 +26,18 @@ func (l *Log) resume() error {
 	}
 	at := chainPos{next: 1}
 	if n > 1 || refs[0].first > 1 {
-		at = chainPos{unknown: true} // the segments before are not looked at here, or are kept elsewhere
+		at = chainPos{unknown: true} // earlier segments are not checked here or have been archived
 	}
 	switch {
 	case n > 1 && refs[n-2].compressed:
-		// The newest two are never packed, so one was removed, or the log began anew behind a gap.
+		// The newest two segments are never compressed, so either a segment was removed or the log restarted after a
+		// gap.
 		if header, err := readHeader(refs[n-1]); err != nil || header != nil && header.prev != (Hash{}) {
 			return errors.Join(err, &CorruptError{Dir: l.cfg.Dir, Finding: Finding{File: refs[n-1].name(), Sequence: refs[n-1].first,
 				Problem: "the segment before it is missing, or was packed by somebody"}})
 		}
 	case n > 1:
-		// The one before tells what the newest has to continue, even if that has no header yet.
+		// The previous segment determines the chain position, even if the newest segment has no header yet.
 		before, file, err := l.walk(refs[n-2], at, false)
 		if err != nil {
 			return err
@@ -56,7 +57,7 @@ func (l *Log) resume() error {
 	return nil
 }
 
-// walk reads a whole segment. It stays open.
+// walk verifies an entire segment and returns it still open.
 func (l *Log) walk(ref segmentRef, at chainPos, newest bool) (*scan, segmentFile, error) {
 	file, err := l.cfg.storage.open(ref.path)
 	if err != nil {
@@ -94,12 +95,12 @@ func (l *Log) walk(ref segmentRef, at chainPos, newest bool) (*scan, segmentFile
 		return nil, nil, errors.Join(err, file.Close())
 	}
 	if len(last) > 0 {
-		l.lastWritten, _ = time.Parse(time.RFC3339Nano, string(last)) // the line was parsed: at worst the date does not exist
+		l.lastWritten, _ = time.Parse(time.RFC3339Nano, string(last)) // the syntax was checked; an invalid date yields the zero time
 	}
 	return s, file, nil
 }
 
-// continueAt makes the place where the newest segment ends the one where the log goes on.
+// continueAt positions the log at the end of the newest segment, zeroing any torn write.
 func (l *Log) continueAt(s *scan, file segmentFile) error {
 	if s.torn > 0 {
 		if _, err := file.WriteAt(make([]byte, s.torn), s.end); err != nil {
@@ -120,8 +121,8 @@ func (l *Log) continueAt(s *scan, file segmentFile) error {
 	return nil
 }
 
-// startAfterGap starts a log in a directory that has no writable segment. If there were some, the sequence numbers go
-// on behind all that the missing ones can have had, so that the gap is seen.
+// startAfterGap starts a log in a directory that has no writable segment. If segments existed before, numbering resumes
+// above any sequence number that the missing segments could have used, so that the gap is evident.
 func (l *Log) startAfterGap(refs []segmentRef) error {
 	statement, err := l.latestStatement()
 	if err != nil {
@@ -138,13 +139,13 @@ func (l *Log) startAfterGap(refs []segmentRef) error {
 		size := l.cfg.SegmentBytes
 		if file, uncompressed, err := refs[n-1].open(); err == nil {
 			size = max(size, uncompressed)
-			_ = file.Close() // it was only read
+			_ = file.Close() // opened read-only
 		}
 		last = max(last, refs[n-1].first+uint64(size/minLineBytes)) // #nosec G115 -- a size
 	}
 	gap := uint64(protectedSegments * l.cfg.SegmentBytes / minLineBytes) // #nosec G115 -- a size
 	if begun := l.readGapMarker(); begun > 0 {
-		last = max(last, begun+gap) // no segment may have been closed since
+		last = max(last, begun+gap) // the statement may predate the last gap
 	}
 	l.seq = last + gap
 	l.durable = l.seq
@@ -156,7 +157,8 @@ func (l *Log) startAfterGap(refs []segmentRef) error {
 	return l.create()
 }
 
-// gapMarkerFile says with which record the log began the last time that it went on behind a gap. It lies beside the second copy of the statement.
+// gapMarkerFile holds the sequence number at which the log last resumed after a gap. It is stored next to
+// Config.StatementCopy.
 const gapMarkerFile = "audit-begun"
 
 func (l *Log) readGapMarker() uint64 {
@@ -181,7 +183,7 @@ func (l *Log) writeGapMarker(sequence uint64) error {
 	return atomicfile.Replace(filepath.Join(filepath.Dir(l.cfg.StatementCopy), gapMarkerFile), fmt.Appendln(nil, sequence))
 }
 
-// create makes the first segment of a new log. It gets its name when it is whole.
+// create creates the first segment of a new log. The file is renamed into place only after it is fully allocated.
 func (l *Log) create() error {
 	spare := filepath.Join(l.cfg.Dir, spareName)
 	if err := os.Remove(spare); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -202,7 +204,7 @@ func (l *Log) create() error {
 	return nil
 }
 
-// writeHeader writes the header of the empty current segment. No worker runs yet.
+// writeHeader writes the header of the empty active segment. It must be called before the workers start.
 func (l *Log) writeHeader() error {
 	b := appendHeaderStart(nil, l.cfg.Node, l.seq+1, &l.head)
 	b, _ = appendHash(b, 0, &l.head)

@@ -5,12 +5,12 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// ActiveLogs returns the audit log that each node goes on with, by node: the one that begins last. The clocks of nodes
-// have no say in it.
+// ActiveLogs returns the audit log that each node is currently writing, keyed by node ID. That is the log with the
+// highest first sequence number, so the result does not depend on node clocks.
 func ActiveLogs(known []*directory.AuditLog) map[string]*directory.AuditLog {
 	logs, begins := map[string]*directory.AuditLog{}, map[string]uint64{}
 	for _, l := range known {
-		// the cluster takes no other origin
+		// The state machine accepts only origins that parse.
 		if _, _, first, err := checkpoint.ParseOrigin(l.Origin); err == nil && first > begins[l.Node] {
 			logs[l.Node], begins[l.Node] = l, first
 		}

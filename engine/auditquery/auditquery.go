@@ -12,14 +12,14 @@ import (
 
 // Config connects Queries to the audit logs of the nodes. A use case whose field is nil fails with fault.Unavailable.
 type Config struct {
-	// Search searches the log of every node, or of the node only if that is not empty. From has the sequence number
-	// at which the search of each node resumes.
+	// Search searches the logs of all nodes, or of a single node if only is not empty. The from map holds the sequence
+	// number at which each node's search resumes.
 	Search func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []NodeResult
 	// Usage returns the usage totals of every node.
 	Usage func(ctx context.Context, q *audit.UsageQuery) []NodeUsage
 	// Extents returns, for every node, the range of records that a time interval covers.
 	Extents func(ctx context.Context, from, to time.Time) []NodeExtent
-	// Lines reads raw lines from the log of one node. Known is false if the node is not a member.
+	// Lines reads raw lines from the log of one node. The known result is false if the node is not a member.
 	Lines func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
 	// Signed serves inclusion proofs and the files of the signed logs.
 	Signed SignedLogs

@@ -9,12 +9,12 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// cursor holds, by node ID, the Query.Before at which a search resumes. 1 is the end of its log.
+// cursor maps each node ID to the Query.Before value at which the node's search resumes. endOfLog marks a finished node.
 type cursor map[string]uint64
 
 const endOfLog = 1
 
-// maxCursorBytes is above the length of the places of many nodes.
+// maxCursorBytes limits the size of an encoded cursor. It leaves room for the positions of many nodes.
 const maxCursorBytes = 4096
 
 func parseCursor(after string) (cursor, error) {
@@ -32,15 +32,15 @@ func parseCursor(after string) (cursor, error) {
 func (p cursor) String() string {
 	for _, before := range p {
 		if before != endOfLog {
-			text, _ := json.Marshal(p) // a map of numbers
+			text, _ := json.Marshal(p) // cannot fail for a map of integers
 			return base64.RawURLEncoding.EncodeToString(text)
 		}
 	}
 	return ""
 }
 
-// merge takes the newest records of what the nodes found. Where a node did not get to, the others wait, so that records
-// come in the order of their times over all pages.
+// merge combines the nodes' results into one page, newest first. Records older than the point that some node's search
+// has reached are deferred to a later page, so that records stay in time order across pages.
 func merge(parts []NodeResult, from cursor, limit int) *SearchResult {
 	result, next := &SearchResult{Records: []audit.Entry{}}, cursor{}
 	type found struct {
@@ -63,7 +63,7 @@ func merge(parts []NodeResult, from cursor, limit int) *SearchResult {
 		}
 		next[p.Node] = max(p.Next, endOfLog)
 		for j := range p.Records {
-			at, _ := time.Parse(time.RFC3339Nano, p.Records[j].Time) // the log wrote it
+			at, _ := time.Parse(time.RFC3339Nano, p.Records[j].Time) // the log writes only valid timestamps
 			all = append(all, found{&p.Records[j], at, p})
 		}
 	}

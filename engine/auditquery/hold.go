@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// HoldSpec says which records a case needs: those from one time to before another. A zero To keeps what is yet to come,
-// too.
+// HoldSpec describes a legal hold on the audit records in the interval [From, To). A zero To also holds all future
+// records.
 type HoldSpec struct {
 	Name, Reason string
 	From, To     time.Time
@@ -22,8 +22,8 @@ type HoldSpec struct {
 
 const opHold = "engine.hold"
 
-// AuditHolds lists the holds of the subject's tenant, in order of name. Operators and auditors see those of all
-// tenants, since each takes room on every node's disk.
+// AuditHolds lists the legal holds of the caller's tenant, sorted by name. Operators and auditors see the holds of all
+// tenants, since every hold uses disk space on every node.
 func (s *Queries) AuditHolds(
 	_ context.Context, c *usecase.Call, part usecase.Range,
 ) (usecase.List[*directory.AuditHold], error) {
@@ -39,14 +39,14 @@ func (s *Queries) AuditHolds(
 	return usecase.SortedList(list, part.After, func(h *directory.AuditHold) string { return h.Name + "/" + h.ID }), nil
 }
 
-// holds returns those of the subject's tenant, or of all.
+// holds returns the legal holds of the caller's tenant, or of every tenant if all is set.
 func (s *Queries) holds(c *usecase.Call, all bool) []*directory.AuditHold {
 	return slices.DeleteFunc(s.base.Store.View().AuditHolds(), func(h *directory.AuditHold) bool {
 		return !all && h.Tenant != c.Tenant()
 	})
 }
 
-// SetAuditHold keeps audit records for a case. When it has returned, no node removes one of them.
+// SetAuditHold places a legal hold. Once it returns, no node removes a record that the hold covers.
 func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldSpec) (*directory.AuditHold, error) {
 	h := &directory.AuditHold{
 		ID: "hold_" + usecase.RandomID(), Tenant: c.Tenant(), Name: spec.Name, Reason: spec.Reason,
@@ -80,8 +80,8 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 	return h, nil
 }
 
-// ReleaseAuditHold ends a hold, by its name in the subject's tenant or by its id. Auditors release those of any tenant,
-// so that none stays for ever whose people are gone.
+// ReleaseAuditHold releases a legal hold, identified by its ID or by its name within the caller's tenant. Auditors can
+// release the holds of any tenant, so that a hold does not become permanent when a tenant has no users left.
 func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref string) error {
 	r := c.Begin(rbac.ReleaseAuditHold)
 	r.Resource = ref
@@ -100,8 +100,8 @@ func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref str
 	})
 }
 
-// HoldOn returns a hold that keeps records of an audit segment, or nil. While this node cannot know, since it has no
-// state yet or an old one, the error is fault.StaleReplica: then nothing may be removed.
+// HoldOn returns a legal hold that covers records in the given audit segment, or nil if there is none. It returns
+// fault.StaleReplica if this node's replica is missing or stale; the caller must then not remove the segment.
 func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 	c := s.base.PeriodicCall("")
 	if err := s.base.RequireLease(c); err != nil {
@@ -121,7 +121,7 @@ func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 	return nil, nil //nolint:nilnil // nobody needs it
 }
 
-// holdResource is what the audit log says of a hold, which may be the only place that still knows it.
+// holdResource describes a hold for the audit log, which is the only record of the hold once it has been released.
 func holdResource(h *directory.AuditHold) string {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	end := "on"

@@ -9,15 +9,16 @@ import (
 // searchLimiter allows one search per subject and maxSearches in total.
 type searchLimiter struct {
 	bySubject *usecase.KeyedLock
-	running   chan struct{} // a place for each
+	running   chan struct{} // semaphore with one slot per search
 }
 
 func newSearchLimiter() searchLimiter {
 	return searchLimiter{bySubject: usecase.NewKeyedLock(), running: make(chan struct{}, maxSearches)}
 }
 
-// begin waits for the turn of a subject, for a while: a person who goes on to the next page before the last one has
-// come is no harm. The search has the time of the context that it returns, and ends with a call of done.
+// begin waits up to searchWait for a search slot, so that a user who requests the next page before the previous one has
+// arrived is not rejected. The returned context carries the search deadline. The caller must call done when the search
+// has finished.
 func (s *searchLimiter) begin(ctx context.Context, subject string) (searching context.Context, done func(), err error) {
 	waiting, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()

@@ -13,15 +13,14 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// NodeExtent is which records of one node a time covers.
+// NodeExtent is the range of records in one node's log that falls within a time interval.
 type NodeExtent struct {
-	Node    string // its id
-	Problem string // why that is not known
+	Node    string // node ID
+	Problem string // why the range could not be determined
 	audit.Extent
 }
 
-// LinesRequest says which lines of one log somebody wants to have as they were written. Last is 0 for all that there
-// will be.
+// LinesRequest selects a range of raw lines from one node's log. A Last of 0 means no upper bound.
 type LinesRequest struct {
 	Node        string
 	After, Last uint64
@@ -34,7 +33,8 @@ var (
 	errLinesRange = fault.BadField("last", "is not above after")
 )
 
-// AuditExtents says for the log of each node which records a time covers; a zero time is no limit.
+// AuditExtents returns the range of records in each node's log that falls between from and to. A zero time means no
+// bound.
 func (s *Queries) AuditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "extents"
@@ -64,9 +64,9 @@ func (s *Queries) auditExtents(ctx context.Context, c *usecase.Call, from, to ti
 	return parts, s.base.RecheckUser(c, rbac.SearchAudit)
 }
 
-// AuditLines returns lines of one node's log, as audit.Log.Lines does, to whoever may search it. Who reads a log to its
-// end asks some thousand times: the first call leaves a record that names all that is wanted, and those that follow
-// within it leave none for an hour.
+// AuditLines returns raw lines from one node's log (see audit.Log.Lines) to a caller with search permission. Exporting
+// a whole log takes thousands of calls, so only the first call is audited, with the full requested range. Further calls
+// within that range are not audited for one hour.
 func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = req.resource()
@@ -74,7 +74,8 @@ func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	return s.finishRead(c, &r, req, lines, err)
 }
 
-// finishRead ends a call that reads a part of a log, with a record unless there is one already that names the part.
+// finishRead completes a call that read part of a log. It writes an audit record unless a recent record already covers
+// that part.
 func (s *Queries) finishRead(
 	c *usecase.Call, r *audit.Record, req LinesRequest, part []byte, err error,
 ) ([]byte, error) {
@@ -123,7 +124,7 @@ func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	if err != nil {
 		return nil, errLogUnavailable
 	}
-	// As after a search.
+	// Reauthorize, because the read may have outlasted the lease.
 	if user, err = s.base.ReauthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
@@ -154,7 +155,7 @@ type readEntry struct {
 const (
 	// readRecordTTL is how long one audit record covers follow-up reads.
 	readRecordTTL = time.Hour
-	// maxReadEntries is how many are remembered. With more of them there are more records.
+	// maxReadEntries limits the size of a readLog. Exceeding it only causes additional audit records.
 	maxReadEntries = 1000
 )
 
@@ -162,7 +163,7 @@ func readKeyOf(c *usecase.Call, node string) readKey {
 	return readKey{c.Subject.ID, c.Source, node, c.Subject.Session}
 }
 
-// covers reports whether a record names what is wanted, and then gives its receipt to the call.
+// covers reports whether a recent audit record covers req and, if so, sets the call's receipt to that record's.
 func (m *readLog) covers(c *usecase.Call, req LinesRequest, now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -175,7 +176,7 @@ func (m *readLog) covers(c *usecase.Call, req LinesRequest, now time.Time) bool 
 	return true
 }
 
-// add remembers the record of a call.
+// add remembers the audit record that was written for a call.
 func (m *readLog) add(c *usecase.Call, req LinesRequest, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

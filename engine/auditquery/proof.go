@@ -14,16 +14,16 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// SignedLogs are the audit logs of the nodes as outsiders check them.
+// SignedLogs exposes the nodes' audit logs as transparency logs for external verification.
 type SignedLogs interface {
-	// Prove returns the proof that a record is in the log of its node (c2sp.org/tlog-proof). It waits until a signed
-	// checkpoint has the record.
+	// Prove returns the inclusion proof (c2sp.org/tlog-proof) for a record in its node's log. It waits until a signed
+	// checkpoint covers the record.
 	Prove(ctx context.Context, entries audit.Receipt) ([]byte, error)
-	// File returns a file of a node's log (c2sp.org/tlog-tiles): checkpoint, or a tile by its path.
+	// File returns the checkpoint or a tile of a node's log, by its c2sp.org/tlog-tiles path.
 	File(ctx context.Context, node, path string) ([]byte, error)
 }
 
-// proofTimeout bounds the wait for a checkpoint, of which there is one a second.
+// proofTimeout bounds the wait for a checkpoint. Checkpoints are signed once per second.
 const proofTimeout = 5 * time.Second
 
 var errProofInProgress = &fault.Error{
@@ -37,8 +37,8 @@ var errPolicyNotReady = fault.New(fault.Unavailable, "engine.audit",
 
 var errNotSigned = fault.New(fault.Unavailable, "engine.audit", "this node does not sign its audit log")
 
-// ProveRecord returns the proof that the record of a receipt is in the log. Every subject may ask: the proof has only
-// hashes, and who asks knows that of the record.
+// ProveRecord returns the inclusion proof for the record identified by a receipt. Any authenticated subject may call
+// it: the proof contains only hashes, and the caller already knows the record's hash.
 func (s *Queries) ProveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
 	r := c.Begin(rbac.ProveAudit)
 	r.Resource = receipt
@@ -71,12 +71,12 @@ func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	if err != nil {
 		return nil, err
 	}
-	return proof, s.base.RecheckKeyless(ctx, c, rbac.ProveAudit) // the wait may take longer than a lease
+	return proof, s.base.RecheckKeyless(ctx, c, rbac.ProveAudit) // the wait may have outlasted the lease
 }
 
-// AuditPolicy returns the file that says whose signatures count for the audit logs (c2sp.org/tlog-policy), to every
-// subject: with it and a proof they need the appliance no more. Logs that do not grow any more, as of nodes that were
-// removed, are in it, too. Cosignatures are asked of all active members.
+// AuditPolicy returns the trust policy (c2sp.org/tlog-policy) for the audit logs. Any authenticated subject may call
+// it. The policy is sufficient to verify a proof offline. It also lists closed logs, such as those of removed nodes.
+// Every active member is listed as a cosigner.
 func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, error) {
 	r := c.Begin(rbac.ProveAudit)
 	r.Resource = "policy"
@@ -91,11 +91,12 @@ func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, err
 	return policy, nil
 }
 
-// auditPolicy asks one of the witnesses of this node for its cosignature if there is no other node. Those of a cluster
-// can have different ones, and what more than half of the nodes cosign needs nobody else.
+// auditPolicy builds the trust policy. A single node requires a cosignature from one of its external witnesses. A
+// multi-node cluster does not: its nodes may use different witnesses, and cosignatures from a majority of the nodes are
+// sufficient.
 func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 	logs := slices.Clone(view.AuditLogs())
-	// the newest first
+	// Sort newest first.
 	slices.SortStableFunc(logs, func(a, b *directory.AuditLog) int { return cmp.Compare(b.At, a.At) })
 	var nodes []checkpoint.Node
 	grow := ActiveLogs(logs)
@@ -105,12 +106,12 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 			active = append(active, m.ID)
 		}
 	}
-	if len(view.Members()) == 0 && len(logs) > 0 { // a node that nobody can join is no member
+	if len(view.Members()) == 0 && len(logs) > 0 { // a standalone node may have no member record
 		active = []string{logs[0].Node}
 	}
 	for _, id := range active {
 		l := grow[id]
-		if l == nil { // without it, fewer cosignatures would do
+		if l == nil { // omitting the node would lower the threshold
 			return nil, errPolicyNotReady
 		}
 		nodes = append(nodes, checkpoint.Node{Log: l.Keys, Witness: l.Witness})
@@ -133,8 +134,8 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 	return checkpoint.ClusterPolicy(nodes, outside, former...)
 }
 
-// AuditFile returns a file of a node's signed log to whoever may search it. Who reads many leaves one record an hour,
-// as with AuditLines.
+// AuditFile returns a file of a node's signed log to a caller with search permission. As with AuditLines, repeated
+// reads are audited once per hour.
 func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "signed files of " + node

@@ -15,59 +15,62 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// MaxLimit is how many audit records a search gives at once, and DefaultLimit how many when nothing is said.
+// Maximum and default number of audit records in one page of search results.
 const (
 	MaxLimit     = 1000
 	DefaultLimit = 50
 )
 
 const (
-	// searchTimeout bounds the search of each node. What is older can be asked for next.
+	// searchTimeout bounds the search on each node. Older records can be fetched with the next page.
 	searchTimeout = 4 * time.Second
-	// searchWait bounds the wait for the search before, which ends in that time. Both fit into the time of a request.
+	// searchWait bounds the wait for a previous search, which finishes within that time. searchWait plus searchTimeout
+	// fits within the request timeout.
 	searchWait = searchTimeout + time.Second
-	// maxSearches is how many searches this node has the others do at once. Each holds one of the calls that may be
-	// under way to a node.
+	// maxSearches limits the concurrent cluster-wide searches started by this node. Each search occupies one of the
+	// limited RPC slots to every peer.
 	maxSearches = 2
 )
 
-// ProblemBusy is the trouble of a node that searches its log for others.
+// ProblemBusy is the Problem of a node that is busy with other searches.
 const ProblemBusy = "its audit log is being searched for others; try again in some seconds"
 
-// NodeResult is what one node found.
+// NodeResult is the search result from one node.
 type NodeResult struct {
-	Node    string // its id
-	Problem string // why it found nothing: it does not answer, or cannot read its log
+	Node    string // node ID
+	Problem string // set if the node is unreachable or cannot read its log
 	audit.SearchResult
 }
 
-// SearchResult is what all nodes found.
+// SearchResult is the merged search result from all nodes.
 type SearchResult struct {
-	Records []audit.Entry // the newest first
-	Next    string        // where the search goes on; empty at its end
-	// Reached is the time from which on everything was searched, when a search ends before it found enough.
+	Records []audit.Entry // newest first
+	Next    string        // cursor for the next page; empty on the last page
+	// Reached is set if the search stopped before filling the page. All records from that time onward have been
+	// searched.
 	Reached time.Time
-	Missing []NodeResult // nodes that did not answer
-	// Since is when the last session of whoever asked began, if they asked for what they missed and there was one.
+	Missing []NodeResult // nodes that could not be searched
+	// Since is the start of the caller's previous session. It is set only for a Missed request, and only if there was
+	// such a session.
 	Since time.Time
-	// Absent says that no log has the record of a receipt; empty when there is one, when its node did not answer, and
-	// without a receipt.
+	// Absent explains that no log contains the record of the requested receipt. It is empty if the record was found,
+	// its node was unreachable, or the request had no receipt.
 	Absent string
-	next   cursor // what Next is made of
+	next   cursor // decoded form of Next
 }
 
 // absentMessage is deliberately vague, because the record may belong to another tenant.
 const absentMessage = "no log of the cluster has the record of this receipt: it was changed or removed, " +
 	"its node was removed, or you may not see it"
 
-// SearchRequest is what somebody looks for. Receipt, NODE/SEQUENCE/HASH, names one record.
+// SearchRequest is an audit log search. Receipt, in the form NODE/SEQUENCE/HASH, selects a single record.
 type SearchRequest struct {
 	audit.Query
 
 	Receipt string
-	After   string // Next of an answer
-	// Changes are the acts that changed something, or with a result those that could have. Missed are the changes that
-	// others made since the session of a person began that was before the one in which they ask.
+	After   string // the Next cursor of a previous result
+	// Changes selects mutating actions, by default only successful ones. Missed selects the changes that other subjects
+	// have made since the start of the caller's previous session.
 	Changes, Missed bool
 }
 
@@ -86,8 +89,8 @@ var (
 	errSearchUnavailable = fault.New(fault.Unavailable, "engine.audit", "this node cannot search its audit log")
 )
 
-// SearchAudit looks through the audit logs of all nodes. People see the records of their tenant, operators and auditors
-// of the appliance also those that are about the appliance.
+// SearchAudit searches the audit logs of all nodes. Users see the records of their own tenant. Operators and auditors
+// also see appliance-level records.
 func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = req.resource()
@@ -98,7 +101,7 @@ func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	return result, nil
 }
 
-// resource says in the audit log what somebody looked for.
+// resource describes the search terms for the audit record of the search itself.
 func (w *SearchRequest) resource() string {
 	var terms []string
 	for _, part := range [][2]string{
@@ -166,7 +169,7 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem != ProblemBusy }) {
 		return nil, errTooManySearches
 	}
-	// The wait and the search may take longer than a lease.
+	// Reauthorize, because the wait and the search may have outlasted the lease.
 	if user, err = s.base.ReauthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
@@ -181,8 +184,8 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	return result, nil
 }
 
-// lastSession returns when the session began that a person had before the one in which they ask, as far as the logs
-// tell; zero when there was none.
+// lastSession returns the start of the caller's previous session according to the audit logs, or the zero time if there
+// was none.
 func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Query) (began time.Time) {
 	session := s.base.Store.View().Session(c.Subject.Session)
 	if session == nil {
@@ -195,7 +198,7 @@ func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Que
 	}
 	var reached time.Time
 	for _, p := range s.config.Search(ctx, &own, "", nil) {
-		if p.Next > 0 && p.Reached.After(reached) { // there was no time for more
+		if p.Next > 0 && p.Reached.After(reached) { // the search timed out
 			reached = p.Reached
 		}
 		for i := range p.Records {
@@ -210,17 +213,15 @@ func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Que
 	return began
 }
 
-// canSeeApplianceRecords reports whether a user, or the appliance itself, may see the records that are about the
-// appliance.
+// canSeeApplianceRecords reports whether a user may see appliance-level records. A nil user is the appliance itself.
 func canSeeApplianceRecords(user *directory.User) bool {
 	return user == nil || slices.ContainsFunc(user.Roles, func(r directory.Role) bool {
 		return r == directory.Operator || r == directory.Auditor
 	})
 }
 
-// RecentRecords returns the newest audit records of all nodes that a query wants, the newest first. Nodes that do not
-// answer are left out. It takes the turn of a subject as any search does, and finds nothing if that does not come in
-// time.
+// RecentRecords returns the most recent records that match q on all reachable nodes, newest first. It is subject to the
+// same concurrency limits as other searches and returns nil if no slot becomes available in time.
 func (s *Queries) RecentRecords(ctx context.Context, subject string, q *audit.Query) []audit.Entry {
 	if s.config.Search == nil {
 		return nil

@@ -15,43 +15,43 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// UsageRequest says whose operations with data are wanted, by month.
+// UsageRequest selects a monthly usage report of data operations.
 type UsageRequest struct {
-	Month string // 2026-12; empty means all
-	// Tenants adds up each tenant, for those who run the appliance for them.
+	Month string // such as 2026-12; empty means all months
+	// Tenants requests one total per tenant, for operators who host several tenants.
 	Tenants bool
-	Limit   int    // how many rows at most; 0 is MaxLimit
-	After   string // Next of an answer
+	Limit   int    // maximum number of rows; 0 means MaxLimit
+	After   string // the Next cursor of a previous result
 }
 
-// UsageRow is what an application, or a person, had the appliance do in a month by one operation.
+// UsageRow is one subject's usage of one operation in one month.
 type UsageRow struct {
 	audit.UsageRow
 
-	TenantName string // as it is called now; empty when it is gone
-	Name       string // likewise of the subject
+	TenantName string // current name; empty if the tenant was deleted
+	Name       string // current name of the subject; empty if deleted
 }
 
-// UsageResult is what the logs of all nodes add up to.
+// UsageResult is the usage summed over the logs of all nodes.
 type UsageResult struct {
-	Rows []UsageRow // in order of month, tenant, subject and action
+	Rows []UsageRow // sorted by month, tenant, subject and action
 	Next string
-	// Since is from when on every record was counted.
+	// Since is the time from which the counts are complete.
 	Since   time.Time
-	Missing []NodeResult // nodes that did not answer
+	Missing []NodeResult // nodes that could not be queried
 }
 
-// NodeUsage is what the log of one node adds up to.
+// NodeUsage is the usage recorded in one node's log.
 type NodeUsage struct {
-	Node    string // its id
-	Problem string // why it is not known
+	Node    string // node ID
+	Problem string // why the usage could not be read
 	audit.Usage
 }
 
 var errBadMonth = fault.BadField("month", "is no month such as 2026-12")
 
-// requiredAction is the right that the wish takes: who may make tenants may know how much each of them does, but not by
-// whom.
+// requiredAction returns the permission that the request requires. A user who may create tenants may see each tenant's
+// totals, but not the usage of individual subjects.
 func (w *UsageRequest) requiredAction() rbac.Action {
 	if w.Tenants {
 		return rbac.CreateTenant
@@ -59,7 +59,8 @@ func (w *UsageRequest) requiredAction() rbac.Action {
 	return rbac.SearchAudit
 }
 
-// AuditUsage adds up the audit logs of all nodes. People see their own tenant, as in a search.
+// AuditUsage computes a usage report from the audit logs of all nodes. As in a search, users see only their own tenant
+// unless req.Tenants is set.
 func (s *Queries) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "usage"
@@ -90,7 +91,7 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	if _, err := time.Parse("2006-01", req.Month); req.Month != "" && err != nil {
 		return nil, errBadMonth
 	}
-	// one more tells whether there is more
+	// Request one extra row to detect whether another page follows.
 	q := audit.UsageQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1}
 	if req.Tenants {
 		q.Tenant, q.Whole = "", true
@@ -111,7 +112,7 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeUsage) bool { return p.Problem != ProblemBusy }) {
 		return nil, errTooManySearches
 	}
-	// As after a search.
+	// Reauthorize, because the query may have outlasted the lease.
 	if _, err := s.base.ReauthorizeUser(c, req.requiredAction()); err != nil {
 		return nil, err
 	}
@@ -120,8 +121,8 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	return result, nil
 }
 
-// mergeUsage returns the first rows of what the nodes have. Each has given as many as there can be in the answer, so
-// none of them lacks a part.
+// mergeUsage sums the nodes' rows and returns the first limit rows. Each node returned at least that many rows if it
+// had them, so every returned sum is complete.
 func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.UsageKey]audit.UsageCounts{}
 	whole := true
@@ -134,7 +135,7 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 		for _, row := range p.Rows {
 			sums[row.UsageKey] = sums[row.UsageKey].Plus(row.UsageCounts)
 		}
-		// A log that has lost records decides; otherwise the oldest one does.
+		// Since is the latest start of any log that has lost records or, if none has, the start of the oldest log.
 		switch {
 		case p.Before && (whole || p.Since.After(result.Since)):
 			result.Since, whole = p.Since, false
@@ -144,7 +145,7 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	}
 	for _, work := range slices.SortedFunc(maps.Keys(sums), audit.UsageKey.Compare) {
 		if len(result.Rows) == limit {
-			text, _ := json.Marshal(result.Rows[limit-1].UsageKey) // texts alone
+			text, _ := json.Marshal(result.Rows[limit-1].UsageKey) // cannot fail for a struct of strings
 			result.Next = base64.RawURLEncoding.EncodeToString(text)
 			break
 		}
@@ -153,7 +154,7 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	return result
 }
 
-// resolveNames says what tenants and subjects are called.
+// resolveNames fills in the current tenant and subject names.
 func (s *Queries) resolveNames(rows []UsageRow) {
 	view := s.base.Store.View()
 	for i := range rows {

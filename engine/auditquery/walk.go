@@ -10,11 +10,11 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// WalkAudit shows a use case that has an audit record of its own what a query finds in the caller's tenant, the newest
-// records first. It ends after about the time of a search, or when see returns false. The answer has no records and
-// says how far it got: Next goes on there.
+// WalkAudit calls fn for each record in the caller's tenant that matches q, newest first. It is for use cases that
+// write their own audit record. It stops when fn returns false or after about searchTimeout. The result contains no
+// records; its Next cursor resumes the walk.
 //
-// A node that does not answer is left out from then on, so that the others are not held up by it at each page.
+// An unreachable node is skipped for the rest of the walk, so that it does not delay every page.
 func (s *Queries) WalkAudit(
 	ctx context.Context, c *usecase.Call, q audit.Query, after string, fn func(*audit.Entry) bool,
 ) (*SearchResult, error) {
@@ -34,7 +34,7 @@ func (s *Queries) WalkAudit(
 	}
 	defer done()
 	q.Tenant, q.Limit = c.Subject.Tenant, MaxLimit
-	end := time.Now().Add(searchTimeout / 2) // which leaves the last page the other half
+	end := time.Now().Add(searchTimeout / 2) // leave half of the time for the last page
 	walked := &SearchResult{next: from}
 	for first := true; ; first = false {
 		parts := s.config.Search(ctx, &q, "", walked.next)
@@ -42,7 +42,7 @@ func (s *Queries) WalkAudit(
 			if first {
 				return nil, errTooManySearches
 			}
-			break // the next walk goes on there
+			break // the next walk resumes here
 		}
 		page := merge(parts, walked.next, q.Limit)
 		for _, p := range page.Missing {
@@ -58,23 +58,24 @@ func (s *Queries) WalkAudit(
 			break
 		}
 	}
-	if err := s.base.RecheckUser(c, rbac.SearchAudit); err != nil { // it may have taken longer than a lease
+	if err := s.base.RecheckUser(c, rbac.SearchAudit); err != nil { // the walk may have outlasted the lease
 		return nil, err
 	}
 	return walked, nil
 }
 
-// visit passes the records of a page to fn until time runs out, at least one, and updates next and Reached.
+// visit passes the records of a page to fn until fn returns false or the deadline passes, and updates next and Reached.
+// It always visits at least one record of a non-empty page.
 func (a *SearchResult) visit(fn func(*audit.Entry) bool, end time.Time) (more bool) {
 	shown := 0
 	for more = true; more && shown < len(a.Records); shown++ {
 		more = fn(&a.Records[shown]) && time.Now().Before(end)
 	}
-	for _, left := range slices.Backward(a.Records[shown:]) { // the newest of each node says where to go on
+	for _, left := range slices.Backward(a.Records[shown:]) { // each node resumes at its newest unvisited record
 		a.next[left.Node] = left.Sequence + 1
 	}
 	if shown > 0 && (shown < len(a.Records) || a.Reached.IsZero()) {
-		a.Reached, _ = time.Parse(time.RFC3339Nano, a.Records[shown-1].Time) // the log wrote it
+		a.Reached, _ = time.Parse(time.RFC3339Nano, a.Records[shown-1].Time) // the log writes only valid timestamps
 	}
 	return more && time.Now().Before(end)
 }

@@ -17,14 +17,15 @@ import (
 // staleTempAge is the age at which a temporary file is assumed to belong to a dead process.
 const staleTempAge = 24 * time.Hour
 
-// Directory keeps backups as files of mode 0600 in one directory, on a disk or a share. It is a Target.
+// Directory is a Target that stores backups as files with mode 0600 in a local directory or on a network share.
 type Directory struct {
 	path string
 	// Set by Track: the node's data directory, and the file in it that records that the marker has been seen.
 	dataDir, record, recordPrefix string
 }
 
-// NewDirectory returns a target over a directory that exists: it makes none, so that a share that is not mounted is noticed.
+// NewDirectory returns a target for an existing directory. It never creates the directory, so that an unmounted share
+// is detected.
 func NewDirectory(path string) (*Directory, error) {
 	if !filepath.IsAbs(path) {
 		return nil, fmt.Errorf("backup: the directory %q must be given with its whole path", path)
@@ -33,7 +34,7 @@ func NewDirectory(path string) (*Directory, error) {
 	return d, d.check()
 }
 
-// String returns the path.
+// String implements Target.
 func (d *Directory) String() string { return "directory " + d.path }
 
 func (d *Directory) check() error {
@@ -87,7 +88,8 @@ func (d *Directory) Put(ctx context.Context, name string, r io.Reader) error {
 	return nil
 }
 
-// removeStaleTemps removes what processes left that died while they wrote. What cannot be removed stays until the next time.
+// removeStaleTemps removes temporary files left by processes that died during a write. Failures are ignored; the next
+// Put tries again.
 func (d *Directory) removeStaleTemps() {
 	left, err := filepath.Glob(filepath.Join(d.path, atomicfile.TempPrefix+"*"))
 	if err != nil {
@@ -115,13 +117,13 @@ func (d *Directory) Get(ctx context.Context, name string) (io.ReadCloser, error)
 	return &sourceCloser{contextReader{ctx: ctx, r: f}, f}, nil
 }
 
-// sourceCloser is a source that is closed.
+// sourceCloser adds a Close method to a contextReader.
 type sourceCloser struct {
 	contextReader
 	io.Closer
 }
 
-// Part returns at most so many bytes of a backup from an offset on, none at its end.
+// Part returns up to most bytes of a backup, starting at offset. It returns an empty slice at the end of the file.
 func (d *Directory) Part(name string, offset int64, most int) (part []byte, err error) {
 	if err := checkName(name); err != nil {
 		return nil, err
@@ -158,7 +160,7 @@ func (d *Directory) List(ctx context.Context) ([]Item, error) {
 		}
 		info, err := e.Info()
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed meanwhile
+			continue // removed concurrently
 		}
 		if err != nil {
 			return nil, d.wrapError("list", err)
@@ -186,7 +188,7 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 	return d.sync()
 }
 
-// sync makes the names in the directory durable.
+// sync makes the directory's entries durable.
 func (d *Directory) sync() error {
 	if err := atomicfile.SyncDir(d.path); err != nil {
 		return d.wrapError("write into", err)
@@ -194,12 +196,12 @@ func (d *Directory) sync() error {
 	return nil
 }
 
-// wrapError adds the matching sentinel error and a fix.
+// wrapError wraps err with the matching sentinel error and a suggested fix.
 func (d *Directory) wrapError(what string, err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
 		return fmt.Errorf("backup: %w: free space in %s or keep fewer backups: %w", ErrFull, d.path, err)
-	case errors.Is(err, syscall.EROFS): // without the name of the temporary file, which differs on every attempt
+	case errors.Is(err, syscall.EROFS): // omit the temporary file name, which differs on every attempt
 		err = &fs.PathError{Op: what, Path: d.path, Err: syscall.EROFS}
 		return fmt.Errorf("backup: %w: %w", ErrCredentials, atomicfile.Explain(err))
 	case errors.Is(err, fs.ErrPermission):

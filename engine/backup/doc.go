@@ -1,20 +1,23 @@
-// Package backup is what a backup is: its file, the places where it is kept, and which of them are kept for how long. It
-// knows neither the state that it carries nor the token that the key comes from.
+// Package backup implements the backup file format, the storage targets and the retention policy. It treats the
+// backed-up state as opaque bytes and does not depend on the HSM.
 //
-// A backup is one file. Sizes in bytes, integers big-endian, lp as in package lp:
+// A backup is a single file. Sizes are in bytes, integers are big-endian, and lp is the length-prefix encoding of
+// package lp:
 //
 //	file     = head || seal (61) || body || trailer (40)
 //	head     = "cryptoserve-backup/1 " || length of manifest in decimal || "\n" || manifest
-//	manifest = JSON, see Manifest: `head -n 20` of a file shows it
-//	seal     = the empty string, sealed (package seal) with the associated data lp("cryptoserve/backup-manifest/1") || head
+//	manifest = JSON, see Manifest; `head -n 20 FILE` displays it
+//	seal     = the empty string, encrypted (package seal) with the associated data lp("cryptoserve/backup-manifest/1") || head
 //	body     = a stream of frames (package seal) with the associated data lp("cryptoserve/backup/1") || SHA-256(head || seal)
-//	trailer  = uint64 length of all before it || SHA-256 of all before it
+//	trailer  = uint64 length of all preceding bytes || SHA-256 of all preceding bytes
 //
-// The key is derived from the master key with the info lp("cryptoserve/1/backup"), which names no cluster: a new cluster
-// that has the master key opens the backups of the old one. The seal proves the manifest, the associated data of the body
-// binds it to this manifest, and the frames prove order, end and content: an edit, a cut, a swap or the body of another
-// backup is found and named. The trailer proves nothing against an attacker. It lets whoever has no key, the backup role
-// and the operator of a store, find a copy that was damaged by accident.
+// The key is derived from the master key with the info lp("cryptoserve/1/backup"). The info contains no cluster ID, so
+// a new cluster with the same master key can decrypt the old cluster's backups. The seal authenticates the manifest,
+// the body's associated data binds the body to that manifest, and the frames authenticate the content, order and end of
+// the body. Modification, truncation, reordering and substitution of another backup's body are therefore detected and
+// reported. The trailer offers no protection against an attacker. It lets a party without the key, such as the backup
+// role or a storage operator, detect accidental corruption.
 //
-// Everything is approved in FIPS mode: HKDF-SHA256 and AES-256-GCM with random nonces made by the module.
+// The format uses only FIPS-approved algorithms: HKDF-SHA256, and AES-256-GCM with random nonces generated inside the
+// cryptographic module.
 package backup

@@ -15,11 +15,12 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// frameBytes is how much of the body a frame holds.
+// frameBytes is the amount of plaintext in one frame of the body.
 const frameBytes = 64 << 10
 
-// Write writes a backup to w, in constant memory: body writes what is backed up to its argument. Key is 32 uniformly random
-// bytes. It returns the manifest with all that was found while writing. When it fails, what stands in w is no backup.
+// Write writes a backup to w in constant memory. It calls body to produce the plaintext. The key must be 32 uniformly
+// random bytes. Write returns m with the computed fields filled in. After an error, the data written to w is not a
+// valid backup.
 func Write(w io.Writer, key secret.Bytes, m Manifest, body func(io.Writer) error) (Manifest, error) {
 	written, err := write(w, key, m, body)
 	if err != nil {
@@ -62,7 +63,7 @@ func write(w io.Writer, key secret.Bytes, m Manifest, body func(io.Writer) error
 	return m, err
 }
 
-// bodyWriter cuts what is written into frames. The last one is written by who closes the body.
+// bodyWriter splits its input into frames. The caller writes the final frame from the remaining buffer.
 type bodyWriter struct {
 	frames *seal.FrameWriter
 	buffer []byte
@@ -96,8 +97,9 @@ func (c *hashingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Reader gives the body of a backup. What it gives was authenticated, and io.EOF comes only when the file is whole. Whoever
-// must not act on a part waits for it. Goroutines must not share it.
+// Reader decrypts the body of a backup. It returns only authenticated data, and returns io.EOF only after verifying
+// that the file is complete. Callers that must not act on partial data have to read until io.EOF. A Reader is not safe
+// for concurrent use.
 type Reader struct {
 	source *trailerReader
 	frames *seal.FrameReader
@@ -106,11 +108,11 @@ type Reader struct {
 	err    error
 }
 
-// Open reads the beginning of a backup from r and returns its manifest, proved under the one of the keys that it names, and its body. The
-// keys must not be destroyed before the body was read.
+// Open reads the head of a backup from r, authenticates the manifest with the matching key from keys, and returns the
+// manifest and a reader for the body. The keys must not be destroyed until the body has been read.
 //
-// Errors, here and from the Reader: ErrNotBackup, ErrNewer, ErrWrongKey, ErrDamaged, each with what to do next, or an error
-// of r.
+// Open and the Reader return ErrNotBackup, ErrNewer, ErrWrongKey or ErrDamaged, wrapped with a suggested fix, or an
+// error from r.
 func Open(r io.Reader, keys ...secret.Bytes) (Manifest, *Reader, error) {
 	m, body, err := open(r, keys)
 	if err != nil {
@@ -196,7 +198,7 @@ func (b *Reader) next() ([]byte, error) {
 	return plaintext, nil
 }
 
-// frameDetail is what package seal says of a frame, without the sentinel at its end.
+// frameDetail returns the message of a frame error from package seal without the trailing sentinel.
 func frameDetail(err error) string {
 	return strings.TrimSuffix(err.Error(), ": "+seal.ErrDamaged.Error())
 }
@@ -207,7 +209,7 @@ type trailerReader struct {
 	hash    hash.Hash
 	n       int64
 	trailer []byte
-	err     error // of the source, io.EOF at its end
+	err     error // error from the source; io.EOF at its end
 }
 
 func newTrailerReader(r io.Reader) *trailerReader {
@@ -235,8 +237,8 @@ func (h *trailerReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// explain returns the error of the source when there was one, err otherwise. A file that is shorter than a trailer looks empty
-// from above.
+// explain returns the source's read error if there was one, and otherwise err. It also classifies files shorter than a
+// trailer, which appear empty to the callers of Read.
 func (h *trailerReader) explain(err error) error {
 	switch {
 	case h.err != nil && !errors.Is(h.err, io.EOF):

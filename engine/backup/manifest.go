@@ -19,12 +19,12 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Format is the version of the file that this program writes, and the only one it reads.
+// Format is the backup file format version. It is the only version that this package reads or writes.
 const Format = 1
 
 const (
 	magic         = "cryptoserve-backup/"
-	maxManifest   = 256 << 10 // a hundred master keys wrapped for custodians
+	maxManifest   = 256 << 10 // room for 100 master keys wrapped for custodians
 	maxFirstLine  = len(magic) + 20
 	checkBytes    = 8
 	trailerBytes  = 8 + sha256.Size
@@ -34,23 +34,23 @@ const (
 )
 
 var (
-	// ErrDamaged is a file that is not as it was written: changed, cut, extended or put together from others.
+	// ErrDamaged means that a file was modified, truncated, extended or assembled from other backups.
 	ErrDamaged = errors.New("the backup is damaged")
-	// ErrWrongKey is a backup that was made under another master key.
+	// ErrWrongKey means that a backup was encrypted under a different master key.
 	ErrWrongKey = errors.New("the backup was made under another master key")
-	// ErrNewer is a file in a format that a later program writes.
+	// ErrNewer means that a file uses the format of a newer release.
 	ErrNewer = errors.New("the backup was made by a newer program")
-	// ErrNotBackup is a file that does not begin as a backup.
+	// ErrNotBackup means that a file does not start with a backup header.
 	ErrNotBackup = errors.New("this is not a backup")
 )
 
-// Hex is bytes that are written as hexadecimal digits.
+// Hex is a byte slice that is marshaled as a hexadecimal string.
 type Hex []byte
 
-// MarshalText returns lower-case digits.
+// MarshalText encodes h as lowercase hexadecimal.
 func (h Hex) MarshalText() ([]byte, error) { return []byte(hex.EncodeToString(h)), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText decodes a hexadecimal string.
 func (h *Hex) UnmarshalText(text []byte) (err error) {
 	*h, err = hex.DecodeString(string(text))
 	return err
@@ -58,49 +58,55 @@ func (h *Hex) UnmarshalText(text []byte) (err error) {
 
 func (h Hex) String() string { return hex.EncodeToString(h) }
 
-// Blob is a piece of data that must be readable without the backup's key, for example a master key wrapped for the custodians.
+// Blob is data that must be readable without the backup key, such as a master key wrapped for the custodians.
 type Blob struct {
 	Name string `json:"name"`
 	Data []byte `json:"data"`
 }
 
-// Manifest says what a backup holds. All but Bytes, SHA256 and Authentic stands in the file in clear.
+// Manifest describes the contents of a backup. All fields except Bytes, SHA256 and Authentic are stored unencrypted in
+// the file.
 type Manifest struct {
 	Format    int       `json:"format"`
-	ID        string    `json:"id"`         // NewID makes it
-	Cluster   string    `json:"cluster_id"` // where it was made
+	ID        string    `json:"id"`         // see NewID
+	Cluster   string    `json:"cluster_id"` // the cluster that created the backup
 	Node      string    `json:"node_id"`
 	CreatedAt time.Time `json:"created_at"` // UTC, whole milliseconds
-	// Index and Term are the place in the log of the newest entry that the state contains. They order backups of one cluster.
+	// Index and Term identify the last Raft log entry applied to the state. They order the backups of one cluster.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
-	// StateDigest is the SHA-256 over the records, as two nodes compare it, and Records their number.
+	// StateDigest is the SHA-256 digest of the records, the same digest that nodes compare. Records is the record count.
 	StateDigest Hex    `json:"state_digest"`
 	Records     uint64 `json:"records"`
-	// MasterKCV is the check value of the master key, KeyCheck that of the backup's key; Write fills it in. 8 bytes each.
+	// MasterKCV is the check value of the first master key. KeyCheck is the check value of the backup key and is set by
+	// Write. Both are 8 bytes.
 	MasterKCV Hex `json:"master_kcv"`
 	KeyCheck  Hex `json:"key_check"`
-	// LaterKCV is the check value of the later master key that the backup is sealed under; without it that is the first.
+	// LaterKCV is the check value of the master key generation that the backup is encrypted under. It is empty for the
+	// first generation.
 	LaterKCV Hex `json:"later_master_kcv,omitempty"`
-	// Program is the version of the program that made it, Commands the highest version of commands that it knew.
+	// Program is the software version that created the backup. Commands is the cluster protocol version required to
+	// restore it.
 	Program  string `json:"program_version"`
 	Commands uint32 `json:"command_version"`
 	Recovery []Blob `json:"recovery,omitempty"`
-	// Triggered marks an automatic backup outside the schedule, which is retained separately. RestoredFrom lists the backups
-	// of the site restores that led to its cluster, and TimesForced counts how often it was forced to continue without a
-	// quorum. Releases before cluster protocol version 4 reject all three.
+	// Triggered marks an automatic backup outside the schedule, which is retained separately. RestoredFrom lists the
+	// backups used in the site restores that led to this cluster. TimesForced counts how often a new cluster was forced
+	// after quorum loss. Releases before cluster protocol version 4 reject all three fields.
 	Triggered    bool     `json:"triggered,omitempty"`
 	RestoredFrom []string `json:"restored_from,omitempty"`
 	TimesForced  uint32   `json:"times_forced,omitempty"`
 
-	// Bytes and SHA256 are of the whole file but its trailer, once it was written or read to its end.
+	// Bytes and SHA256 are the size and hash of the file without its trailer. They are set once the file has been
+	// completely written or read.
 	Bytes  int64 `json:"-"`
 	SHA256 Hex   `json:"-"`
-	// Authentic means that the manifest was proved under the key. Without it everything above is a claim.
+	// Authentic reports whether the manifest was authenticated with the backup key. If it is false, the other fields
+	// are untrusted.
 	Authentic bool `json:"-"`
 }
 
-// SealedUnder returns the check value of the master key that a token must have to open the backup.
+// SealedUnder returns the check value of the master key that an HSM must hold to decrypt the backup.
 func (m *Manifest) SealedUnder() Hex {
 	if len(m.LaterKCV) > 0 {
 		return m.LaterKCV
@@ -108,7 +114,7 @@ func (m *Manifest) SealedUnder() Hex {
 	return m.MasterKCV
 }
 
-// FileBytes is the size of the file that Write made.
+// FileBytes returns the total size of the backup file, including the trailer.
 func (m *Manifest) FileBytes() int64 { return m.Bytes + trailerBytes }
 
 var (
@@ -127,21 +133,21 @@ func PortableVersion(version string) string {
 
 const idTime = "20060102t150405z"
 
-// NewID returns the id of a backup, backup_<UTC>_<16 hex>: ids sort by time.
+// NewID returns a backup ID of the form backup_<UTC time>_<16 hex digits>. IDs sort by time.
 func NewID(now time.Time, random [8]byte) string {
 	return "backup_" + now.UTC().Format(idTime) + "_" + hex.EncodeToString(random[:])
 }
 
-// ValidID reports whether a string has the form of an id of a backup.
+// ValidID reports whether id is a well-formed backup ID.
 func ValidID(id string) bool { return idPattern.MatchString(id) }
 
-// Extension is how the names of backups end in a target.
+// Extension is the file name extension of backups.
 const Extension = ".csbackup"
 
 // FileName returns the name of a backup in a target.
 func FileName(id string) string { return id + Extension }
 
-// IDOf returns the id in a name that FileName made, empty for every other name.
+// IDOf returns the backup ID in a name produced by FileName, or "" for any other name.
 func IDOf(name string) string {
 	id, ok := strings.CutSuffix(name, Extension)
 	if !ok || !ValidID(id) {
@@ -150,7 +156,7 @@ func IDOf(name string) string {
 	return id
 }
 
-// validate refuses what no program writes.
+// validate rejects a manifest with missing or malformed fields.
 func (m *Manifest) validate() error {
 	switch {
 	case m.Format != Format:
@@ -176,7 +182,7 @@ func (m *Manifest) validate() error {
 	return nil
 }
 
-// encode returns the head of a file. Equal manifests give equal bytes.
+// encode returns the head of a backup file. The encoding is canonical.
 func (m *Manifest) encode() ([]byte, error) {
 	if err := m.validate(); err != nil {
 		return nil, err
@@ -192,8 +198,8 @@ func (m *Manifest) encode() ([]byte, error) {
 	return append(append(head, text...), '\n'), nil
 }
 
-// ReadManifest reads the manifest at the beginning of a file, and not much more. It needs no key, so it proves nothing:
-// whoever could write the file could write any manifest. Errors: ErrNotBackup, ErrNewer, ErrDamaged, or one of r.
+// ReadManifest reads the manifest at the start of a backup file. It needs no key, so the result is unauthenticated:
+// anyone who can write the file can forge it. It returns ErrNotBackup, ErrNewer, ErrDamaged or an error from r.
 func ReadManifest(r io.Reader) (Manifest, error) {
 	m, _, err := readHead(r)
 	if err != nil {
@@ -220,7 +226,7 @@ func readHead(r io.Reader) (m Manifest, head []byte, err error) {
 	if err := json.Unmarshal(text, &m); err != nil {
 		return Manifest{}, nil, damaged("its manifest cannot be read")
 	}
-	// One manifest has one encoding, so that whatever else it was decoded from has been changed.
+	// The encoding is canonical, so any difference means that the file was modified.
 	again, err := m.encode()
 	if err != nil {
 		return Manifest{}, nil, damaged("its manifest is impossible: " + err.Error())
@@ -231,7 +237,7 @@ func readHead(r io.Reader) (m Manifest, head []byte, err error) {
 	return m, head, nil
 }
 
-// readFirstLine reads the line that every format begins with.
+// readFirstLine reads the first line of the file, which starts the same way in every format version.
 func readFirstLine(r io.Reader) (format, length int, line []byte, err error) {
 	b := make([]byte, 1)
 	for len(line) == 0 || line[len(line)-1] != '\n' {
@@ -250,7 +256,7 @@ func readFirstLine(r io.Reader) (format, length int, line []byte, err error) {
 	}
 	length, err = strconv.Atoi(rest)
 	switch {
-	case format != Format: // what else stands in the line is for a later program to say
+	case format != Format: // a newer format may define the rest of the line differently
 		return format, maxManifest, line, nil
 	case err != nil || length < 1 || length > maxManifest || strconv.Itoa(length) != rest:
 		return 0, 0, nil, damaged("the length in its first line is impossible")
@@ -258,7 +264,7 @@ func readFirstLine(r io.Reader) (format, length int, line []byte, err error) {
 	return format, length, line, nil
 }
 
-// firstLineError tells an empty or foreign file from one that was cut and one that cannot be read.
+// firstLineError distinguishes a read error, an empty file and a truncated file.
 func firstLineError(line []byte, err error) error {
 	switch {
 	case !isEnd(err):
@@ -277,7 +283,7 @@ func newerFormatError(format int, text []byte) error {
 	return fmt.Errorf("%w: its format is %d and this program reads format %d; use %s or later", ErrNewer, format, Format, program)
 }
 
-// sealKey returns the key as package seal takes it, and its check value.
+// sealKey converts key to a seal.Key and computes its check value.
 func sealKey(key secret.Bytes) (*seal.Key, Hex, error) {
 	k, err := seal.New(key)
 	if err != nil {
@@ -298,7 +304,7 @@ func bodyData(head, sealed []byte) []byte {
 
 func damaged(how string) error { return fmt.Errorf("%w: %s; use another copy of it", ErrDamaged, how) }
 
-// readError is damaged where a read met the end, and the error itself where it failed.
+// readError converts an unexpected end of file to ErrDamaged and returns any other error unchanged.
 func readError(what string, err error) error {
 	if isEnd(err) {
 		return damaged("it was cut: " + what + " is not whole")

@@ -20,16 +20,16 @@ const Marker = ".cryptoserve-backup-target"
 
 const markerText = "CryptoServe writes backups to this directory only while this file exists.\n"
 
-// Track makes the directory require its marker from the moment this node has seen it. The node records that in an empty
-// file in dataDir, per target name and path. Call it before the directory is shared between goroutines.
+// Track makes the marker mandatory once this node has seen it. The node records that fact in an empty file in dataDir,
+// one per target name and path. Track must be called before d is used concurrently.
 func (d *Directory) Track(dataDir, name string) {
 	sum := sha256.Sum256([]byte(d.path))
 	d.dataDir, d.recordPrefix = dataDir, "backup-target."+name+"."
 	d.record = filepath.Join(dataDir, fmt.Sprintf("%s%x", d.recordPrefix, sum[:8]))
 }
 
-// Mounted reports whether the directory is on a file system of its own: neither the root file system nor that of the
-// data directory.
+// Mounted reports whether the directory is on a separate file system from both the root directory and the data
+// directory.
 func (d *Directory) Mounted() bool {
 	own, ok := device(d.path)
 	root, _ := device("/")
@@ -75,14 +75,14 @@ func (d *Directory) notMounted() error {
 		"the service, or, if this is the intended directory, run 'touch %s'", ErrNoTarget, d.path, filepath.Join(d.path, Marker))
 }
 
-// History is what the cluster knows about earlier backups to a target name.
+// History summarizes the cluster's records of earlier backups to a target name.
 type History struct {
-	UsedHere bool // this node has written a backup to it
-	Mounted  bool // some node has written a backup to it on a file system of its own
+	UsedHere bool // this node has written a backup to the target
+	Mounted  bool // a node has written a backup while the target was a mounted file system
 }
 
-// Claim prepares a tracked directory for a backup. It creates the marker if the directory holds backups of an earlier
-// release or the target has never been used. An empty directory in place of a target that was in use is an error.
+// Claim prepares a tracked directory for a backup. It creates the marker if the directory holds backups from an earlier
+// release or the target has never been used. It fails if a previously used target is now an empty directory.
 func (d *Directory) Claim(ctx context.Context, h History) (created bool, err error) {
 	if d.record == "" || !d.needsMarker() {
 		return false, nil
@@ -106,6 +106,6 @@ func (d *Directory) Claim(ctx context.Context, h History) (created bool, err err
 
 // moved reports whether the operator has configured another path for this target name since it was last used.
 func (d *Directory) moved() bool {
-	entries, _ := os.ReadDir(d.dataDir) // if it cannot be listed, nothing is known to have moved
+	entries, _ := os.ReadDir(d.dataDir) // on error, assume that the path is unchanged
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), d.recordPrefix) })
 }

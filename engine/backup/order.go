@@ -16,8 +16,8 @@ const clockTolerance = 5 * time.Minute
 func FutureDated(t, now time.Time) bool { return t.Sub(now) > clockTolerance }
 
 // Compare orders two backups of one cluster, oldest first, by Raft term and index. Timestamps only break ties between
-// backups of the same state, because a clock can be wrong. A forced new cluster may continue from an earlier position
-// in the log, so its backups follow all from before.
+// backups of the same state, because clocks can be wrong. A forced new cluster may resume from an earlier log position,
+// so its backups sort after all backups taken before it was forced.
 func Compare(a, b *Manifest) int {
 	return cmp.Or(cmp.Compare(a.TimesForced, b.TimesForced), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index),
 		a.CreatedAt.Compare(b.CreatedAt), strings.Compare(a.ID, b.ID))
@@ -29,10 +29,10 @@ var ErrAmbiguous = errors.New("the latest backup cannot be determined")
 // clusterRange is the oldest and the latest backup of one cluster.
 type clusterRange struct{ first, last *Manifest }
 
-// Latest returns the most recent of some backups, or nil if there are none. A site restore starts a new cluster with a
-// new Raft log, so between clusters it follows Manifest.RestoredFrom, and then timestamps. It returns ErrAmbiguous
-// where those cannot be trusted: one is in the future, or, as in a drill, the younger cluster ran alongside the older
-// or was not restored from its last backup.
+// Latest returns the most recent backup in list, or nil if list is empty. A site restore starts a new cluster with a
+// new Raft log, so backups of different clusters are ordered by Manifest.RestoredFrom and then by timestamp. Latest
+// returns ErrAmbiguous if that order is unreliable: a timestamp is in the future, the newer cluster ran alongside the
+// older one (as in a drill), or the newer cluster was not restored from the older one's last backup.
 func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
 	var spans []clusterRange
 	var superseded []string

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Retention says which backups are kept: the newest ones, and the newest one of each of so many days, weeks (ISO 8601) and
-// months in UTC that have one. All zero keeps everything.
+// Retention is a backup retention policy. It keeps the Newest most recent backups, plus the latest backup from each of
+// the last Daily days, Weekly ISO 8601 weeks and Monthly months that have a backup, in UTC. The zero value keeps
+// everything.
 type Retention struct {
 	Newest  int
 	Daily   int
@@ -15,19 +16,19 @@ type Retention struct {
 	Monthly int
 }
 
-// Stored is a backup in a target, by its name and what could be learned of it. Manifest is nil when it could not be read.
-// Good means that it was proved under the key and that no rehearsal of it failed.
+// Stored describes a backup in a target. Manifest is nil if it could not be read. Valid means that the manifest was
+// authenticated and the backup's last rehearsal, if any, succeeded.
 type Stored struct {
 	Name     string
 	Manifest *Manifest
 	Valid    bool
 }
 
-// Prune returns the names of the backups that may be deleted, oldest first. It counts, and names, only good ones of this
-// cluster: one that cannot be read, or is of another cluster, may be all that somebody has. The newest good one is kept
-// whatever the retention says, by time and by place in the log, which differ when a clock was wrong.
+// Prune returns the names of the backups that may be deleted, oldest first. It considers only valid backups of the
+// given cluster, because an unreadable or foreign backup may be the only copy of its data. Regardless of the policy, it
+// keeps the latest valid backup both by timestamp and by Raft position; the two differ if a clock was wrong.
 //
-// Triggered backups and backups dated after now are counted separately, so they never evict the others. Up to Newest
+// Triggered backups and future-dated backups are counted separately, so they never evict the others. Up to Newest
 // triggered backups are kept, each until Newest regular backups have followed it.
 func Prune(cluster string, list []Stored, keep Retention, now time.Time) []string {
 	if keep == (Retention{}) {
@@ -51,7 +52,7 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 	keepLatest(kept, past, keep.Newest)
 	keepLatest(kept, byTime(past), keep.Newest) // after a disk was rolled back, later backups have lower indexes
 	keepByDate(kept, past, keep)
-	keepByDate(kept, future, keep) // it may be the present clock that is wrong
+	keepByDate(kept, future, keep) // the current clock may be the wrong one
 	var expired []string
 	for _, s := range slices.Backward(good) {
 		if !kept[s.Name] {
@@ -94,7 +95,7 @@ func periodKey(period func(time.Time) string) func(Stored) string {
 	return func(s Stored) string { return period(s.Manifest.CreatedAt) }
 }
 
-// keepNewestOf keeps the first, which is the newest, of each of the first n periods.
+// keepNewestOf keeps the newest backup from each of the n most recent periods.
 func keepNewestOf(kept map[string]bool, newestFirst []Stored, n int, period func(Stored) string) {
 	seen := map[string]bool{}
 	for _, s := range newestFirst {

@@ -22,29 +22,30 @@ import (
 )
 
 const (
-	// partBytes is how much of a backup is in memory while it is stored; 10,000 parts are the most, so 156 GiB.
+	// partBytes is the multipart upload part size, and thus the memory used by an upload. S3 allows 10,000 parts, which
+	// limits a backup to 156 GiB.
 	partBytes = 16 << 20
-	// maxAttempts is how often a request is tried, and abortTimeout how long the removal of a failed upload may take.
+	// maxAttempts is the number of attempts per request. abortTimeout bounds the cleanup of a failed upload.
 	maxAttempts  = 3
 	abortTimeout = 10 * time.Second
-	// defaultRegion is what stores that have no regions want in a signature.
+	// defaultRegion is the signing region expected by object stores that have no regions.
 	defaultRegion = "us-east-1"
 
 	dialTimeout     = 10 * time.Second
 	responseTimeout = time.Minute
 )
 
-// S3Config says where a bucket is and how this node gets in.
+// S3Config holds the location of a bucket and the credentials for it.
 type S3Config struct {
-	Endpoint string // https://host[:port]; http only to the node itself, since it proves no server
-	Region   string // empty means us-east-1, which stores without regions want
-	Bucket   string // exists already
-	Prefix   string // of all names; empty means none
+	Endpoint string // https://host[:port]; http is allowed only for loopback
+	Region   string // empty means us-east-1
+	Bucket   string // must already exist
+	Prefix   string // optional object key prefix
 	// AccessKey and SecretKey sign requests. The target copies them.
 	AccessKey string
 	SecretKey secret.Bytes
-	PathStyle bool           // https://host/bucket in place of https://bucket.host
-	Roots     *x509.CertPool // which the certificate of the server must chain to; nil means those of the system
+	PathStyle bool           // use https://host/bucket instead of https://bucket.host
+	Roots     *x509.CertPool // trusted root CAs; nil means the system roots
 }
 
 var (
@@ -52,7 +53,7 @@ var (
 	prefixPattern = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9._=+-]*/)*$`)
 )
 
-// validate returns the host and whether it is reached by TLS.
+// validate checks the configuration and returns the endpoint's host and whether it uses TLS.
 func (c S3Config) validate() (host string, tls bool, err error) {
 	u, err := url.Parse(c.Endpoint)
 	switch {
@@ -75,7 +76,7 @@ func loopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// S3 keeps backups as objects of a bucket. It is a Target.
+// S3 is a Target that stores backups as objects in an S3-compatible bucket.
 type S3 struct {
 	core   minio.Core
 	bucket string
@@ -83,7 +84,7 @@ type S3 struct {
 	name   string
 }
 
-// NewS3 returns a target over a bucket. It does not call the server yet.
+// NewS3 returns a target for a bucket. It does not contact the server.
 func NewS3(c S3Config) (*S3, error) {
 	host, secure, err := c.validate()
 	if err != nil {
@@ -94,7 +95,7 @@ func NewS3(c S3Config) (*S3, error) {
 		lookup = minio.BucketLookupPath
 	}
 	if region == "" {
-		region = defaultRegion // an empty one makes the library ask the server, which takes a right of its own
+		region = defaultRegion // otherwise the library queries the region, which needs another permission
 	}
 	client, err := minio.New(host, &minio.Options{
 		Creds:  credentials.NewStaticV4(c.AccessKey, string(c.SecretKey.Reveal()), ""),
@@ -120,11 +121,11 @@ func NewS3(c S3Config) (*S3, error) {
 	return &S3{core: minio.Core{Client: client}, bucket: c.Bucket, prefix: c.Prefix, name: name}, nil
 }
 
-// String names endpoint, bucket and prefix.
+// String returns the bucket, endpoint and prefix.
 func (s *S3) String() string { return s.name }
 
-// Put implements Target. The store makes the object when the upload is completed, which it is after all was read; what a
-// failed upload leaves is not visible and is removed.
+// Put implements Target. The object becomes visible only when the upload completes, after r has been read in full. The
+// parts of a failed upload are removed.
 func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 	if err := checkName(name); err != nil {
 		return err
@@ -138,8 +139,8 @@ func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 	src := &contextReader{ctx: ctx, r: r}
 	_, err := s.core.Client.PutObject(ctx, s.bucket, s.prefix+name, src, -1, minio.PutObjectOptions{
 		ContentType: "application/octet-stream", PartSize: partBytes,
-		DisableContentSha256: true, // TLS guards the way, and not every store knows the signature of a body in chunks
-		SendContentMd5:       true, // buckets with Object Lock want a checksum on each part, and every store knows this one
+		DisableContentSha256: true, // TLS protects the transfer, and not all stores support chunked signatures
+		SendContentMd5:       true, // Object Lock requires a checksum per part, and all stores support MD5
 	})
 	if err != nil {
 		s.abort(ctx, name)
@@ -155,12 +156,12 @@ func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 	return nil
 }
 
-// abort removes the parts of a failed upload, which would cost space that nobody sees. The library does it too, but not
-// when the context is what ended.
+// abort removes the parts of a failed upload, which would otherwise use storage without being listed. The library does
+// this too, but not if the context was canceled.
 func (s *S3) abort(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
-	_ = s.core.RemoveIncompleteUpload(ctx, s.bucket, s.prefix+name) // the error that matters is that of the upload
+	_ = s.core.RemoveIncompleteUpload(ctx, s.bucket, s.prefix+name) // the caller reports the upload error
 }
 
 // Get implements Target.
@@ -175,11 +176,12 @@ func (s *S3) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return &object{body, s, ctx}, nil
 }
 
-// object is an object that is being read. A connection that is cut ends in an error that is not the end of the object.
+// object reads the body of an S3 object. It reports a dropped connection as an error that cannot be mistaken for the
+// end of the object.
 type object struct {
 	io.ReadCloser
 	s   *S3
-	ctx context.Context // lives as long as one Get
+	ctx context.Context // context of the Get call
 }
 
 // Read implements io.Reader.
@@ -196,7 +198,7 @@ func (o *object) Read(p []byte) (int, error) {
 
 // List implements Target.
 func (s *S3) List(ctx context.Context) ([]Item, error) {
-	ctx, cancel := context.WithCancel(ctx) // ends the library's goroutine when this returns early
+	ctx, cancel := context.WithCancel(ctx) // stops the library's goroutine on an early return
 	defer cancel()
 	items := []Item{}
 	for o := range s.core.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + "backup_"}) {
@@ -218,7 +220,7 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	// The store answers the same whether there was an object or not.
+	// DeleteObject succeeds whether or not the object exists, so check first.
 	if _, err := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{}); err != nil {
 		return s.wrapError(ctx, "look for a backup", err)
 	}
@@ -228,7 +230,7 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// wrapError adds the matching sentinel error and a fix.
+// wrapError wraps err with the matching sentinel error and a suggested fix.
 func (s *S3) wrapError(ctx context.Context, what string, err error) error {
 	if ended := ctx.Err(); ended != nil {
 		return fmt.Errorf("backup: %s in %s: %w", what, s.name, ended)
@@ -254,7 +256,7 @@ func (s *S3) wrapError(ctx context.Context, what string, err error) error {
 	return fmt.Errorf("backup: %s in %s: %w", what, s.name, maskEOF(err))
 }
 
-// maxMessageBytes is the most of a store's message that is shown.
+// maxMessageBytes limits the length of a server error message that is included in an error.
 const maxMessageBytes = 300
 
 // describeS3Error returns the code and message of an S3 error response.
@@ -274,7 +276,7 @@ func describeS3Error(r minio.ErrorResponse) string {
 	return r.Code + " (" + message + ")"
 }
 
-// maskEOF keeps the end of a connection from looking like the end of a file.
+// maskEOF replaces an EOF error so that a dropped connection is not mistaken for the end of a file.
 func maskEOF(err error) error {
 	if isEnd(err) {
 		return errors.New("the connection was cut")

@@ -8,8 +8,8 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// Hidden returns the IDs, in order, of the backups that a delete marker hides in a versioned bucket and that can
-// still be recovered. It needs s3:ListBucketVersions.
+// Hidden returns the sorted IDs of the recoverable backups that are hidden by delete markers in a versioned bucket. It
+// requires the s3:ListBucketVersions permission.
 func (s *S3) Hidden(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithCancel(ctx) // stops the library's goroutine on an early return
 	defer cancel()

@@ -10,26 +10,28 @@ import (
 	"time"
 )
 
-// Target is a place where backups are kept, a Directory or an S3. Names are those of FileName, and every other name is an
-// error. Goroutines may share it, and several nodes one place.
+// Target is a storage location for backups, such as a Directory or an S3 bucket. Every name must come from FileName. A
+// Target is safe for concurrent use, and several nodes may share one location.
 //
-// Errors that all give: ErrNotFound, ErrExists, ErrNoTarget, ErrCredentials, ErrFull, each with what to do next, an error
-// of the reader as it is, or what the system said.
+// Methods return ErrNotFound, ErrExists, ErrNoTarget, ErrCredentials or ErrFull, wrapped with a suggested fix, or an
+// error from the reader or the underlying system.
 type Target interface {
-	// Put stores what r gives under a name that is free. Under that name there is nothing or all of it, whatever fails, and
-	// all of it is durable when Put returns without error. An error of r, io.ErrUnexpectedEOF too, is never taken for its end.
+	// Put stores the contents of r under an unused name. It is atomic: after a failure, the name holds either nothing
+	// or the complete backup. The backup is durable when Put returns nil. No error from r, including
+	// io.ErrUnexpectedEOF, is treated as the end of the data.
 	Put(ctx context.Context, name string, r io.Reader) error
-	// Get returns a reader of a backup, which the caller closes. It obeys ctx until then.
+	// Get returns a reader for a backup, which the caller must close. Reads fail once ctx is canceled.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// List returns all backups in order of name, which is that of their timestamps: see Compare. Other files are not mentioned.
+	// List returns all backups sorted by name, which is timestamp order; see Compare for the authoritative order. Other
+	// files are ignored.
 	List(ctx context.Context) ([]Item, error)
-	// Delete removes a backup. ErrNotFound when there is none of this name.
+	// Delete removes a backup. It returns ErrNotFound if the backup does not exist.
 	Delete(ctx context.Context, name string) error
-	// String names the place for people, without secrets.
+	// String describes the location for display. It contains no secrets.
 	String() string
 }
 
-// Item is a backup in a target, by what the target says of it.
+// Item is the metadata that a target reports for a backup.
 type Item struct {
 	Name     string
 	Bytes    int64
@@ -37,19 +39,19 @@ type Item struct {
 }
 
 var (
-	// ErrNotFound is a name under which there is no backup.
+	// ErrNotFound means that the named backup does not exist.
 	ErrNotFound = errors.New("there is no such backup")
-	// ErrExists is a name that is taken: no backup replaces another one.
+	// ErrExists means that the name is already in use. Backups are never overwritten.
 	ErrExists = errors.New("there is a backup of this name already")
-	// ErrNoTarget is a directory or bucket that does not exist.
+	// ErrNoTarget means that the directory or bucket does not exist.
 	ErrNoTarget = errors.New("the backup target does not exist")
-	// ErrCredentials is a target that does not let this node in.
+	// ErrCredentials means that the target denied this node access.
 	ErrCredentials = errors.New("the backup target refuses this node")
-	// ErrFull is a target without space.
+	// ErrFull means that the target has no space left.
 	ErrFull = errors.New("the backup target is full")
 )
 
-// checkName refuses names that no backup has, and with them paths that lead elsewhere.
+// checkName rejects names that FileName cannot produce, which also prevents path traversal.
 func checkName(name string) error {
 	if IDOf(name) == "" {
 		return fmt.Errorf("%w: a name is backup_<time>_<16 hex>%s", ErrNotFound, Extension)
@@ -57,14 +59,16 @@ func checkName(name string) error {
 	return nil
 }
 
-// contextReader is a reader that ends when its context does, and whose errors no library mistakes for its end.
+// contextReader is a reader that fails once its context is canceled. It wraps errors in sourceError so that they cannot
+// be mistaken for the end of the data.
 type contextReader struct {
-	ctx  context.Context // lives as long as one call
+	ctx  context.Context // context of a single Target call
 	r    io.Reader
 	read int64
 }
 
-// sourceError is an error of a source, hidden from errors.Is(err, io.ErrUnexpectedEOF) of a library that compares with ==.
+// sourceError wraps a read error so that a library comparing it to io.ErrUnexpectedEOF with == does not treat it as the
+// end of the data.
 type sourceError struct{ err error }
 
 func (e sourceError) Error() string { return "read what is to be stored: " + e.err.Error() }
@@ -77,7 +81,7 @@ func (s *contextReader) Read(p []byte) (int, error) {
 	}
 	n, err := s.r.Read(p)
 	s.read += int64(n)
-	if err != nil && err != io.EOF { // a wrapped io.EOF is no end, but how a failure shows
+	if err != nil && err != io.EOF { // only a bare io.EOF marks the end; a wrapped one is a failure
 		err = sourceError{err}
 	}
 	return n, err

@@ -8,18 +8,18 @@ import (
 	"cryptoserve/engine/latency"
 )
 
-// ActivityMinutes is how far back nodes remember what they did.
+// ActivityMinutes is the number of minutes of request statistics that a node retains.
 const ActivityMinutes = 60
 
-// MinuteActivity is what was done with data in one minute.
+// MinuteActivity holds the statistics of one minute of data operations.
 type MinuteActivity struct {
-	At                int64 // in minutes since 1970
+	At                int64 // minutes since the Unix epoch
 	Answered, Refused uint64
-	Took              latency.Counts // of answers, but for streams
-	Token             latency.Counts // of calls of the token
+	Took              latency.Counts // request latency, excluding streams
+	Token             latency.Counts // HSM call latency
 }
 
-// Add adds what else was done in the minute.
+// Add adds the counts of other to m.
 func (m *MinuteActivity) Add(other *MinuteActivity) {
 	m.Answered += other.Answered
 	m.Refused += other.Refused
@@ -27,7 +27,7 @@ func (m *MinuteActivity) Add(other *MinuteActivity) {
 	m.Token.Add(&other.Token)
 }
 
-// mergeActivity adds up what the nodes did, the oldest minute first.
+// mergeActivity sums the per-minute statistics of all nodes and returns them oldest first.
 func mergeActivity(facts []NodeInfo) []MinuteActivity {
 	all := map[int64]*MinuteActivity{}
 	for i := range facts {

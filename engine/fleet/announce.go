@@ -10,9 +10,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// AnnounceMember records this node's own member record at its start: the first node of a cluster becomes its first member, any
-// other updates its record. It proposes nothing if the record is current. fault.Forbidden means that the node is no member: it
-// was removed, or has never joined.
+// AnnounceMember creates or updates this node's member record at startup. The first node of a cluster adds itself; any
+// other node updates its existing record. Nothing is proposed if the record is current. It returns fault.Forbidden if
+// the node was removed or never joined.
 func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self directory.Member) error {
 	view := f.replica.View()
 	before := view.Member(self.ID)
@@ -36,14 +36,14 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 	})
 }
 
-// registerStandalone creates the member record of a node without a cluster port. Such a node has none until an
-// operation counts members: master key rotation and finalizing a protocol version.
+// registerStandalone creates the member record of a node without a cluster port. Such a node needs a record only for
+// operations that count members: master key rotation and finalizing a protocol version.
 func (f *Fleet) registerStandalone(ctx context.Context) error {
 	if f.config.Standalone == nil || len(f.replica.View().Members()) > 0 {
 		return nil
 	}
 	err := f.AnnounceMember(ctx, f.base.PeriodicCall(""), f.config.Standalone())
-	if f.replica.View().Member(f.config.NodeID) != nil { // possibly by a concurrent call
+	if f.replica.View().Member(f.config.NodeID) != nil { // possibly created by a concurrent call
 		return nil
 	}
 	return err

@@ -8,18 +8,18 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Archive reads and replaces the replicated state.
+// Archive exports the replicated state for a backup and loads it for a restore.
 type Archive interface {
-	// Take returns the newest state of this node.
+	// Take returns a snapshot of this node's current state.
 	Take() (*StateBackup, error)
-	// Read reads what StateBackup.Write wrote, to its end, into a state of its own.
+	// Read decodes the complete output of StateBackup.Write into a separate state. The live state is not affected.
 	Read(r io.Reader) (LoadedState, error)
 }
 
-// StateBackup is a state that is to be written.
+// StateBackup is a snapshot of the replicated state that is ready to be written to a backup.
 type StateBackup struct {
 	Cluster      string
-	Index        uint64 // of the newest entry in it
+	Index        uint64 // Raft index of the last applied entry
 	Term         uint64
 	Digest       [32]byte
 	Records      uint64
@@ -27,24 +27,25 @@ type StateBackup struct {
 	KeyInventory func() keys.Inventory
 }
 
-// LoadedState is a state that was read from a backup, whole and with its digest proved.
+// LoadedState is a state that was read in full from a backup and whose digest was verified.
 type LoadedState interface {
-	// Report checks all records.
+	// Report checks the consistency of all records and summarizes the backup.
 	Report() StateReport
-	// Losses names the records of the present state that a restore would change or drop: the first hundred, and how
-	// many there are.
+	// Losses returns the first 100 names, and the total count, of the current records that a restore would change or
+	// drop.
 	Losses() (names []string, count int)
-	// Cluster returns the record of the cluster that it was made in; nil is none.
+	// Cluster returns the record of the cluster that created the backup, or nil if the backup has none.
 	Cluster() *directory.Cluster
-	// MasterKeys are the generations of the master key that it knows, from the second on.
+	// MasterKeys returns the master key generations recorded in the backup, starting with generation 2.
 	MasterKeys() []*directory.MasterKey
-	// KeyInventory lists the key material in it.
+	// KeyInventory lists the key material in the backup.
 	KeyInventory() keys.Inventory
-	// Dependents returns the name of the tenant of such a generation, if any, and names the keys that need it.
+	// Dependents returns the name of the tenant that owns generation m, if any, and the names of the keys that depend
+	// on m.
 	Dependents(m *directory.MasterKey) (tenant string, names []string)
-	// MasterNeeds counts the records that need each generation at a time, in Unix milliseconds.
+	// MasterNeeds counts the records that depend on each generation at the given time, in Unix milliseconds.
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
-	// Restore replaces the current state, on the leader. At is in Unix milliseconds.
+	// Restore replaces the current state with this one. It must run on the leader. The time is in Unix milliseconds.
 	Restore(ctx context.Context, at int64) error
 }
 
@@ -56,21 +57,21 @@ type StateReport struct {
 	Digest       [32]byte
 	Records      uint64
 	Tables       []TableCount
-	Problems     []string // inconsistent records, by id; the first hundred
-	ProblemCount int      // how many problems there are
+	Problems     []string // the first 100 inconsistent records, by ID
+	ProblemCount int      // total number of inconsistent records
 	// MissingMasterKeys describes each generation of the backup that this node's HSM lacks.
 	MissingMasterKeys []string
-	// Kept lists the safeguards and keys of the current state that a restore keeps because the backup's are weaker or
-	// missing: the first hundred of KeptFound.
+	// Kept lists the current safeguards and keys that a restore preserves because the backup's are weaker or missing.
+	// It holds the first 100; KeptCount is the total.
 	Kept      []string
 	KeptCount int
-	// Changed lists the records of the current state that a restore changes or drops: the first hundred of
-	// ChangedFound.
+	// Changed lists the current records that a restore changes or drops. It holds the first 100; ChangedCount is the
+	// total.
 	Changed      []string
 	ChangedCount int
 }
 
-// TableCount is how many records of a kind there are.
+// TableCount is the number of records in one table.
 type TableCount struct {
 	Name    string
 	Records uint64

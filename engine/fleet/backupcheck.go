@@ -26,12 +26,12 @@ const (
 	refreshWait     = time.Second
 )
 
-// checkResult is what this node last found in the targets. It is immutable.
+// checkResult is the result of this node's most recent check of the backup targets. It is immutable.
 type checkResult struct {
 	expected *directory.BackupRun // the latest backup according to the recorded runs
 	problem  error                // why expected cannot be retrieved
 	latest   *directory.BackupRun // the latest backup that can be retrieved; nil if there is none
-	keys     keys.Inventory       // in latest
+	keys     keys.Inventory       // the keys in the latest retrievable backup
 	// skipped is set if only other nodes can reach the target, and onHost if it is a directory on the host's own disk.
 	skipped, onHost bool
 }
@@ -41,7 +41,7 @@ type checkResult struct {
 type fileVersion struct {
 	name            string
 	bytes, modified int64
-	generations     string // of the master key in the HSM
+	generations     string // master key generations in the HSM
 	failedRehearsal string
 }
 
@@ -58,7 +58,7 @@ type writtenBackup struct {
 	keys  keys.Inventory
 }
 
-// backupChecker verifies that the latest recorded backup is really in its target.
+// backupChecker verifies that the latest recorded backup can be retrieved from its target.
 type backupChecker struct {
 	result  atomic.Pointer[checkResult]
 	written atomic.Pointer[writtenBackup]
@@ -69,11 +69,11 @@ type backupChecker struct {
 
 	mu        sync.Mutex
 	refreshed time.Time     // when the last refresh started
-	refresh   chan struct{} // closed when it has finished
+	refresh   chan struct{} // closed when the last refresh has finished
 }
 
-// expectedBackups returns the successful runs whose backup should be retrievable, the latest first. With a schedule,
-// only its target counts. The backup that this cluster was restored from comes last.
+// expectedBackups returns the successful runs whose backups should be retrievable, newest first. If a schedule is
+// active, only runs to its target are included. Backups that this cluster was restored from come last.
 func (f *Fleet) expectedBackups() []*directory.BackupRun {
 	var created, restored []*directory.BackupRun
 	s := f.activeSchedule()
@@ -89,8 +89,8 @@ func (f *Fleet) expectedBackups() []*directory.BackupRun {
 	return append(created, restored...)
 }
 
-// RefreshBackupStatus checks the targets for a status request, so that status does not lag by a round of duties. It
-// returns after refreshWait at the latest; the check then continues in the background.
+// RefreshBackupStatus checks the targets on behalf of a status request, so that the status does not lag behind until
+// the next periodic check. It waits at most refreshWait; the check then continues in the background.
 func (f *Fleet) RefreshBackupStatus() {
 	if len(f.expectedBackups()) == 0 {
 		return
@@ -122,7 +122,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// checkBackups finds the latest backup that can be retrieved, and the keys in it.
+// checkBackups finds the latest retrievable backup and records which keys it contains.
 func (f *Fleet) checkBackups(ctx context.Context, limit time.Duration) {
 	if f.config.Archive == nil {
 		return
@@ -140,7 +140,7 @@ func (f *Fleet) checkBackups(ctx context.Context, limit time.Duration) {
 	p.remoteTargets = sync.OnceValue(func() []BackupTarget { return f.remoteTargets(ctx) })
 	result, err := p.run(ctx)
 	if err != nil || f.backups.ctx.Err() != nil || ctx.Err() != nil && limit < checkTimeout {
-		return // nothing was learned about the target; an HSM outage has its own finding
+		return // inconclusive; an HSM outage is reported separately
 	}
 	c.read = p.read
 	if before := c.result.Swap(result); result.problem != nil && (before == nil || before.problem == nil) {
@@ -149,7 +149,7 @@ func (f *Fleet) checkBackups(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// checkPass is one check. It lists each target at most once.
+// checkPass holds the state of a single check, so that each target is listed at most once.
 type checkPass struct {
 	f             *Fleet
 	remoteTargets func() []BackupTarget
@@ -181,7 +181,7 @@ func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
 			if result.skipped = errors.Is(err, errOtherTarget); result.skipped {
 				break
 			}
-			if !run.Restore { // which may have come from a file
+			if !run.Restore { // a restored backup may have come from a file
 				result.problem = err
 			}
 		}
@@ -219,7 +219,7 @@ func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (key
 			return nil, cmp.Or(failed, fmt.Errorf("node %s, which wrote it, cannot be checked: %s", writer.Name, t.Problem))
 		default:
 			known = true
-			items, _ := t.Storage.List(ctx) // it returns the node's earlier response
+			items, _ := t.Storage.List(ctx) // returns the node's cached listing
 			if i := indexOf(items, run.Backup); i >= 0 {
 				return p.open(ctx, &t, items[i])
 			}
@@ -236,7 +236,7 @@ func indexOf(items []backup.Item, id string) int {
 	return slices.IndexFunc(items, func(item backup.Item) bool { return item.Name == name })
 }
 
-// list lists a target in a goroutine of its own, because calls to an unresponsive share cannot be canceled.
+// list lists a target in a separate goroutine, because calls to an unresponsive network share cannot be canceled.
 func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 	l, ok := p.listed[t.Name]
 	if ok {
@@ -263,7 +263,7 @@ func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 	return l
 }
 
-// open returns the keys in a backup. It reads and authenticates the whole file unless it has done so before.
+// open returns the keys in a backup. It reads and authenticates the whole file unless the result is cached.
 func (p *checkPass) open(ctx context.Context, t *BackupTarget, item backup.Item) (keys.Inventory, error) {
 	f, id := p.f, backup.IDOf(item.Name)
 	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.config.HSM.Held()), ""}
@@ -285,7 +285,7 @@ func (p *checkPass) open(ctx context.Context, t *BackupTarget, item backup.Item)
 	return found.keys, found.err
 }
 
-// unusable reports whether a backup is certainly lost, as opposed to unreachable for the moment.
+// unusable reports whether err means that a backup is lost, as opposed to temporarily unreachable.
 func unusable(err error) bool {
 	return slices.ContainsFunc([]error{errBackupMissing, backup.ErrNoTarget, backup.ErrDamaged, backup.ErrNotBackup},
 		func(target error) bool { return errors.Is(err, target) })

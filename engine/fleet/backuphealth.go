@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// backupLateAfter is how long after its time a scheduled run counts as late.
+// backupLateAfter is the grace period after which a scheduled run is reported as overdue.
 const backupLateAfter = 15 * time.Minute
 
-// BackupProblem returns what is wrong with backups and rehearsals: the last automatic one failed, the latest backup is
-// lost, or the next one is late. Nil is nothing. It makes no call to another node or a target.
+// BackupProblem reports whether the last automatic backup or rehearsal failed, the latest backup is lost, or the next
+// run is overdue. It returns nil otherwise. It does not contact other nodes or targets.
 func (f *Fleet) BackupProblem() *Problem {
 	var lost *Problem
 	if result := f.checker.result.Load(); result != nil && unusable(result.problem) {
@@ -42,7 +42,7 @@ func (f *Fleet) runProblem(rehearse bool, minutes uint32) *Problem {
 	}
 	expected := time.UnixMilli(cmp.Or(h.lastSuccess, h.first)).Add(time.Duration(minutes) * time.Minute)
 	if expected.Before(f.started) && f.started.UnixMilli() <= now.UnixMilli() {
-		expected = f.started // a node that was off gives the others, or itself, the time to catch up
+		expected = f.started // allow time to catch up after a restart
 	}
 	if h.first == 0 || now.Sub(expected) < backupLateAfter || since(h.pending, now) < backupTimeout {
 		return nil

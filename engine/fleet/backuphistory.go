@@ -13,12 +13,12 @@ import (
 
 const (
 	runTimeLayout = "20060102t150405.000z"
-	// triggerInterval is the minimum time between two backups that new keys trigger.
+	// triggerInterval is the minimum time between two backups triggered by new keys.
 	triggerInterval = 15 * time.Minute
 )
 
-// newRun returns a run that starts now. Its ID sorts after those of all recorded runs, even if the clock has gone back,
-// so the order of runs is the order in which they started.
+// newRun returns a run that starts now. Its ID sorts after all recorded run IDs even if the clock has stepped back, so
+// runs are always ordered by when they started.
 func (f *Fleet) newRun(dest *BackupTarget) *directory.BackupRun {
 	now := f.now().UTC()
 	stamp := now.Truncate(time.Millisecond)
@@ -34,22 +34,24 @@ func (f *Fleet) newRun(dest *BackupTarget) *directory.BackupRun {
 	}
 }
 
-// isRun reports whether a run is a rehearsal, or a backup.
+// isRun reports whether r is a rehearsal (if rehearse is true) or a backup (if it is false). Restores match neither.
 func isRun(r *directory.BackupRun, rehearse bool) bool { return r.Rehearse == rehearse && !r.Restore }
 
-// runHistory summarizes the backups or the rehearsals. Times are Unix milliseconds; 0 is never.
+// runHistory summarizes the recorded backup runs or rehearsal runs. Times are Unix milliseconds; 0 means never.
 type runHistory struct {
 	first       int64 // start of the oldest run
-	lastSuccess int64 // of the last successful run, except triggered ones, which do not replace scheduled backups
-	lastAttempt int64 // of the last run, except successful triggered ones
-	triggered   int64 // of the last triggered run
-	pending     int64 // of the last run that another node is working on
-	// failed is the last automatic run if it failed and no run has succeeded since. Pause is the wait before a retry.
+	lastSuccess int64 // last success; triggered runs do not replace scheduled ones
+	lastAttempt int64 // last run, excluding successful triggered runs
+	triggered   int64 // last triggered run
+	pending     int64 // last run still in progress
+	// failed is the last automatic run, if it failed and no run has succeeded since. retryDelay is the backoff before
+	// the next attempt.
 	failed     *directory.BackupRun
 	retryDelay time.Duration
 }
 
-// summarizeRuns leaves out runs that are dated in the future, which would stop the schedule until that date.
+// summarizeRuns builds the history of backups or rehearsals. It ignores future-dated runs, which would suspend the
+// schedule until that date.
 func (f *Fleet) summarizeRuns(rehearse bool, now time.Time) runHistory {
 	h := runHistory{retryDelay: backupRetry / 2}
 	for _, r := range f.replica.View().BackupRuns() {
@@ -87,16 +89,16 @@ func since(milliseconds int64, now time.Time) time.Duration {
 	return now.Sub(time.UnixMilli(milliseconds))
 }
 
-// due reports whether a scheduled run is due: the interval has passed since the last successful one, and a pause since
-// a failed one.
+// due reports whether a scheduled run is due: the interval has elapsed since the last success, the retry delay has
+// elapsed since the last attempt, and no run is in progress.
 func (h runHistory) due(minutes uint32, now time.Time) bool {
 	every := time.Duration(minutes) * time.Minute
 	return minutes > 0 && since(h.lastSuccess, now) >= every && since(h.lastAttempt, now) >= min(h.retryDelay, every) &&
 		since(h.pending, now) >= backupTimeout
 }
 
-// triggerDue reports whether a backup is due outside the schedule, because keys in use are in no retrievable backup or
-// the latest backup has been lost or has failed.
+// triggerDue reports whether an unscheduled backup is due, either because some keys in use are not in any retrievable
+// backup or because the latest backup was lost or failed.
 func (f *Fleet) triggerDue(h runHistory, now time.Time) bool {
 	// Earlier releases cannot read the manifest of a triggered backup, or the record of its run.
 	if f.activeSchedule() == nil || !f.replica.View().Cluster().Since4() || since(h.triggered, now) < triggerInterval ||

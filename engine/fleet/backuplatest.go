@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// sortBackups puts the latest backup first: those of this cluster before those of others, and within a cluster by Raft
-// term and index. A backup without a readable manifest is placed by the time in its ID.
+// sortBackups sorts list newest first. This cluster's backups precede those of other clusters, and backups of one
+// cluster are ordered by Raft term and index. A backup without a readable manifest is placed by the timestamp in its ID.
 func (f *Fleet) sortBackups(list []BackupInfo) {
 	slices.SortStableFunc(list, func(a, b BackupInfo) int { return strings.Compare(b.ID, a.ID) })
 	rank := map[string]int{}
@@ -40,7 +40,7 @@ func (f *Fleet) sortBackups(list []BackupInfo) {
 	}
 }
 
-// latestIn returns the ID of the first backup of a target in the order of sortBackups.
+// latestIn returns the ID of the latest backup in a target, as ordered by sortBackups.
 func (f *Fleet) latestIn(ctx context.Context, dest *BackupTarget) (string, error) {
 	keys, err := f.backupKeys(ctx)
 	if err != nil {
@@ -55,8 +55,8 @@ func (f *Fleet) latestIn(ctx context.Context, dest *BackupTarget) (string, error
 	return list[0].ID, nil
 }
 
-// newestBackup selects the backup for a site restore that names none. It fails instead of silently selecting an older
-// one: every target must respond, and no backup that may be later may be unreadable or hidden.
+// newestBackup selects the backup for a site restore when the operator did not specify one. To avoid silently selecting
+// an older backup, it fails if any target is unavailable or if a possibly newer backup is unreadable or hidden.
 func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string, err error) {
 	if len(f.config.Targets) == 0 {
 		return nil, "", errNoBackupTarget
@@ -99,8 +99,8 @@ func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string
 	return dest, id, err
 }
 
-// ownManifests leaves out the backups of other installations. It keeps those of this installation that the HSM cannot
-// open, because the restore must then report the missing master key.
+// ownManifests returns the manifests that belong to this installation. It includes backups that the HSM cannot decrypt,
+// so that the restore reports the missing master key.
 func ownManifests(all []BackupInfo) (list []*backup.Manifest) {
 	own := slices.IndexFunc(all, func(b BackupInfo) bool { return b.Manifest != nil && b.Manifest.Authentic })
 	for _, b := range all {
@@ -113,13 +113,14 @@ func ownManifests(all []BackupInfo) (list []*backup.Manifest) {
 
 const hiddenProblem = "a delete marker hides it (see 'Recover a hidden backup' in the manual's page on backups)"
 
-// hiddenIn returns the backups behind delete markers, if the target is a bucket that lets this node list versions.
+// hiddenIn returns the backups hidden by delete markers, if the target is a bucket whose object versions this node may
+// list.
 func hiddenIn(ctx context.Context, t *BackupTarget) (list []BackupInfo) {
 	bucket, ok := t.Storage.(*backup.S3)
 	if !ok {
 		return nil
 	}
-	ids, _ := bucket.Hidden(ctx) // the permission is optional, and not every store has versions
+	ids, _ := bucket.Hidden(ctx) // the permission and versioning are both optional
 	for _, id := range ids {
 		list = append(list, BackupInfo{ID: id, Target: t.Name, Problem: hiddenProblem})
 	}

@@ -16,37 +16,37 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// BackupInfo is one backup in a target.
+// BackupInfo describes a backup in a target.
 type BackupInfo struct {
 	ID       string
 	Target   string
-	Node     string // the other node whose directory has it; empty when a target of this one does
+	Node     string // the node that stores the backup; empty for this node's targets
 	Bytes    int64
 	Stored   time.Time
-	Manifest *backup.Manifest // nil when it could not be read; see Authentic
-	Problem  string           // why it cannot be restored here
-	// Rehearsed is the newest rehearsal of it that is known.
+	Manifest *backup.Manifest // nil if unreadable; see Manifest.Authentic
+	Problem  string           // why this node cannot restore the backup
+	// Rehearsed is the most recent recorded rehearsal of the backup.
 	Rehearsed *directory.BackupRun
 }
 
-// TargetInfo is a target, with the error if it could not be read.
+// TargetInfo describes a backup target. Problem is set if the target could not be listed.
 type TargetInfo struct {
 	Name, Place, Problem string
 }
 
-// BackupList holds the targets, backups and runs.
+// BackupList is the result of ListBackups.
 type BackupList struct {
 	Targets  []TargetInfo
-	Backups  []BackupInfo // the newest first
+	Backups  []BackupInfo // newest first
 	Runs     []*directory.BackupRun
-	Schedule *directory.BackupSchedule // nil is never
-	Problem  *Problem                  // with the schedule
-	// UnreadableNodes says which other nodes do not tell what their directories have, and why.
+	Schedule *directory.BackupSchedule // nil if there is no schedule
+	Problem  *Problem                  // see Fleet.BackupProblem
+	// UnreadableNodes describes each other node whose backup directories could not be listed, with the reason.
 	UnreadableNodes []string
 }
 
-// ListBackups lists the backups in this node's targets, with the runs that made them. A target that does not answer is reported
-// and does not hide the others.
+// ListBackups lists the backups in this node's targets and in the directories of other nodes, along with the recorded
+// runs. An unavailable target is reported in the result and does not fail the call.
 func (f *Fleet) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList, error) {
 	r := c.Begin(rbac.ListBackups)
 	_, err := f.base.AuthorizeUser(c, rbac.ListBackups)
@@ -97,14 +97,15 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 	return nil
 }
 
-// dedupedTarget is another node's target without the backups already listed, since nodes may share a directory.
+// dedupedTarget wraps another node's target and omits backups that were already listed, since nodes may share a
+// directory.
 type dedupedTarget struct {
 	backup.Target
 	name  string
 	known []BackupInfo
 }
 
-// List returns the others.
+// List returns the backups that are not in u.known.
 func (u dedupedTarget) List(ctx context.Context) ([]backup.Item, error) {
 	items, err := u.Target.List(ctx)
 	return slices.DeleteFunc(slices.Clone(items), func(item backup.Item) bool {
@@ -128,7 +129,7 @@ func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.B
 	if err != nil {
 		return nil, err
 	}
-	written := map[string]int64{} // bytes, by backup
+	written := map[string]int64{} // file size by backup ID
 	for _, r := range f.replica.View().BackupRuns() {
 		if isRun(r, false) && r.Succeeded() {
 			written[r.Backup] = r.Bytes
@@ -158,8 +159,8 @@ func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.B
 	return list, nil
 }
 
-// readManifest returns an authenticated manifest. If it was made under another key, it returns the unauthenticated manifest and
-// an error.
+// readManifest returns the authenticated manifest of a backup. If the backup was encrypted under a different key, it
+// returns the unauthenticated manifest along with an error.
 func readManifest(ctx context.Context, dest backup.Target, name string, keys []secret.Bytes) (m backup.Manifest, err error) {
 	m, err = withBackup(ctx, dest, name, func(from *backupFile) (backup.Manifest, error) {
 		m, _, err := backup.Open(from, keys...)
@@ -175,14 +176,14 @@ func readManifest(ctx context.Context, dest backup.Target, name string, keys []s
 	return claimed, err
 }
 
-// backupFile reads from a target.
+// backupFile is an io.Reader for a backup opened by withBackup.
 type backupFile struct {
 	read func([]byte) (int, error)
 }
 
 func (f *backupFile) Read(p []byte) (int, error) { return f.read(p) }
 
-// withBackup opens a backup and closes it after work.
+// withBackup opens a backup, calls work and closes the backup.
 func withBackup[T any](ctx context.Context, dest backup.Target, name string, work func(*backupFile) (T, error)) (T, error) {
 	from, err := dest.Get(ctx, name)
 	if err != nil {
@@ -190,6 +191,6 @@ func withBackup[T any](ctx context.Context, dest backup.Target, name string, wor
 		return none, err
 	}
 	got, err := work(&backupFile{from.Read})
-	_ = from.Close() // only read from
+	_ = from.Close() // opened read-only
 	return got, err
 }

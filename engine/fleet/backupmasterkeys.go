@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxKeysListed limits the keys that are named for one missing generation.
+// maxKeysListed limits the number of key names reported for one missing generation.
 const maxKeysListed = 100
 
 // missingMasterKeys describes each master key generation of a backup that this node's HSM lacks, with its tenant and

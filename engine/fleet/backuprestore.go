@@ -16,15 +16,15 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Rehearsal is the result of a rehearsal.
+// Rehearsal is the result of a restore rehearsal.
 type Rehearsal struct {
 	Run           *directory.BackupRun
 	Manifest      backup.Manifest
 	Report        StateReport
-	HSMRedundancy string // who could open it, in words
+	HSMRedundancy string // see Fleet.HSMRedundancy
 }
 
-// RehearseBackup reads and verifies a whole backup as a restore does, and changes nothing.
+// RehearseBackup reads and verifies an entire backup, as a restore would, without restoring it.
 func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target string) (*Rehearsal, error) {
 	r := c.Begin(rbac.RehearseBackup)
 	r.Resource = id
@@ -69,7 +69,7 @@ func (f *Fleet) rehearse(ctx context.Context, dest *BackupTarget, id string, run
 	return found, f.finishRun(ctx, run, err)
 }
 
-// openBackup reads a whole backup, and verifies the manifest and the digest of the state.
+// openBackup reads an entire backup and verifies its manifest and state digest.
 func (f *Fleet) openBackup(ctx context.Context, dest *BackupTarget, id string) (m backup.Manifest, state LoadedState, report StateReport, err error) {
 	keys, err := f.backupKeys(ctx)
 	if err != nil {
@@ -119,23 +119,24 @@ type RestoreSpec struct {
 	Target string
 	// Force restores a backup even if the current state is newer, the backup was restored before, or its records are inconsistent.
 	Force bool
-	// NewCluster allows a backup of another cluster, which must no longer exist.
+	// NewCluster allows restoring the backup of another cluster, which must no longer exist.
 	NewCluster bool
-	Reason     string // for the node's log
+	Reason     string // written to the node's log
 }
 
-// Restored is what a restore did.
+// Restored is the result of a restore.
 type Restored struct {
 	Manifest backup.Manifest
 	Report   StateReport
-	// Before is the backup of the state that was there, empty when it held no tenant. Replaced is how many records of that state
-	// were changed or dropped.
+	// Before is the ID of the backup taken just before the restore; it is empty if the previous state had no tenants.
+	// Replaced is the number of records that the restore changed or dropped.
 	Before   string
 	Replaced int
 }
 
-// RestoreBackup replaces the state on all nodes by that of a backup. It runs on the leader. The whole backup is verified before
-// anything changes, and a state that contains tenants is first backed up to the same target.
+// RestoreBackup replaces the state on all nodes with the contents of a backup. It must run on the leader. The entire
+// backup is verified before anything changes, and if the current state has tenants, it is first backed up to the same
+// target.
 func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, in RestoreSpec) (*Restored, error) {
 	r := c.Begin(rbac.RestoreBackup)
 	r.Resource = id
@@ -200,18 +201,18 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 			return nil, fault.Wrap(fault.Of(err), opBackup, "nothing was restored: the present state could not be backed up first: "+errorDetail(err), err)
 		}
 		out.Before = before.Backup
-		// Changes made during that backup are not in it, and must not be lost silently.
+		// Writes committed during that backup are missing from it and must not be lost silently.
 		if _, now := state.Losses(); now != out.Replaced && !in.Force {
 			return nil, fault.New(fault.Conflict, opBackup, "the state changed while it was backed up: stop those who change it, and try again")
 		}
 	}
-	if _, err := f.base.AuthorizeUser(c, rbac.RestoreBackup); err != nil { // reading may have taken longer than a lease
+	if _, err := f.base.AuthorizeUser(c, rbac.RestoreBackup); err != nil { // reading the backup may have outlasted the lease
 		return nil, err
 	}
 	if err := state.Restore(ctx, f.now().UnixMilli()); err != nil {
 		return nil, err
 	}
-	c.SkipLease() // the restore has replaced the caller's session with the rest of the old state
+	c.SkipLease() // the restore has replaced the caller's session
 	f.config.Restored()
 	run.Bytes, run.Index, run.Digest = m.Bytes, m.Index, report.Digest
 	return out, f.finishRun(ctx, run, nil)
@@ -268,9 +269,9 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	return nil
 }
 
-// checkMasterKeysMatch rejects a backup in which a master key generation has a different key or tenant than here,
-// because this cluster rotated its master key before the restore. Tokens have one key of each generation, so no force
-// helps.
+// checkMasterKeysMatch rejects a backup in which a master key generation has a different key or tenant than in this
+// cluster, which happens if the cluster rotated its master key before the restore. An HSM holds only one key per
+// generation, so Force does not override this check.
 func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
 	here := f.replica.View().MasterKeys()
 	for _, m := range state.MasterKeys() {

@@ -23,7 +23,7 @@ import (
 
 const opBackup = "engine.backup"
 
-// Retries of what is written to the log about backups.
+// Timeouts and concurrency limits for backup operations.
 const (
 	recordTimeout = 15 * time.Second
 	listParallel  = 8
@@ -31,20 +31,20 @@ const (
 	scheduledRunWait = 30 * time.Second
 )
 
-// backupState is the state of running backups: one at a time on this node.
+// backupState ensures that a node runs only one backup, rehearsal or restore at a time.
 type backupState struct {
 	busy       chan struct{} // held during a backup, rehearsal or restore
 	scheduling atomic.Bool   // set during a round of RunBackupSchedule
-	claimed    atomic.Value  // the ID of the automatic run that this process started last
+	claimed    atomic.Value  // ID of the last automatic run that this process started
 	ctx        context.Context
 	cancel     context.CancelFunc
-	// dueSince records when this node first saw a scheduled backup (false) or rehearsal (true) as due. Only the duties
-	// use it, one round at a time.
+	// dueSince records when this node first found a scheduled backup (key false) or rehearsal (key true) to be due. It
+	// needs no lock because only RunBackupSchedule uses it, one round at a time.
 	dueSince map[bool]time.Time
 }
 
-// exclusively runs work unless a backup, rehearsal or restore is running on this node. It waits for an automatic one,
-// which the caller could not foresee.
+// exclusively calls work, or fails if a backup, rehearsal or restore is running on this node. If the running operation
+// is automatic, it waits up to scheduledRunWait first, since the caller could not have anticipated the conflict.
 func (f *Fleet) exclusively(work func() error) error {
 	var wait time.Duration
 	if f.backups.scheduling.Load() {
@@ -76,7 +76,7 @@ func (w *backupState) acquire(wait time.Duration) bool {
 
 func (w *backupState) release() { <-w.busy }
 
-// CreateBackup writes the state to a target.
+// CreateBackup writes a backup of the replicated state to a target.
 func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string) (*directory.BackupRun, error) {
 	r := c.Begin(rbac.CreateBackup)
 	_, err := f.base.AuthorizeUser(c, rbac.CreateBackup)
@@ -102,7 +102,7 @@ func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string
 	return run, nil
 }
 
-// backUp makes a backup and records the run.
+// backUp creates a backup and records the run.
 func (f *Fleet) backUp(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) (*directory.BackupRun, error) {
 	var random [8]byte
 	rand.Read(random[:])
@@ -116,7 +116,7 @@ func (f *Fleet) backUp(ctx context.Context, dest *BackupTarget, run *directory.B
 	return run, err
 }
 
-// finishRun records the end of a run. Failing to record it does not undo the run.
+// finishRun records the outcome of a run. A failure to record it is logged and does not fail the run.
 func (f *Fleet) finishRun(ctx context.Context, run *directory.BackupRun, err error) error {
 	err = storageFault(err)
 	run.Pending, run.Took = false, max(1, f.now().UnixMilli()-run.At)
@@ -134,7 +134,7 @@ func (f *Fleet) finishRun(ctx context.Context, run *directory.BackupRun, err err
 	return err
 }
 
-// backupKeys returns the keys under which backups can be sealed that this node's token opens.
+// backupKeys derives the backup encryption key of each master key generation in this node's HSM.
 func (f *Fleet) backupKeys(ctx context.Context) (list []secret.Bytes, err error) {
 	for _, generation := range f.config.HSM.Held() {
 		key, err := derive.Key(ctx, f.config.HSM, generation, derive.Backup)
@@ -197,11 +197,11 @@ func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *direct
 	go func() {
 		var err error
 		m, err = backup.Write(to, key, m, state.Write)
-		_ = to.CloseWithError(err) // it returns nil
+		_ = to.CloseWithError(err) // always returns nil
 		written <- err
 	}()
 	err = dest.Storage.Put(ctx, backup.FileName(id), from)
-	_ = from.CloseWithError(errors.Join(err, io.ErrClosedPipe)) // it returns nil
+	_ = from.CloseWithError(errors.Join(err, io.ErrClosedPipe)) // always returns nil
 	if wrote := <-written; err == nil {
 		err = wrote
 	}
@@ -213,8 +213,8 @@ func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *direct
 
 var errNoCluster = fault.New(fault.Unavailable, opBackup, "this node has not learned of its cluster yet: try again")
 
-// ReadBackup copies a backup as stored, sealed, so that it can be kept elsewhere. begin is called with its length before the
-// first byte. After an error the copy is incomplete.
+// ReadBackup streams an encrypted backup file for off-site storage. It calls begin with the file size to obtain the
+// destination. If it returns an error, the copy is incomplete.
 func (f *Fleet) ReadBackup(ctx context.Context, c *usecase.Call, id, target string, begin func(bytes int64) (io.Writer, error)) error {
 	r := c.Begin(rbac.ReadBackup)
 	r.Resource = id

@@ -16,19 +16,18 @@ import (
 )
 
 const (
-	// backupRetry is the pause after a failed scheduled run. It doubles with each further failure, up to
-	// maxBackupRetry.
+	// backupRetry is the delay after a failed scheduled run. It doubles with each further failure, up to maxBackupRetry.
 	backupRetry    = 5 * time.Minute
 	maxBackupRetry = time.Hour
-	// backupTimeout bounds a scheduled run. If one is pending for longer, its node has stopped.
+	// backupTimeout bounds a scheduled run. If a run is pending for longer, its node is assumed to have stopped.
 	backupTimeout = 2 * time.Hour
-	// takeoverDelay is how long a run that is due waits for the node that leads before another one begins with it.
+	// takeoverDelay is how long followers wait for the leader to start a due run before they start it themselves.
 	takeoverDelay = 2 * time.Minute
 )
 
-// RunBackupSchedule checks the latest backup and starts the backup or rehearsal that is due. It does not wait; the returned
-// channel is closed when the round has finished or was skipped. Every node calls it once a minute. The leader comes
-// first; others take over a run that it leaves undone, because it lacks the target or failed with it.
+// RunBackupSchedule checks the latest backup and starts any backup or rehearsal that is due. It does not block; the
+// returned channel is closed when the round has finished or was skipped. Every node calls it once a minute. The leader
+// has priority, and another node takes over if the leader lacks the target or failed to use it.
 func (f *Fleet) RunBackupSchedule(now time.Time, leads bool) <-chan struct{} {
 	done := make(chan struct{})
 	if f.config.Archive == nil || !f.backups.scheduling.CompareAndSwap(false, true) {
@@ -52,7 +51,7 @@ func (f *Fleet) runSchedule(s *directory.BackupSchedule, now time.Time, leads bo
 	scheduled := backups.due(s.EveryMinutes, now)
 	backUp := f.shouldStartRun(false, scheduled || f.triggerDue(backups, now), backups, now, leads, err == nil)
 	rehearse := f.shouldStartRun(true, rehearsals.due(s.RehearseMinutes, now), rehearsals, now, leads, err == nil)
-	if !backUp && !rehearse || !f.backups.acquire(0) { // a busy node tries again later
+	if !backUp && !rehearse || !f.backups.acquire(0) { // if busy, retry in the next round
 		return
 	}
 	defer f.backups.release()
@@ -88,7 +87,7 @@ func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, 
 			delay = takeoverDelay
 		}
 		if !hasTarget || h.failed != nil && h.failed.Node == f.config.NodeID {
-			delay += 2 * takeoverDelay // the others first
+			delay += 2 * takeoverDelay // let the other nodes try first
 		}
 	}
 	return (hasTarget || leads) && now.Sub(f.backups.dueSince[rehearse]) >= delay
@@ -136,7 +135,7 @@ func (f *Fleet) runScheduled(
 	c := f.base.PeriodicCall("")
 	r := c.Begin(action)
 	r.Resource = run.Backup
-	c.SkipLease() // the appliance itself uses no right
+	c.SkipLease() // internal calls rely on no revocable permission
 	if err := f.base.AuditBeforeAndAfter(c, &r, func() error { return work(&r) }); err != nil {
 		f.log.Error("a scheduled backup or rehearsal failed", "action", string(action), "error", err)
 	}
@@ -170,7 +169,8 @@ func (f *Fleet) scheduledRehearsal(ctx context.Context, dest *BackupTarget) {
 	})
 }
 
-// prune deletes the backups that the schedule does not keep. Failed deletions are retried later.
+// prune deletes the backups that have expired under the schedule's retention policy. Failed deletions are retried after
+// the next scheduled backup.
 func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.BackupSchedule) {
 	if !f.base.Clock().Trusted() {
 		f.log.Warn("old backups are kept because the clock is not trusted", "target", dest.Name)
@@ -223,8 +223,8 @@ func (f *Fleet) activeSchedule() *directory.BackupSchedule {
 	return nil
 }
 
-// SetBackupSchedule replaces the schedule of backups and their retention. The revision must be that of the current
-// schedule, 0 for none.
+// SetBackupSchedule replaces the backup schedule and retention policy. s.Revision must match the revision of the
+// current schedule, or be 0 if there is none.
 func (f *Fleet) SetBackupSchedule(
 	ctx context.Context, c *usecase.Call, s directory.BackupSchedule,
 ) (*directory.BackupSchedule, error) {
@@ -249,7 +249,7 @@ func (f *Fleet) SetBackupSchedule(
 	return &s, nil
 }
 
-// BackupSchedule returns the schedule of backups, or nil.
+// BackupSchedule returns the backup schedule, or nil if there is none.
 func (f *Fleet) BackupSchedule(_ context.Context, c *usecase.Call) (*directory.BackupSchedule, error) {
 	r := c.Begin(rbac.ListBackups)
 	_, err := f.base.AuthorizeUser(c, rbac.ListBackups)

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// With more than manyKeys keys, the count of those in no backup is reused for keyCountTTL: anyone may ask for status.
+	// Status requests are unauthenticated, so with more than manyKeys keys the result of keysNotBackedUp is cached for
+	// keyCountTTL.
 	manyKeys    = 2000
 	keyCountTTL = 10 * time.Second
 	// futureAlertDuration is how long a future-dated backup is still reported after a correctly dated one has followed it.
@@ -24,13 +25,13 @@ type BackupStatus struct {
 	Expected  bool // a backup has been recorded
 	// Checked is false until the target has been checked, and on a node that cannot reach it.
 	Checked bool
-	Latest  time.Time // of the latest retrievable backup; zero if there is none
+	Latest  time.Time // time of the latest retrievable backup; zero if none
 	OnHost  bool      // the target is a directory on the host's own disk
-	// Warnings require operator action but do not degrade the node. BackupProblem returns what does.
+	// Warnings require operator action but do not degrade the node. See BackupProblem for conditions that do.
 	Warnings []Problem
 }
 
-// BackupStatus returns the result of the last check against the current keys. It calls no target and no other node.
+// BackupStatus compares the result of the last check with the current keys. It does not contact other nodes or targets.
 func (f *Fleet) BackupStatus() BackupStatus {
 	result := f.lastCheck()
 	s := BackupStatus{Scheduled: f.activeSchedule() != nil, Expected: result == nil || result.expected != nil}
@@ -51,7 +52,7 @@ func (f *Fleet) BackupStatus() BackupStatus {
 	return s
 }
 
-// noBackups is the result while no backup is recorded, which needs no check.
+// noBackups is the check result for a cluster that has not recorded any backup.
 var noBackups = &checkResult{}
 
 // lastCheck returns the result of the last check, or nil if a backup is recorded and none has been checked.

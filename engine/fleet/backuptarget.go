@@ -14,8 +14,8 @@ import (
 type BackupTarget struct {
 	Name    string
 	Storage backup.Target
-	Node    string // of a directory of another node, which this one only reads; empty for its own targets
-	// Problem is why another node does not say what it has; there is no Place then.
+	Node    string // the node that owns this read-only directory; empty if local
+	// Problem is set if the other node's backups could not be listed. Storage must not be used in that case.
 	Problem string
 }
 
@@ -26,7 +26,7 @@ var errNoBackup = fault.New(fault.NotFound, opBackup,
 	"there is no such backup in the targets of this node, nor in the "+
 		"directories of others that answer")
 
-// target returns a target by name. The empty name is the schedule's target, or the only one.
+// target returns the target with the given name. An empty name selects the only target, or else the schedule's target.
 func (f *Fleet) target(name string) (*BackupTarget, error) {
 	if f.config.Archive == nil || len(f.config.Targets) == 0 {
 		return nil, errNoBackupTarget
@@ -50,8 +50,8 @@ func (f *Fleet) target(name string) (*BackupTarget, error) {
 		"must be one of the targets in the node's configuration: "+strings.Join(names, ", "))
 }
 
-// locate finds a backup in a target, or in all of them if none is named: in those of this node, then in directories of
-// the others, of which one that led before may have it.
+// locate finds a backup in the named target, or in any target if the name is empty. It searches this node's targets
+// first and then the directories of other nodes, since a previous leader may have written the backup.
 func (f *Fleet) locate(ctx context.Context, id, target string) (*BackupTarget, error) {
 	if !backup.ValidID(id) {
 		return nil, errNoBackup
@@ -114,7 +114,7 @@ func (f *Fleet) localTarget(dest *BackupTarget) (*BackupTarget, error) {
 	return &f.config.Targets[0], nil
 }
 
-// storageFault classifies an error of a file or target, with a text for the caller.
+// storageFault converts an error from package backup to a fault with a message that is safe to return to the caller.
 func storageFault(err error) error {
 	if err == nil || fault.Of(err) != fault.Internal && fault.Of(err) != fault.Unknown {
 		return err
@@ -133,7 +133,7 @@ func storageFault(err error) error {
 	return fault.Wrap(kind, opBackup, detail, err)
 }
 
-// trimErrorPrefix returns the text of an error of package backup without the names of operations.
+// trimErrorPrefix returns the message of an error from package backup without its operation prefixes.
 func trimErrorPrefix(err error) string {
 	text := err.Error()
 	for _, prefix := range []string{

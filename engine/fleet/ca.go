@@ -12,14 +12,15 @@ import (
 
 const opAuthority = "engine.ca"
 
-// AuthorityChange is what is left to do after a step of a new CA.
+// AuthorityChange is the result of one step of a CA rotation.
 type AuthorityChange struct {
-	Certificates [][]byte // DER, those that programs must trust now, the one in use first
+	Certificates [][]byte // DER CA certificates that clients must trust, active CA first
 	NextStep     string
 }
 
-// ReplaceAuthority makes a CA with a new key for the certificates of the API, and does not use it yet: programs have to trust it first. With
-// use, the nodes go on to it.
+// ReplaceAuthority rotates the CA that issues API certificates, in two steps. If use is false, it creates a CA with a
+// new key but does not activate it, so that clients can add it to their trust stores. If use is true, the nodes switch
+// to that CA.
 func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool) (*AuthorityChange, error) {
 	r := c.Begin(rbac.RotateCA)
 	r.Cause = "made"
@@ -59,7 +60,7 @@ func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool)
 	return out, nil
 }
 
-// trustedCAs returns the certificates that programs must trust: that of the CA which issues those of the API, and of the next one.
+// trustedCAs returns the CA certificates that clients must trust: the active API CA, followed by the pending CA, if any.
 func (f *Fleet) trustedCAs() [][]byte {
 	record := f.clusterRecord()
 	if record == nil {

@@ -17,13 +17,13 @@ import (
 
 const (
 	opClock = "engine.clock"
-	// maxWaitingPeriod bounds every waiting period. A deletion due later than that after the reference time was scheduled by
-	// a clock that had already moved.
+	// maxWaitingPeriod is an upper bound on any deletion waiting period. A deletion that is due more than this long
+	// after the reference time must have been scheduled after the clock jumped.
 	maxWaitingPeriod = 366*24*time.Hour + clock.MaxGap
 )
 
-// SyncClock lets the clock guard catch up from the other nodes and returns the IDs of those whose clocks disagree with
-// this node's.
+// SyncClock updates the clock guard from the other nodes' readings and returns the IDs of the nodes whose clocks
+// disagree with this node's.
 func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
 	if f.base.Guard == nil || f.config.NodeInfo == nil {
 		return nil
@@ -40,9 +40,9 @@ func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
 	return disagree
 }
 
-// ConfirmClock accepts this node's system clock. Other nodes whose clocks agree follow through SyncClock. Scheduled
-// deletions keep the waiting time they had left, because a clock that moved forward may have been behind when they were
-// scheduled. If the clock is already trusted, nothing changes.
+// ConfirmClock marks this node's system clock as trusted. Other nodes whose clocks agree follow through SyncClock.
+// Scheduled deletions keep their remaining waiting time, because a clock that jumped forward may have been behind when
+// they were scheduled. If the clock is already trusted, nothing changes.
 func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	r := c.Begin(rbac.ConfirmClock)
 	r.Resource = f.config.NodeID
@@ -75,7 +75,7 @@ func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	})
 }
 
-// postponeDeletions delays the scheduled deletions by as much as the clock is ahead of the reference.
+// postponeDeletions delays all scheduled deletions by the amount that the clock is ahead of the reference time.
 func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *directory.User, now clock.Reading) error {
 	if err := f.replica.Barrier(ctx); err != nil {
 		return err
@@ -95,7 +95,7 @@ func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *di
 	return f.base.Commit(ctx, c, cmd)
 }
 
-// deletionDueBy reports whether any deletion is scheduled for a time, in Unix milliseconds, or earlier.
+// deletionDueBy reports whether any deletion is due at or before until, in Unix milliseconds.
 func deletionDueBy(view usecase.View, until int64) bool {
 	due := func(at int64) bool { return at != 0 && at <= until }
 	return slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool {

@@ -13,51 +13,52 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// MemberInfo is a node of the cluster as seen by the answering node.
+// MemberInfo describes a cluster member as seen by the node that handles the request.
 type MemberInfo struct {
 	Record *directory.Member
-	// Status is how the node is; nil for a removed one.
+	// Status is the node's health and Raft status. It is nil for a removed node.
 	Status *directory.NodeStatus
-	// Certificates are those that the node shows and trusts; none when it does not answer.
+	// Certificates lists the certificates that the node presents or trusts. It is empty if the node is unreachable.
 	Certificates []Certificate
-	// Installed is the version of the program on its machine; empty while it is not known.
+	// Installed is the version installed on the node's host, or empty if unknown.
 	Installed string
-	// HSM is how its token is, and HSMLatency how long the calls of the last hour took; nil when it does not answer.
+	// HSM is the status of the node's HSM, or nil if the node is unreachable. HSMLatency covers the HSM calls of the
+	// last hour.
 	HSM        *HSMState
 	HSMLatency latency.Counts
 }
 
-// ClusterStatus is the state of the cluster as seen by the answering node.
+// ClusterStatus describes the cluster as seen by the node that handles the request.
 type ClusterStatus struct {
 	Record  *directory.Cluster
-	Trusted [][]byte     // certificates of CAs, DER, that programs must trust, the one in use first
-	Node    string       // which answers
-	Leader  string       // empty while there is none
-	Members []MemberInfo // in order of id, removed ones too
+	Trusted [][]byte     // DER CA certificates that clients must trust, active CA first
+	Node    string       // the node that handled the request
+	Leader  string       // empty if there is no leader
+	Members []MemberInfo // sorted by ID; includes removed members
 	Quorum  Quorum
-	// FaultTolerance says in words how many nodes may fail, and what to do.
+	// FaultTolerance describes how many node failures the cluster can tolerate, and any action to take.
 	FaultTolerance string
-	// Upgrade is what is left of one; nil is nothing.
+	// Upgrade describes an unfinalized upgrade. It is nil if there is none.
 	Upgrade *Upgrade
-	// Notices are what waits for a person.
+	// Notices lists conditions that require operator action.
 	Notices       []Notice
-	Backups       string // how the scheduled ones are, in words
-	HSMRedundancy string // whose tokens open the backups, in words
-	// Activity is what the nodes that answer did with data in each minute of the last hour, the oldest first.
+	Backups       string // summary of the scheduled backups
+	HSMRedundancy string // summary of which HSMs can decrypt the backups
+	// Activity holds the per-minute request statistics of the reachable nodes for the last hour, oldest first.
 	Activity []MinuteActivity
 }
 
-// Quorum counts the voters and those that are healthy.
+// Quorum summarizes the health of the voting members.
 type Quorum struct {
-	Voters   int // nodes whose agreement counts
-	Healthy  int // of them, those that could vote, lead and serve
-	Majority int // how many must agree
+	Voters   int // number of voting members
+	Healthy  int // voters that are able to vote, lead and serve
+	Majority int // voters required for a quorum
 }
 
-// Spare is how many more nodes can fail; negative while no majority is healthy.
+// Spare returns the number of additional voters that can fail. It is negative if there is no healthy quorum.
 func (q Quorum) Spare() int { return q.Healthy - q.Majority }
 
-// ClusterStatus says how the cluster and each of its nodes are.
+// ClusterStatus returns the status of the cluster and of each node.
 func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterStatus, error) {
 	return usecase.Read(f.base, c, rbac.ReadCluster, "", func() (*ClusterStatus, error) {
 		f.RefreshBackupStatus()
@@ -82,8 +83,8 @@ func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterSta
 	})
 }
 
-// LocalClusterStatus returns what ClusterStatus does, but for the certificates and tokens of the nodes, to the appliance
-// itself. It is nil while nobody knows how many nodes can fail.
+// LocalClusterStatus is like ClusterStatus, but for internal use: it performs no authorization and omits the nodes'
+// certificates and HSM status. It returns nil if the set of voters is unknown.
 func (f *Fleet) LocalClusterStatus(ctx context.Context) *ClusterStatus {
 	s, err := f.clusterStatus(ctx)
 	if err != nil || s.Quorum.Voters == 0 {
@@ -118,7 +119,7 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	var unhealthy, nonVoters []string
 	for i := range now {
 		n := &now[i]
-		if n.Leader && (leads < 0 || n.Term > now[leads].Term) { // of two the one before does not know yet
+		if n.Leader && (leads < 0 || n.Term > now[leads].Term) { // a deposed leader may still claim leadership
 			leads, s.Leader = i, n.ID
 		}
 		name := memberName(view.Member(n.ID), n.ID)
@@ -143,8 +144,8 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	return s, nil
 }
 
-// describeFaultTolerance describes how many more nodes may fail, and what to do. away are the voters that are not
-// healthy.
+// describeFaultTolerance describes how many more nodes can fail and what to do about the unhealthy voters.
+// finding.CheckCluster splits the result at the first "; " into a problem and a next step.
 func describeFaultTolerance(q Quorum, unhealthy []string) string {
 	spare, names := q.Spare(), strings.Join(unhealthy, ", ")
 	switch {
@@ -172,19 +173,19 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 	}
 }
 
-// Agreement is the result of comparing digests.
+// Agreement is the result of comparing the nodes' state digests.
 type Agreement string
 
-// Results of comparing digests. Unknown means that fewer than two nodes are at one index, or some did not answer and
-// none differs.
+// Agreement values. Unknown means that no difference was found, but some nodes were unreachable or at different Raft
+// indexes.
 const (
 	Agree   Agreement = "equal"
 	Differ  Agreement = "different"
 	Unknown Agreement = "unknown"
 )
 
-// Digests returns the digest of each node's state, and whether those at the same index are equal. A difference means
-// that replicas have diverged, which must never happen.
+// Digests returns each node's state digest and reports whether nodes at the same Raft index agree. A difference means
+// that the replicas have diverged, which must never happen.
 func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeDigest, Agreement, error) {
 	r := c.Begin(rbac.ReadDigest)
 	_, err := f.base.AuthorizeUser(c, rbac.ReadDigest)

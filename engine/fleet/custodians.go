@@ -16,11 +16,12 @@ import (
 
 const opCustodians = "engine.custodians"
 
-// RecoveryBlob is the name under which a backup has a directory.Custodians, as package command encodes it.
+// RecoveryBlob is the name of the backup manifest blob that holds a directory.Custodians, encoded with command.Marshal.
 const RecoveryBlob = "custodians"
 
-// SetCustodians has the token wrap the keys of the cluster for the recovery key of a ceremony, in place of the one before. From then on each
-// backup has them. The caller is the appliance: a new one at its first run, or somebody on the machine of a node.
+// SetCustodians wraps the cluster's keys in the HSM under the recovery key from a key ceremony, replacing any previous
+// custodians. Every later backup includes the wrapped keys. It is called only by the appliance itself, during initial
+// setup or on behalf of an operator on a node's host.
 func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *directory.Custodians) (*directory.Custodians, error) {
 	next := *in
 	r := c.Begin(rbac.SetCustodians)
@@ -48,7 +49,8 @@ func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *director
 	return &next, nil
 }
 
-// wrapForCustodians has the token wrap what the backup of a ceremony must have.
+// wrapForCustodians wraps the keys of generation 1 and of every active, unretired generation under the custodians'
+// public key.
 func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians) ([]directory.CustodianKeys, error) {
 	if f.config.Keys == nil {
 		return nil, errClusterUnavailable
@@ -64,7 +66,7 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	list := []directory.CustodianKeys{{Generation: 1, Transfer: t}}
 	for _, m := range f.replica.View().MasterKeys() {
 		if m.ActiveAt == 0 || m.RetiredAt != 0 {
-			continue // it is wrapped before it becomes active
+			continue // pending generations are wrapped before activation
 		}
 		t, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: in.PublicKey, OAEP: string(algs.SHA256)})
 		if err != nil {
@@ -79,8 +81,8 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	return list, nil
 }
 
-// addCustodianProof adds the proof that a later generation was wrapped by a holder of the first. It refuses other keys
-// than those that the generation has in the cluster.
+// addCustodianProof attaches a proof that a later generation was wrapped by a holder of generation 1. It rejects keys
+// whose check values differ from those that the cluster recorded for the generation.
 func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
 	if !t.Check.Equal(&m.Check) {
 		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("the token of this node has another master key of "+
@@ -90,7 +92,8 @@ func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t
 	return directory.CustodianKeys{Generation: m.Generation, Transfer: t, Proof: proof}, err
 }
 
-// recoveryBlobs returns what a backup has in clear, so that custodians can open it without a token.
+// recoveryBlobs returns the data that is stored outside a backup's encrypted body so that custodians can decrypt the
+// backup without an HSM.
 func (f *Fleet) recoveryBlobs() ([]backup.Blob, error) {
 	c := f.replica.View().Custodians()
 	if c == nil {

@@ -32,7 +32,8 @@ func dualControl(view usecase.View, at int64) directory.DualControl {
 	return p
 }
 
-// secondApproverError denies an operation under dual control and names the operators who can approve it.
+// secondApproverError denies an operation under dual control and lists the operators who can approve it. The console
+// matches "Who can" in the message.
 func secondApproverError(p directory.DualControl, u *directory.User, what, next string) error {
 	var names []string
 	for _, o := range p.SecondApprovers(u) {
@@ -45,8 +46,8 @@ func secondApproverError(p directory.DualControl, u *directory.User, what, next 
 	return fault.New(fault.Forbidden, "engine.two-people", what+" needs two people: "+next+" Who can: "+strings.Join(names, ", "))
 }
 
-// requireRestoreApproval allows a restore if another operator has requested the same one in the last day. Otherwise it records the
-// request for the second operator.
+// requireRestoreApproval allows a restore if another operator requested the same restore within the last 24 hours.
+// Otherwise it records the request for a second approver and returns an error.
 func (f *Fleet) requireRestoreApproval(ctx context.Context, u *directory.User, run *directory.BackupRun, in RestoreSpec) error {
 	view := f.replica.View()
 	p := dualControl(view, run.At)

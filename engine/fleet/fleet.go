@@ -1,5 +1,5 @@
-// Package fleet has the use cases with the nodes of the cluster: members, joins and upgrades, and the backups of the
-// replicated state.
+// Package fleet implements cluster administration: membership, joins, upgrades, master key rotation, and backup and
+// restore of the replicated state.
 package fleet
 
 import (
@@ -15,65 +15,65 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Nodes asks the nodes of the cluster.
+// Nodes provides the Raft status of the cluster's members and transfers leadership.
 type Nodes interface {
-	// Nodes returns how each active member is now, this one too, in order of id. One that does not answer in time is
-	// not reachable.
+	// Nodes returns the current status of each active member, including this node, sorted by ID. A member that does not
+	// respond in time is reported as unreachable.
 	Nodes(ctx context.Context) []directory.NodeStatus
-	// Digests returns the digest of each member's state at one index, where they can agree on one in time.
+	// Digests returns each member's state digest, at a common Raft index if all members reach one in time.
 	Digests(ctx context.Context) []directory.NodeDigest
-	// TransferLeadership hands the leadership to a member, or to any that is up to date when the id is empty.
+	// TransferLeadership transfers leadership to the given member, or to any up-to-date member if to is empty.
 	TransferLeadership(ctx context.Context, to string) error
 }
 
-// KeyExporter hands the keys of the token to the token of a joining node.
+// KeyExporter wraps the keys in this node's HSM for transfer to a joining node's HSM.
 type KeyExporter interface {
-	// TransferKeys wraps the master key and the wrapping keys for a join key, SubjectPublicKeyInfo DER, with RSA-OAEP
-	// by that hash.
+	// TransferKeys wraps the master key and the wrapping keys under joinKey, a DER SubjectPublicKeyInfo, using RSA-OAEP
+	// with the given hash.
 	TransferKeys(ctx context.Context, joinKey []byte, oaepHash algs.Name) (directory.KeyTransfer, error)
-	// KeyCheckValues says which keys the token has.
+	// KeyCheckValues returns the check values of the keys in the HSM.
 	KeyCheckValues() directory.KeyCheckValues
 }
 
-// Config holds what a Fleet works with. Only Token and NodeID are required.
+// Config holds the dependencies of a Fleet. Only HSM and NodeID are required.
 type Config struct {
 	HSM    derive.HSM
 	NodeID string // this node
-	// Nodes and Keys are needed for a cluster that others can join.
+	// Nodes and Keys are required for other nodes to join the cluster.
 	Nodes Nodes
 	Keys  KeyExporter
 	// Standalone returns the member record of a node without a cluster port. It is nil on any other node.
 	Standalone func() directory.Member
-	// MasterKeys is needed to replace the master key.
+	// MasterKeys is required for master key rotation.
 	MasterKeys MasterKeyStore
-	// Archive and Targets are needed for backups; the names of targets are different. Program is the version of the
-	// program.
+	// Archive and Targets are required for backups. Target names must be unique. Version is the software version
+	// recorded in backup manifests.
 	Archive Archive
 	Targets []BackupTarget
 	Version string
-	// NodeInfo asks every active member, this node too, for what is not replicated; those that do not answer are left out.
-	// Nil knows nothing.
+	// NodeInfo collects the node-local status of every active member, including this node. Unreachable members are
+	// omitted. It may be nil.
 	NodeInfo func(ctx context.Context) []NodeInfo
-	// Authority returns the certificate of the cluster CA, DER, which is renewed beside the log. Nil means the one in
-	// the record of the cluster.
+	// Authority returns the current DER certificate of the cluster CA, which is renewed outside the Raft log. If it is
+	// nil, the certificate in the cluster record is used.
 	Authority func() []byte
-	// NewAuthority makes another CA for the certificates of the API. It is needed to replace the one before.
+	// NewAuthority creates a new CA for API certificates. It is required for CA rotation.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
-	// RemoteTargets returns the directories of other nodes with their backups, to read from, and the nodes that do not
-	// tell; nil knows none.
+	// RemoteTargets returns the backup directories of the other nodes as read-only targets. A node that could not be
+	// queried has an entry with Problem set. It may be nil.
 	RemoteTargets func(ctx context.Context) []BackupTarget
-	// Seal seals nodes and returns an error for each that it could not. By is the id of the user who wants it.
+	// Seal seals the given nodes on behalf of the user with ID by. It returns one error per node, which is nil on
+	// success.
 	Seal func(ctx context.Context, ids []string, by string) []error
 	// Shutdown stops nodes as part of a cluster shutdown. It has the same arguments and results as Seal.
 	Shutdown func(ctx context.Context, ids []string, by string) []error
-	// Upgrade restarts a node into the program that is installed on its machine, and returns the versions from and to
-	// which it changes.
+	// Upgrade restarts a node into the version installed on its host and returns the previous and new versions.
 	Upgrade func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
-	// Restored runs after the state was replaced by that of a backup.
+	// Restored is called after a backup has replaced the state.
 	Restored func()
 }
 
-// Fleet carries out these use cases. Goroutines may share it.
+// Fleet implements the cluster administration use cases. It is safe for concurrent use.
 type Fleet struct {
 	base      *usecase.Base
 	replica   usecase.Store
@@ -91,10 +91,10 @@ type Fleet struct {
 	confirming sync.Mutex // held by ConfirmClock
 }
 
-// maxJoinPollers is how many nodes that ask to join the limits remember.
+// maxJoinPollers is the number of joining nodes that the poll rate limiter tracks.
 const maxJoinPollers = 100_000
 
-// New returns a Fleet.
+// New returns a Fleet with the given dependencies.
 func New(base *usecase.Base, c Config) *Fleet {
 	f := &Fleet{
 		base: base, replica: base.Store, log: base.Log, now: base.Now, config: c,
@@ -106,5 +106,5 @@ func New(base *usecase.Base, c Config) *Fleet {
 	return f
 }
 
-// StopBackups ends the backups that run.
+// StopBackups cancels any running automatic backup, rehearsal or target check.
 func (f *Fleet) StopBackups() { f.backups.cancel() }

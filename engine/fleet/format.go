@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// errorDetail returns the reason for a run's failure.
+// errorDetail returns the caller-facing detail of a fault, or the full message of any other error.
 func errorDetail(err error) string {
 	var f *fault.Error
 	if errors.As(err, &f) && f.Detail != "" {
@@ -33,7 +33,7 @@ func formatMillis(milliseconds int64) string {
 	return time.UnixMilli(milliseconds).UTC().Format(time.RFC3339)
 }
 
-// summarizeNames writes the first of some names, and says that there are more.
+// summarizeNames joins the first five names and notes whether there are more.
 func summarizeNames(names []string) string {
 	const most = 5
 	if len(names) <= most {

@@ -17,27 +17,27 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// JoinLifetime is how long a node that asked to join may wait for an operator and then fetch the keys.
+// JoinLifetime is how long a join request remains valid, including the wait for approval and the key transfer.
 const JoinLifetime = 24 * time.Hour
 
-// minFingerprint is how many hexadecimal digits of a fingerprint an operator must give: 64 bits.
+// minFingerprint is the minimum number of fingerprint hex digits (64 bits) that an operator must provide.
 const minFingerprint = 16
 
-// joinPollRate limits how often a node may ask for the state of its request.
+// joinPollRate limits how often a node may poll the status of its join request.
 var joinPollRate = limit.Rate{PerSecond: 2, Burst: 10}
 
 const causeJoinCode fault.Cause = "join-code"
 
-// errJoinCode is the same error for every invalid code, whatever is wrong with it.
+// errJoinCode is returned for every invalid join code, so that a caller cannot learn why a code was rejected.
 var errJoinCode = fault.Wrap(fault.Unauthenticated, "engine.join",
 	"the invitation code is unknown, used or over: ask for a new one", causeJoinCode)
 
 var errNoJoin = fault.New(fault.NotFound, "engine.join", "there is no such request to join, or it is over")
 
-// JoinInfo is a request to join, for operators.
+// JoinInfo describes a join request to an operator.
 type JoinInfo struct {
 	Record *directory.Join
-	// Fingerprint must equal the one that the joining node shows.
+	// Fingerprint must match the fingerprint displayed by the joining node.
 	Fingerprint string
 }
 
@@ -45,7 +45,7 @@ func joinInfo(j *directory.Join) JoinInfo {
 	return JoinInfo{Record: j, Fingerprint: directory.FormatFingerprint(j.Fingerprint())}
 }
 
-// Joins lists the open requests to join, in order of id.
+// Joins lists the unexpired join requests, sorted by ID.
 func (f *Fleet) Joins(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[JoinInfo], error) {
 	now := f.now().UnixMilli()
 	return usecase.ListRecords(f.base, c, rbac.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[JoinInfo] {
@@ -53,16 +53,17 @@ func (f *Fleet) Joins(_ context.Context, c *usecase.Call, part usecase.Range) (u
 	})
 }
 
-// JoinRequest is the request of a node to join.
+// JoinRequest is a node's signed request to join the cluster.
 type JoinRequest struct {
-	// Join holds the node's own data and the hash of its code. The other fields are ignored.
+	// Join holds the joining node's identity, addresses and public keys, and the hash of its invitation code. The other
+	// fields are ignored.
 	Join directory.Join
-	// Signature is ECDSA by the node key over Join.RequestDigest, ASN.1 DER.
+	// Signature is the node key's ASN.1 DER ECDSA signature over Join.RequestDigest.
 	Signature []byte
 }
 
-// RequestJoin lets a node with an invitation code ask to join. It uses up the code. Repeating the request returns the same
-// answer, because the node may not have received the first one.
+// RequestJoin records a join request and consumes its invitation code. It is idempotent, because the node may not have
+// received the first response.
 func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequest) (*directory.Join, error) {
 	r := c.Begin(rbac.RequestJoin)
 	if joinRequestBytes(&in.Join) > maxJoinBytes {
@@ -105,7 +106,7 @@ func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinReques
 	return &j, nil
 }
 
-// maxJoinBytes bounds the data that a node sends about itself.
+// maxJoinBytes limits the total size of the fields in a join request.
 const maxJoinBytes = 8 << 10
 
 func joinRequestBytes(j *directory.Join) int {
@@ -113,7 +114,8 @@ func joinRequestBytes(j *directory.Join) int {
 	return n + len(j.Check.Master) + len(j.Check.WrapPrivate) + len(j.Check.WrapSecret) + len(j.Program)
 }
 
-// badJoinCode returns errJoinCode, or an error if the address has tried too often.
+// badJoinCode counts a failed attempt and returns errJoinCode, or a rate limit error if the source address has failed
+// too often.
 func (f *Fleet) badJoinCode(c *usecase.Call) error {
 	who := usecase.JoinAttempter(c.Source)
 	if err := f.base.ReserveAttempt(who); err != nil {
@@ -123,7 +125,7 @@ func (f *Fleet) badJoinCode(c *usecase.Call) error {
 	return errJoinCode
 }
 
-// findJoin returns the open request that was made with a code.
+// findJoin returns the unexpired join request whose invitation code has the given hash, or nil.
 func (f *Fleet) findJoin(view usecase.View, hash [32]byte) *directory.Join {
 	now := f.now().UnixMilli()
 	for _, j := range view.Joins() {
@@ -134,18 +136,18 @@ func (f *Fleet) findJoin(view usecase.View, hash [32]byte) *directory.Join {
 	return nil
 }
 
-// isRepeatedJoin reports whether a request repeats a stored one.
+// isRepeatedJoin reports whether in is a retry of the stored request j.
 func (f *Fleet) isRepeatedJoin(j *directory.Join, in *JoinRequest) bool {
 	return j.RequestDigest() == in.Join.RequestDigest() && signedBy(j, j.RequestDigest(), in.Signature)
 }
 
-// signedBy verifies a node's signature of a digest.
+// signedBy reports whether signature is a valid signature of digest by the joining node's key.
 func signedBy(j *directory.Join, digest [32]byte, signature []byte) bool {
 	key, err := directory.ParseNodeKey(j.NodeKey)
 	return err == nil && ecdsa.VerifyASN1(key, digest[:], signature)
 }
 
-// checkJoin validates the keys in a request and the signature by the node key. The ledger checks the rest.
+// checkJoin validates the public keys and the signature of a join request. The state machine validates the other fields.
 func checkJoin(j *directory.Join, signature []byte) error {
 	if directory.LooksLikeID(j.Name) && j.Name != j.Node {
 		return usecase.ErrNameIsID
@@ -172,18 +174,18 @@ func checkJoin(j *directory.Join, signature []byte) error {
 	return nil
 }
 
-// JoinResponse is the state of a request to join.
+// JoinResponse is the status of a join request, as returned to the joining node.
 type JoinResponse struct {
 	Join *directory.Join
-	// The rest is set once the request is approved. Check identifies the keys that the node must have; Join.Transfer has them
-	// until it is a member.
+	// The remaining fields are set once the request is approved. Check identifies the keys that the node's HSM must
+	// hold. Join.Transfer carries the wrapped keys until the node becomes a member.
 	Cluster *directory.Cluster
 	Check   directory.KeyCheckValues
-	Members []*directory.Member // active ones
+	Members []*directory.Member // active members
 }
 
-// JoinStatus returns the state of a node's request, which it identifies by id and the hash of its code. Waiting is not
-// recorded, because a node asks every second.
+// JoinStatus returns the status of the join request identified by id and by the hash of its invitation code. Polls of a
+// pending request are not audited, because a node polls every second.
 func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash [32]byte) (*JoinResponse, error) {
 	r := c.Begin(rbac.ReadJoin)
 	if err := f.base.RequireUpToDate(ctx, c, nil); err != nil {
@@ -221,7 +223,7 @@ func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash
 	return status, nil
 }
 
-// checkValues returns the check values of the keys in this node's token.
+// checkValues returns the check values of the keys in this node's HSM.
 func (f *Fleet) checkValues() (directory.KeyCheckValues, error) {
 	if f.config.Keys == nil {
 		return directory.KeyCheckValues{}, errNoClusterPort
@@ -233,8 +235,9 @@ func (f *Fleet) checkValues() (directory.KeyCheckValues, error) {
 	return check, nil
 }
 
-// ApproveJoin lets a node join. The operator gives the fingerprint that the node shows, or at least its first 16 hexadecimal digits.
-// With the method wrap the keys of the cluster are wrapped for the node; otherwise its token must have them already.
+// ApproveJoin approves a join request. The operator must provide the fingerprint displayed by the joining node, or at
+// least its first 16 hex digits. With the wrap method, the cluster's keys are wrapped for the node; with other methods,
+// the node's HSM must already hold them.
 func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprint string) (JoinInfo, error) {
 	r := c.Begin(rbac.DecideJoin)
 	r.Resource = id
@@ -286,7 +289,7 @@ func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *c
 	return nil
 }
 
-// DenyJoin refuses a node.
+// DenyJoin denies a join request.
 func (f *Fleet) DenyJoin(ctx context.Context, c *usecase.Call, id string) (JoinInfo, error) {
 	r := c.Begin(rbac.DecideJoin)
 	r.Resource = id
@@ -314,12 +317,12 @@ func (f *Fleet) decidedJoin(id string, err error) (JoinInfo, error) {
 	}
 	j := f.replica.View().Join(id)
 	if j == nil {
-		return JoinInfo{}, errNoJoin // the request has expired, and a later one has removed it
+		return JoinInfo{}, errNoJoin // expired and since removed by a later request
 	}
 	return joinInfo(j), nil
 }
 
-// waitingJoin returns a request that is waiting for an operator.
+// waitingJoin returns the join request with the given ID, or an error unless it is awaiting approval.
 func (f *Fleet) waitingJoin(id string) (*directory.Join, error) {
 	j := f.replica.View().Join(id)
 	switch {
@@ -332,7 +335,8 @@ func (f *Fleet) waitingJoin(id string) (*directory.Join, error) {
 	}
 }
 
-// matchesFingerprint compares the operator's input with the recorded fingerprint, ignoring blanks and colons.
+// matchesFingerprint compares the operator's input with the recorded fingerprint, ignoring case, spaces, colons and
+// hyphens.
 func matchesFingerprint(j *directory.Join, given string) error {
 	digits := strings.ToLower(strings.NewReplacer(" ", "", ":", "", "-", "").Replace(given))
 	whole := j.Fingerprint()
@@ -348,18 +352,18 @@ func matchesFingerprint(j *directory.Join, given string) error {
 	}
 }
 
-// JoinProof proves that a node's token has the keys.
+// JoinProof shows that a joining node's HSM holds the cluster's keys.
 type JoinProof struct {
 	ID   string
-	Hash [32]byte // of the code
-	// Check is of the keys in the node's token.
+	Hash [32]byte // hash of the invitation code
+	// Check holds the check values of the keys in the node's HSM.
 	Check directory.KeyCheckValues
-	// Signature is ECDSA by the node key over directory.JoinCompleteDigest, ASN.1 DER.
+	// Signature is the node key's ASN.1 DER ECDSA signature over directory.JoinCompleteDigest.
 	Signature []byte
 }
 
-// CompleteJoin makes the node of an approved request a member. Repeating the proof returns the same answer, because the node
-// may not have received the first one.
+// CompleteJoin adds the node of an approved join request to the cluster. It is idempotent, because the node may not
+// have received the first response.
 func (f *Fleet) CompleteJoin(ctx context.Context, c *usecase.Call, in *JoinProof) error {
 	r := c.Begin(rbac.CompleteJoin)
 	if err := f.base.RequireUpToDate(ctx, c, nil); err != nil {
@@ -381,7 +385,7 @@ func (f *Fleet) CompleteJoin(ctx context.Context, c *usecase.Call, in *JoinProof
 	return f.base.CommitRecorded(ctx, c, &r, command.CompleteJoin{ID: j.ID, At: f.now().UnixMilli()})
 }
 
-// checkProof verifies a proof. It reports whether the node is already a member.
+// checkProof verifies a join proof and reports whether the node is already a member.
 func (f *Fleet) checkProof(view usecase.View, j *directory.Join, in *JoinProof) (done bool, err error) {
 	check, err := f.checkValues()
 	if err != nil {

@@ -13,40 +13,40 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// MasterKeys are the generations of the master key.
+// MasterKeys is the status of all master key generations.
 type MasterKeys struct {
-	Active uint32          // of the cluster
-	List   []MasterKeyInfo // in order
-	// NextStep says what waits for a person, or for which node; empty is nothing.
+	Active uint32          // the cluster's active generation
+	List   []MasterKeyInfo // sorted by generation
+	// NextStep describes the required operator action or the nodes being waited for. It is empty if nothing is pending.
 	NextStep string
 }
 
-// MasterKeyInfo is one generation.
+// MasterKeyInfo describes one master key generation.
 type MasterKeyInfo struct {
 	Generation        uint32
-	Tenant            string // id of whose own it is; empty is the cluster's
-	TenantName        string // empty when it was deleted
-	Protects          bool   // new keys are made under it
-	Check             []byte // value of the master key; empty until it is made
+	Tenant            string // ID of the owning tenant; empty for the cluster
+	TenantName        string // empty if the tenant was deleted
+	Protects          bool   // new keys are created under this generation
+	Check             []byte // key check value; empty until the key is generated
 	BeganAt, ActiveAt int64
-	RetiredAt         int64 // since when the nodes delete it; 0 is not yet
+	RetiredAt         int64 // 0 unless the generation is retired
 	Abandoned         bool  // retired without deleting its keys
 	Nodes             []MasterKeyNode
-	// Versions is how many key versions need it, Needs all that does.
+	// Versions is the number of key versions that depend on the generation. Needs counts all dependent records by kind.
 	Versions int
 	Needs    []MasterNeed
-	// Removed are the nodes that were removed and whose tokens may still have it.
+	// Removed lists the removed nodes whose HSMs may still hold the generation.
 	Removed []string
 }
 
-// MasterNeed counts the records of one kind that need a generation.
+// MasterNeed counts the records of one kind that depend on a generation.
 type MasterNeed struct {
 	keys.Need
 
 	Count int
 }
 
-// needsOf returns what needs a generation, in order of name and state, and how many key versions are in it.
+// needsOf returns the dependents of a generation, sorted by kind and state, and the number of key versions among them.
 func needsOf(found map[keys.Need]int) (list []MasterNeed, versions int) {
 	for need, count := range found {
 		list = append(list, MasterNeed{need, count})
@@ -58,14 +58,14 @@ func needsOf(found map[keys.Need]int) (list []MasterNeed, versions int) {
 	return list, versions
 }
 
-// MasterKeyNode is an active member. Trouble is why it has not got the keys.
+// MasterKeyNode reports whether an active member holds a generation. Trouble is the node's error, if any.
 type MasterKeyNode struct {
 	ID, Name string
 	Holds    bool
 	Trouble  string
 }
 
-// MasterKeys lists the generations of the master key, who has them and what needs them.
+// MasterKeys lists the master key generations, the nodes that hold each one and the records that depend on it.
 func (f *Fleet) MasterKeys(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
 	return usecase.Read(f.base, c, rbac.ReadMasterKeys, "", func() (*MasterKeys, error) {
 		if f.replica.View().Cluster() == nil {
@@ -103,7 +103,7 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 				continue
 			}
 			one := MasterKeyNode{ID: member.ID, Name: name, Holds: m == first || m.Held(member.ID)}
-			if member.ID == f.config.NodeID && m.Live() && f.lacksMasterKey(m) { // before the loss is recorded
+			if member.ID == f.config.NodeID && m.Live() && f.lacksMasterKey(m) { // the loss may not be recorded yet
 				one.Holds = false
 			}
 			if i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == member.ID }); i >= 0 {
@@ -119,8 +119,8 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 	return out
 }
 
-// nextStep reports the first of: an unfinished rotation or transfer, a lost generation, a failed step, and a removed
-// node that may have an active key.
+// nextStep describes the most urgent condition, checking in this order: an unfinished rotation or transfer or a lost
+// generation, a failed step, and a removed node that may still hold an active key.
 func (k *MasterKeys) nextStep() string {
 	for i := range slices.Backward(k.List) {
 		if step := k.List[i].nextStep(); step != "" {
@@ -130,7 +130,7 @@ func (k *MasterKeys) nextStep() string {
 	if _, failures := k.List[0].progress(); len(failures) > 0 { // every generation lists a node's failed steps
 		return strings.Join(failures, ". ")
 	}
-	for i := range k.List { // the cluster's, or the first
+	for i := range k.List { // report only the first match
 		if m := &k.List[i]; m.Protects && len(m.Removed) > 0 {
 			return "The token of " + strings.Join(m.Removed, ", ") + ", which was removed, may still have the master key of generation " +
 				fmt.Sprint(m.Generation) + ": run '" + rotateCommand(m.TenantName) + " --rotate-keys'."

@@ -16,18 +16,19 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// RetirementSpec holds the options of a retirement.
+// RetirementSpec holds the options for retiring a master key generation.
 type RetirementSpec struct {
-	// LoseBackups proceeds although backups need the generation, or may.
+	// LoseBackups proceeds even if backups depend, or may depend, on the generation.
 	LoseBackups bool
-	// DeleteInherited confirms the deletion of keys that another cluster created, or may have.
+	// DeleteInherited confirms the deletion of keys that another cluster created or may have created.
 	DeleteInherited bool
-	// Abandon stops using the generation and deletes nothing. If no node has it, records may still need it.
+	// Abandon retires the generation without deleting its keys. If no node holds the generation, Abandon is allowed
+	// even while records depend on it.
 	Abandon bool
 }
 
-// RetireMasterKey has every node delete a generation of the master key from its HSM, once nothing needs it. Under dual
-// control the first operator only requests it.
+// RetireMasterKey makes every node delete a master key generation from its HSM. It fails while anything depends on the
+// generation. Under dual control, the first operator's call only records the request.
 func (f *Fleet) RetireMasterKey(
 	ctx context.Context, c *usecase.Call, generation uint32, in RetirementSpec,
 ) (*MasterKeys, error) {
@@ -73,7 +74,7 @@ func (f *Fleet) RetireMasterKey(
 	return f.masterKeys(ctx), nil
 }
 
-// checkRetirement rejects a generation that is still needed, and names what needs it.
+// checkRetirement rejects the retirement of a generation that is still in use, with an error that lists its dependents.
 func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*directory.MasterKey, error) {
 	view := f.replica.View()
 	conflict := func(format string, args ...any) (*directory.MasterKey, error) {
@@ -125,8 +126,8 @@ func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*director
 	return nil, fault.New(fault.NotFound, opMaster, fmt.Sprintf("there is no master key of generation %d", generation))
 }
 
-// rejectInherited fails if a retirement would delete keys that this cluster did not provably create. The cluster that
-// it was restored from may share the partition and still use them.
+// rejectInherited fails if a retirement would delete keys that this cluster cannot prove it created. The cluster that
+// it was restored from may share the HSM partition and still use them.
 func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) error {
 	view := f.replica.View()
 	if len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m) {
@@ -146,10 +147,10 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 }
 
 // inherited reports whether a generation came from another cluster's backup. Member records are never deleted or
-// restored, so its maker is unknown here.
+// restored, so this is the case exactly when the node that created the generation has no member record.
 func inherited(view usecase.View, m *directory.MasterKey) bool { return view.Member(m.Maker) == nil }
 
-// String returns the need with its number, such as "3 data-key (active)".
+// String returns the count and kind of the dependents, such as "3 data-key (active)".
 func (n MasterNeed) String() string {
 	text := fmt.Sprintf("%d %s", n.Count, n.What)
 	if n.State != 0 {
@@ -158,12 +159,13 @@ func (n MasterNeed) String() string {
 	return text
 }
 
-// rejectIfBackupsNeed fails if a backup needs a generation, or if an unreadable target, node or file leaves that
-// unknown. They are sealed under the cluster's master key of their time, and have keys that were stored under others.
+// rejectIfBackupsNeed fails if a backup depends on a generation, or if an unreadable target, node or file makes that
+// impossible to rule out. A backup depends on the cluster master key that was active when it was created, and on every
+// generation that protects a key inside it.
 func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey) error {
 	view := f.replica.View()
 	if m.Tenant != "" && view.Tenant(m.Tenant).Record() == nil {
-		return nil // what the tenant had is meant to be lost, and its key opens no backup
+		return nil // a deleted tenant's key decrypts no backup, and its data is meant to be lost
 	}
 	conflict := func(format string, args ...any) error {
 		return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...)+", or say that they may be lost (--lose-backups)")
@@ -186,7 +188,7 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
 	readLater, readAll := true, !f.timestampsInOrder(m, list)
-	for _, b := range slices.Backward(list.Backups) { // the oldest first
+	for _, b := range slices.Backward(list.Backups) { // oldest first
 		if b.Manifest == nil {
 			return conflict("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, b.Problem)
 		}
@@ -195,11 +197,11 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 		sameKeys := bytes.Equal(b.Manifest.MasterKCV, view.Cluster().MasterKCV)
 		mayHave := m.ActiveAt <= at && at <= left && sameKeys
 		own := b.Manifest.Cluster == view.Cluster().ID
-		// The backups of the cluster that this one was restored from have their own history, so each is read.
+		// Backups of the cluster that this one was restored from follow a different timeline, so each of them is read.
 		unknown := at > left && (readLater || !own) || readAll && !mayHave
 		if !opens && sameKeys && unknown && (own || inherited(view, m)) {
-			// Derived and HSM-protected keys stay under a generation until they are destroyed, and only the content of
-			// a backup shows them. Once one backup has none, no later backup has any.
+			// Derived and HSM-protected keys depend on a generation until they are destroyed, which only the contents
+			// of a backup reveal. Once a backup has no such keys, no later backup has any.
 			var err error
 			if mayHave, err = f.backupNeeds(ctx, b.ID, m.Generation); err != nil {
 				return conflict("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, errorDetail(err))
@@ -216,15 +218,15 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 	return conflict("%d backups need this master key, the newest is %s: delete them when their time is over", found, newest)
 }
 
-// timestampsInOrder reports whether timestamps can tell which backups were created while a generation was active. They
-// cannot if a wrong clock has dated its activation, its replacement or a backup.
+// timestampsInOrder reports whether timestamps reliably show which backups were created while a generation was active.
+// They do not if the clock was wrong at its activation, at its replacement or during a backup.
 func (f *Fleet) timestampsInOrder(m *directory.MasterKey, list BackupList) bool {
 	replaced := replacedAt(f.replica.View().MasterKeys(), m)
 	if replaced < m.ActiveAt || f.base.Clock().Future(time.UnixMilli(replaced)) {
 		return false
 	}
 	var previous time.Time
-	for _, b := range slices.Backward(list.Backups) { // the oldest first
+	for _, b := range slices.Backward(list.Backups) { // oldest first
 		if b.Manifest == nil || b.Manifest.CreatedAt.Before(previous) {
 			return false
 		}
@@ -233,7 +235,7 @@ func (f *Fleet) timestampsInOrder(m *directory.MasterKey, list BackupList) bool 
 	return true
 }
 
-// backupNeeds reports whether a backup has keys under a generation.
+// backupNeeds reports whether a backup contains keys that depend on a generation.
 func (f *Fleet) backupNeeds(ctx context.Context, id string, generation uint32) (bool, error) {
 	dest, err := f.locate(ctx, id, "")
 	if err != nil {
@@ -244,14 +246,15 @@ func (f *Fleet) backupNeeds(ctx context.Context, id string, generation uint32) (
 		return false, storageFault(err)
 	}
 	for need := range state.MasterNeeds(manifest.CreatedAt.UnixMilli())[generation] {
-		if need.What != keys.NeedDisk && need.What != keys.NeedImport { // neither outlives a restore
+		if need.What != keys.NeedDisk && need.What != keys.NeedImport { // neither survives a restore
 			return true, nil
 		}
 	}
 	return false, nil
 }
 
-// replacedAt returns when the next generation, of the cluster or of the same tenant, became active; 0 is never.
+// replacedAt returns the activation time of the next generation with the same owner (cluster or tenant), or 0 if there
+// is none.
 func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 {
 	for _, m := range list {
 		if m.Tenant == before.Tenant && m.Generation > before.Generation && m.ActiveAt != 0 {
@@ -261,8 +264,9 @@ func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 
 	return 0
 }
 
-// dropMasterKey deletes a retired generation from this node's HSM, also when an older copy of the HSM has brought it
-// back. An inherited generation is deleted only if this cluster retired it, which took an explicit confirmation.
+// dropMasterKey deletes a retired generation from this node's HSM, even if it reappeared because the HSM was restored
+// from an older copy. An inherited generation is deleted only if this cluster retired it, which requires explicit
+// confirmation.
 func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) (err error) {
 	known := m.Holder(f.config.NodeID) != nil
 	switch {
@@ -283,8 +287,8 @@ func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directo
 	return f.proposeTransferStep(ctx, m, f.config.NodeID, "dropped", command.DropMasterKey{Generation: m.Generation, Node: f.config.NodeID})
 }
 
-// ReportDiskSealed tells the others that this node's disk is sealed under a generation, unless they know or its HSM does not
-// have that generation yet.
+// ReportDiskSealed records in the replicated state that this node's data directory is encrypted under a generation. It
+// does nothing if that is already recorded or if the node is not yet recorded as holding the generation.
 func (f *Fleet) ReportDiskSealed(ctx context.Context, generation uint32) error {
 	for _, m := range f.replica.View().MasterKeys() {
 		if h := m.Holder(f.config.NodeID); m.Generation == generation && m.Held(f.config.NodeID) && !h.Covers {

@@ -16,18 +16,19 @@ import (
 type RotationSpec struct {
 	// Tenant is the name or ID of the tenant that gets its own master key. Empty rotates the cluster's.
 	Tenant string
-	// RotateKeys then gives every context and named key a new version, or those of the tenant.
+	// RotateKeys also creates a new version of every context key and named key after the rotation. If Tenant is set,
+	// only that tenant's keys are rotated.
 	RotateKeys bool
 	// Generation is the number of the new generation, and selects untagged keys with that number for adoption. Zero
 	// means the next number that no cluster has used.
 	Generation uint32
 }
 
-// maxSkipped bounds how many generation numbers one rotation skips. The series is finite.
+// maxSkipped limits how many generation numbers one rotation may skip, because the supply of numbers is finite.
 const maxSkipped = 1000
 
-// RotateMasterKey starts a rotation. This node's HSM generates the new keys, and ReconcileMasterKeys activates them once
-// every node has them. Errors that are known in advance fail the call, which then starts nothing.
+// RotateMasterKey starts a rotation. This node's HSM generates the new keys, and ReconcileMasterKeys activates them
+// once every node has them. If a failure can be predicted, the call returns an error and does not start the rotation.
 func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rbac.RotateMasterKey)
 	err := f.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*directory.User) (command.Command, error) {
@@ -63,7 +64,7 @@ func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotatio
 // planRotation returns the number of the new generation, or the reason why this node cannot complete the rotation.
 func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected uint32) (uint32, error) {
 	if m := pendingRotation(view); m != nil {
-		return m.Generation, nil // the state machine decides whether it may start over
+		return m.Generation, nil // the state machine decides whether the rotation may restart
 	}
 	if view.Custodians() != nil {
 		if err := f.config.MasterKeys.CanWrapMasterKey(); err != nil {
@@ -82,9 +83,10 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 	return generation, err
 }
 
-// chooseGeneration skips the numbers whose keys a cluster has already created, so that the new key is fresh. It
-// accepts untagged keys as provisioned by a vendor utility, but a restored cluster does so only if the operator
-// selected them: they may be the original cluster's.
+// chooseGeneration picks the number of the new generation, skipping numbers whose keys some cluster has already created
+// so that the new key is fresh. Untagged keys are assumed to have been provisioned with a vendor utility and are
+// adopted. A restored cluster adopts them only if the operator selected them, because they may belong to the original
+// cluster.
 func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selected uint32) (uint32, error) {
 	next := uint32(2)
 	if list := view.MasterKeys(); len(list) > 0 {
@@ -101,7 +103,7 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 	for generation := max(next, selected); generation <= next+maxSkipped; generation++ {
 		creator, err := f.config.MasterKeys.MasterKeyCreator(ctx, generation)
 		if creator == keys.NoObjects && remoteTargets[generation] {
-			creator = keys.OtherCluster // that HSM could not receive a new key with this number
+			creator = keys.OtherCluster // a peer's HSM already uses this number
 		}
 		adopts := selected != 0 || !f.config.MasterKeys.InheritedKeys()
 		switch {
@@ -146,8 +148,8 @@ func needsVersion4(what string) error {
 		"'cryptoserve cluster finalise 4'")
 }
 
-// CancelRotation ends the rotation in progress. Nothing is encrypted under its keys yet, so the nodes delete those
-// that this cluster created.
+// CancelRotation cancels the rotation in progress. Nothing is encrypted under the new generation yet, so the nodes
+// delete any of its keys that this cluster created.
 func (f *Fleet) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
 	r := c.Begin(rbac.CancelRotation)
 	err := f.base.ChangeAs(ctx, c, &r, rbac.CancelRotation, func(*directory.User) (command.Command, error) {

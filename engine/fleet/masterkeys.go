@@ -19,16 +19,19 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// MasterKeyStore is this node's token with the later generations of the master key and the wrapping keys.
+// MasterKeyStore manages the master key generations, and their wrapping keys, in this node's HSM.
 type MasterKeyStore interface {
-	// MasterKeys returns the check values of every generation that the token has. FindMasterKeys looks for what others put there since.
+	// MasterKeys returns the check values of every generation loaded from the HSM. FindMasterKeys searches the HSM for
+	// generations that another node or an operator has added since.
 	MasterKeys() map[uint32]directory.KeyCheckValues
 	FindMasterKeys(ctx context.Context) error
-	// GenerateMasterKey makes a generation, or takes what is there of it.
+	// GenerateMasterKey generates the keys of a generation, reusing any that already exist.
 	GenerateMasterKey(ctx context.Context, generation uint32) error
-	// RequestMasterKey makes the key that another token wraps a generation for, signed by the node key.
+	// RequestMasterKey generates a transfer key pair and returns a request, signed by the node key, for another node to
+	// wrap the generation under its public key.
 	RequestMasterKey(ctx context.Context, generation uint32) (directory.MasterRequest, error)
-	// WrapMasterKey wraps a generation for the key of such a request, and ReceiveMasterKey brings it into the token that asked.
+	// WrapMasterKey wraps a generation under the public key in a request. ReceiveMasterKey unwraps the result into the
+	// requesting node's HSM.
 	WrapMasterKey(ctx context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error)
 	ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error
 	// DropMasterKey deletes a generation that was retired. DiscardMasterKey deletes the keys that this cluster created
@@ -39,8 +42,8 @@ type MasterKeyStore interface {
 	MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error)
 	// InheritedKeys reports whether the cluster started with another cluster's master key.
 	InheritedKeys() bool
-	// CanGenerateMasterKey and CanWrapMasterKey return the errors of MakeMasterKey and WrapMasterKey that are known in
-	// advance. They change nothing.
+	// CanGenerateMasterKey and CanWrapMasterKey return any error that GenerateMasterKey or WrapMasterKey is known to
+	// return in advance. They have no side effects.
 	CanGenerateMasterKey(ctx context.Context, generation uint32) error
 	CanWrapMasterKey() error
 }
@@ -48,34 +51,36 @@ type MasterKeyStore interface {
 const opMaster = "engine.master-key"
 
 const (
-	// masterKeyRetryDelay is the wait after a step that failed, and between two searches for a missing generation.
+	// masterKeyRetryDelay is the delay after a failed step and between two searches for a missing generation.
 	masterKeyRetryDelay = 15 * time.Second
-	// masterKeyTakeoverDelay is how long a request for an active generation waits before the next holder answers it.
+	// masterKeyTakeoverDelay is how long a request for an active generation may go unserved before the next holder
+	// serves it.
 	masterKeyTakeoverDelay = 20 * time.Second
 )
 
-// masterKeyState is what this node remembers between two steps.
+// masterKeyState is the in-memory state that ReconcileMasterKeys keeps between calls.
 type masterKeyState struct {
 	steps    map[uint32]*generationProgress    // by generation; only ReconcileMasterKeys uses it
-	failures atomic.Pointer[map[uint32]string] // why the last step of a generation failed
+	failures atomic.Pointer[map[uint32]string] // last error by generation
 	stall    atomic.Pointer[rotationStall]     // the last result of WatchRotation
 }
 
 // generationProgress is this node's progress with one generation. Generations fail and retry independently.
 type generationProgress struct {
-	beganAt, retiredAt int64 // of the record; if either changes, the steps start over
+	beganAt, retiredAt int64 // copied from the record; a change resets the progress
 
 	failure     string
 	failedAt    time.Time
 	searchedAt  time.Time // when the HSM was last searched for the missing keys
-	requestedAt time.Time // since when another member's request has been unanswered
+	requestedAt time.Time // when a peer's unserved request was first seen
 	discarded   bool
 }
 
-// withinRetryDelay reports whether less than masterKeyRetryDelay has passed since a time. A clock step does not extend the pause.
+// withinRetryDelay reports whether t is less than masterKeyRetryDelay away from now. It uses the absolute difference so
+// that a backward clock step does not extend the delay.
 func (f *Fleet) withinRetryDelay(t time.Time) bool { return f.now().Sub(t).Abs() < masterKeyRetryDelay }
 
-// masterResource names a generation in the audit log, with the tenant whose own it is.
+// masterResource returns the audit resource name of a generation, including the owning tenant, if any.
 func masterResource(generation uint32, tenant string) string {
 	if tenant == "" {
 		return fmt.Sprint(generation)
@@ -83,7 +88,7 @@ func masterResource(generation uint32, tenant string) string {
 	return fmt.Sprintf("%d/%s", generation, tenant)
 }
 
-// rotateCommand is what replaces the master key of a tenant, by name, or of the cluster if that is empty.
+// rotateCommand returns the CLI command that rotates the named tenant's master key, or the cluster's if tenant is empty.
 func rotateCommand(tenant string) string {
 	if tenant == "" {
 		return "cryptoserve cluster rotate-master-key"
@@ -91,15 +96,16 @@ func rotateCommand(tenant string) string {
 	return "cryptoserve cluster rotate-master-key --tenant " + tenant
 }
 
-// ReconcileMasterKeys takes the next step for each generation: every node brings it into its HSM or deletes it, and the
-// leader activates a new one when every node has it. It costs nothing at any other time. Only one goroutine calls it.
+// ReconcileMasterKeys advances each generation by one step: every node loads the generation into its HSM or deletes it,
+// and the leader activates a new generation once every node holds it. It is cheap when there is nothing to do. It must
+// not be called concurrently.
 func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 	view := f.replica.View()
 	list := view.MasterKeys()
 	if f.config.MasterKeys == nil {
 		return
 	}
-	if len(list) > 0 { // a standalone node may have restored them from a backup
+	if len(list) > 0 { // a standalone node may have restored generations from a backup
 		if err := f.registerStandalone(ctx); err != nil {
 			f.log.Warn("the member record of this node could not be created; retrying", "error", err)
 		}
@@ -108,7 +114,7 @@ func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 		return
 	}
 	steps, failures := map[uint32]*generationProgress{}, map[uint32]string{}
-	requesting := false // the HSM has one key pair for requests, so it asks for one generation at a time
+	requesting := false // the HSM has one transfer key pair, so request one generation at a time
 	for _, m := range list {
 		s := f.masters.steps[m.Generation]
 		if s == nil || s.beganAt != m.BeganAt || s.retiredAt != m.RetiredAt {
@@ -127,7 +133,7 @@ func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 	f.masters.failures.Store(&failures)
 }
 
-// awaitsTransfer reports whether this node has an open request for a generation that another member can answer.
+// awaitsTransfer reports whether this node lacks an unretired generation that another member can send.
 func (f *Fleet) awaitsTransfer(m *directory.MasterKey) bool {
 	return m.RetiredAt == 0 && !f.hasMasterKey(m) && f.heldByPeer(f.replica.View(), m)
 }
@@ -162,7 +168,7 @@ func (f *Fleet) recordStepResult(m *directory.MasterKey, s *generationProgress, 
 // errSuperseded marks a command that lost a race with another node or an operator. The next step sees the new state.
 var errSuperseded = errors.New("the state changed during the step")
 
-// proposeStep records and proposes a command of the appliance itself.
+// proposeStep audits and proposes a command on behalf of the appliance itself.
 func (f *Fleet) proposeStep(
 	ctx context.Context, action rbac.Action, resource, cause string, cmd command.Command,
 ) error {
@@ -172,7 +178,7 @@ func (f *Fleet) proposeStep(
 	return f.base.Change(ctx, c, &r, action, func() (command.Command, error) { return cmd, nil })
 }
 
-// superseded marks the errors of proposeStep that mean a lost race.
+// superseded adds errSuperseded to an error from proposeStep if the error indicates a lost race.
 func superseded(err error) error {
 	if kind := fault.Of(err); kind == fault.NotLeader || kind == fault.Conflict || kind == fault.NotFound {
 		return errors.Join(errSuperseded, err)
@@ -206,7 +212,7 @@ func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
 	return there && check.Equal(&m.Check)
 }
 
-// ensureMasterKey takes the next step to have a generation in this node's HSM.
+// ensureMasterKey takes the next step toward holding a generation in this node's HSM.
 func (f *Fleet) ensureMasterKey(
 	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
@@ -216,7 +222,7 @@ func (f *Fleet) ensureMasterKey(
 		return nil
 	case !m.Generated():
 		if m.Maker != self && (isActive(view, m.Maker) || !f.replica.Leads()) {
-			return nil // another node makes it
+			return nil // another node generates the key
 		}
 		if err := store.GenerateMasterKey(ctx, m.Generation); err != nil {
 			return err
@@ -264,9 +270,9 @@ func (f *Fleet) fetchMasterKey(
 		err := store.ReceiveMasterKey(ctx, m.Generation, h.Transfer)
 		if kind := fault.Of(err); kind != fault.Malformed && kind != fault.Unavailable {
 			return err
-		} // else it was wrapped for a key pair that the HSM no longer has
+		} // otherwise it was wrapped for a key pair that the HSM no longer has
 	case h != nil && h.Request != nil:
-		return nil // another node wraps it
+		return nil // waiting for another node to wrap the key
 	}
 	if !mayRequest || !f.heldByPeer(view, m) {
 		return nil
@@ -283,7 +289,7 @@ func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) er
 	return superseded(f.proposeTransferStep(ctx, m, f.config.NodeID, "asked", ask))
 }
 
-// proposeTransferStep records a step of a node.
+// proposeTransferStep audits and proposes a change in a node's possession of a generation.
 func (f *Fleet) proposeTransferStep(ctx context.Context, m *directory.MasterKey, node, cause string, cmd command.Command) error {
 	return f.proposeStep(ctx, rbac.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), cause, cmd)
 }
@@ -296,7 +302,7 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 	}
 	leads, missing := f.replica.Leads(), false
 	wraps := f.shouldTakeOver(view, m, s) || f.isKeyDistributor(view, m, leads)
-	var rejected error // a wrong request of one node keeps nobody else waiting
+	var rejected error // one invalid request must not block other nodes
 	for _, member := range view.Members() {
 		if member.Status != directory.MemberActive || m.Held(member.ID) {
 			continue
@@ -331,8 +337,8 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 	return superseded(f.proposeStep(ctx, rbac.ActivateMasterKey, masterResource(m.Generation, m.Tenant), "", activate))
 }
 
-// shouldTakeOver reports whether this node should answer requests for an active generation in place of the leader, which
-// may itself lack the keys. Holders take over one after another.
+// shouldTakeOver reports whether this node should serve requests for an active generation in place of the leader, which
+// may itself lack the keys. Holders take over in turn.
 func (f *Fleet) shouldTakeOver(view usecase.View, m *directory.MasterKey, s *generationProgress) bool {
 	unanswered := slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
 		return h.Request != nil && h.Transfer == nil && isActive(view, h.Node)
@@ -348,8 +354,8 @@ func (f *Fleet) shouldTakeOver(view usecase.View, m *directory.MasterKey, s *gen
 	return f.now().Sub(s.requestedAt).Abs() >= time.Duration(turn)*masterKeyTakeoverDelay
 }
 
-// wrapMasterForCustodians has the token wrap a generation for the custodians, if there are any: the backups that are made under it open for them
-// too.
+// wrapMasterForCustodians wraps a generation for the custodians, if any, so that they can also decrypt backups
+// encrypted under it.
 func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, m *directory.MasterKey, leads bool) error {
 	now := view.Custodians()
 	if now == nil || now.Has(m) || !f.isKeyDistributor(view, m, leads) {
@@ -382,7 +388,8 @@ func (f *Fleet) isKeyDistributor(view usecase.View, m *directory.MasterKey, lead
 	return slices.Index(holdersOf(view, m), f.config.NodeID) == 0
 }
 
-// verifyMasterRequest refuses a request that the node key of the member has not signed: that key was compared when the node joined.
+// verifyMasterRequest rejects a request that is not signed by the member's node key, whose fingerprint was verified
+// when the node joined.
 func verifyMasterRequest(view usecase.View, member *directory.Member, generation uint32, in *directory.MasterRequest) error {
 	key, err := directory.ParseNodeKey(in.NodeKey)
 	digest := in.Digest(view.Cluster().ID, member.ID, generation)

@@ -15,13 +15,13 @@ import (
 const (
 	// rotationNodeWait is how long a rotation waits for an unreachable node before it counts as stalled.
 	rotationNodeWait = 30 * time.Second
-	// rotationWait is how long a rotation may take without any reported failure.
+	// rotationWait is how long a rotation may run without a reported failure before it counts as stalled.
 	rotationWait = 5 * time.Minute
 
 	stalledAdvice = "Fix the cause and the rotation resumes automatically, or run 'cryptoserve cluster cancel-rotation'."
 )
 
-// lostAdvice says what to do about a generation that no node has.
+// lostAdvice returns recovery instructions for a generation that no node holds.
 func lostAdvice(generation uint32, protects bool, tenant string) string {
 	advice := "Restore the key from an HSM backup; the nodes find it automatically. If no copy exists, "
 	if protects {
@@ -31,7 +31,7 @@ func lostAdvice(generation uint32, protects bool, tenant string) string {
 	return advice + fmt.Sprintf("run 'cryptoserve cluster retire-master-key %d --abandon --yes'.", generation)
 }
 
-// MasterKeyProblem returns why this node's steps with master keys fail, or "".
+// MasterKeyProblem returns this node's master key reconciliation errors, or "" if there are none.
 func (f *Fleet) MasterKeyProblem() string {
 	failures := f.masters.failures.Load()
 	if failures == nil {
@@ -46,8 +46,8 @@ func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
 		len(f.config.MasterKeys.MasterKeys()) > 0
 }
 
-// AwaitsMasterKey reports whether this node lacks a generation that another member has. Requests should then go to
-// that member. A generation that no node has does not count: the other generations still serve.
+// AwaitsMasterKey reports whether this node lacks a generation that another member holds, in which case requests should
+// go to that member. A generation that no node holds is ignored, because the other generations remain usable.
 func (f *Fleet) AwaitsMasterKey() bool {
 	view := f.replica.View()
 	return slices.ContainsFunc(view.MasterKeys(), func(m *directory.MasterKey) bool {
@@ -55,8 +55,8 @@ func (f *Fleet) AwaitsMasterKey() bool {
 	})
 }
 
-// MissingMasterKey reports the live generations that this node's HSM lacks, or nil. A node that has just joined lacks
-// the later ones briefly.
+// MissingMasterKey returns a problem that lists the live generations missing from this node's HSM, or nil if there are
+// none. A node that has just joined briefly lacks the generations after the first.
 func (f *Fleet) MissingMasterKey() *Problem {
 	view := f.replica.View()
 	var missing []string
@@ -98,15 +98,15 @@ func pendingRotation(view usecase.View) *directory.MasterKey {
 	return nil
 }
 
-// rotationStall is why a rotation makes no progress on other nodes.
+// rotationStall records why other nodes are blocking a rotation.
 type rotationStall struct {
 	generation uint32
 	beganAt    int64
 	causes     []string
 }
 
-// WatchRotation asks the other members why a rotation in progress has not finished, for StalledRotation. Without a
-// rotation it makes no call.
+// WatchRotation asks the other members why the current rotation has not finished and stores the result for
+// StalledRotation. It does nothing if no rotation is in progress.
 func (f *Fleet) WatchRotation(ctx context.Context) {
 	view := f.replica.View()
 	m := pendingRotation(view)
@@ -130,8 +130,8 @@ func (f *Fleet) WatchRotation(ctx context.Context) {
 	f.masters.stall.Store(stall)
 }
 
-// StalledRotation reports a rotation that makes no progress, with each node and cause, or nil. It makes no call to an
-// HSM or another node.
+// StalledRotation returns a problem that names each node blocking a rotation and the cause, or nil if no rotation is
+// stalled. It does not contact the HSM or other nodes.
 func (f *Fleet) StalledRotation() *Problem {
 	view := f.replica.View()
 	m := pendingRotation(view)

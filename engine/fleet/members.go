@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContainNode removes a node that somebody else may have controlled, and everything that they may have learned there that gives
-// a right. Force removes it even if the remaining nodes have no majority.
+// ContainNode removes a possibly compromised node and revokes the credentials that an attacker could have obtained from
+// it. If force is set, the node is removed even if the remaining nodes have no quorum.
 func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, force bool, seen string) (*incident.Plan, error) {
 	return f.base.RunIncidentPlan(ctx, c, rbac.ContainNode, id, seen, func(*directory.User) (*incident.Plan, command.Command, error) {
 		status, err := f.clusterStatus(ctx)
@@ -42,7 +42,7 @@ func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, for
 	})
 }
 
-// Default and maximum lifetime of an invitation to join.
+// Default and maximum lifetime of a join invitation.
 const (
 	JoinInvitationLifetime    = time.Hour
 	MaxJoinInvitationLifetime = directory.MaxJoinInvitationLifetime
@@ -55,15 +55,16 @@ var (
 	errNoMember = fault.New(fault.NotFound, "engine.cluster", "there is no such node in the cluster")
 )
 
-// InviteMember creates a code with which one node may ask to join, within lifetime; 0 means JoinInvitationLifetime. Only the
-// hash of the code is stored, so it is returned once.
+// InviteMember creates a single-use code that lets one node request to join. A lifetime of 0 means
+// JoinInvitationLifetime. Only the hash of the code is stored, so the code cannot be retrieved later.
 func (f *Fleet) InviteMember(
 	ctx context.Context, c *usecase.Call, lifetime time.Duration,
 ) (*directory.JoinInvitation, *joincode.Code, error) {
 	return f.inviteMember(ctx, c, lifetime, "")
 }
 
-// InviteFirst is InviteMember for the first run, on behalf of the first operator: another one is to approve who comes.
+// InviteFirst is like InviteMember, but for initial setup. The invitation is attributed to the first operator, so that
+// under dual control a different operator must approve the join.
 func (f *Fleet) InviteFirst(ctx context.Context, c *usecase.Call, operator string) (*directory.JoinInvitation, *joincode.Code, error) {
 	return f.inviteMember(ctx, c, MaxJoinInvitationLifetime, operator)
 }
@@ -99,7 +100,7 @@ func (f *Fleet) inviteMember(
 	return i, code, nil
 }
 
-// newJoinCode creates a code that starts with this node's address.
+// newJoinCode creates a join code that lists the addresses of the active members, this node's first.
 func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 	view := f.replica.View()
 	record := f.clusterRecord()
@@ -122,7 +123,7 @@ func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 	return code, nil
 }
 
-// JoinInvitations lists the invitations that can still be used, in order of id.
+// JoinInvitations lists the unused, unexpired join invitations, sorted by ID.
 func (f *Fleet) JoinInvitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.JoinInvitation], error) {
 	now := f.now().UnixMilli()
 	return usecase.ListRecords(f.base, c, rbac.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.JoinInvitation] {
@@ -130,7 +131,7 @@ func (f *Fleet) JoinInvitations(_ context.Context, c *usecase.Call, part usecase
 	})
 }
 
-// DropJoinInvitation withdraws an invitation to join.
+// DropJoinInvitation revokes a join invitation.
 func (f *Fleet) DropJoinInvitation(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.DropJoinInvitation)
 	r.Resource = id
@@ -142,14 +143,14 @@ func (f *Fleet) DropJoinInvitation(ctx context.Context, c *usecase.Call, id stri
 	})
 }
 
-// RemovalSpec holds the options of a removal.
+// RemovalSpec holds the options for removing a member.
 type RemovalSpec struct {
-	// Force removes it even if the rest has no majority then.
+	// Force removes the member even if the remaining nodes would have no quorum.
 	Force  bool
-	Reason string // for the node's log
+	Reason string // written to the node's log
 }
 
-// RemoveMember removes a node permanently. It returns once no node accepts it any more.
+// RemoveMember permanently removes a node. It returns once no other node accepts the removed node.
 func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in RemovalSpec) (*directory.Member, error) {
 	r := c.Begin(rbac.RemoveMember)
 	r.Resource = id
@@ -213,7 +214,7 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	return nil
 }
 
-// TransferLeadership makes a member the leader, or any up-to-date one if to is empty.
+// TransferLeadership transfers leadership to the given member, or to any up-to-date member if to is empty.
 func (f *Fleet) TransferLeadership(ctx context.Context, c *usecase.Call, to string) error {
 	r := c.Begin(rbac.TransferLeadership)
 	r.Resource = to
@@ -254,10 +255,10 @@ func (f *Fleet) checkLeadershipTransfer(ctx context.Context, to string) error {
 	return errNoMember
 }
 
-// CreateCluster records a new cluster. It is the first entry of a log.
+// CreateCluster records a new cluster. It is the first command in a cluster's Raft log.
 func (f *Fleet) CreateCluster(ctx context.Context, c *usecase.Call, cluster directory.Cluster) error {
 	cluster.CreatedAt = f.now().UnixMilli()
-	cluster.CommandVersion = command.LatestVersion() // nobody in it can be older yet
+	cluster.CommandVersion = command.LatestVersion() // a new cluster has no older members
 	return f.base.ChangeResource(ctx, c, rbac.CreateCluster, cluster.ID, func() (command.Command, error) {
 		return command.CreateCluster{Cluster: cluster}, nil
 	})

@@ -10,44 +10,45 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// NodeInfo is what a node tells of itself that is not replicated.
+// NodeInfo is the node-local status that a node reports to its peers. It is not replicated.
 type NodeInfo struct {
 	ID string
-	// HSMID tells the node's token from others; nodes with the same one share it. Check is of the keys in it.
+	// HSMID identifies the node's HSM; nodes with the same HSMID share an HSM. Check holds the check values of its keys.
 	HSMID        string
 	Check        directory.KeyCheckValues
 	Certificates []Certificate
-	// MasterKeyProblem is why the node has not got a master key, or could not give it to another one.
+	// MasterKeyProblem is why the node failed to obtain a master key or to send one to another node.
 	MasterKeyProblem string
-	// Installed is the version of the program on its machine.
+	// Installed is the version installed on the node's host.
 	Installed string
-	// HSM is how its token is; nil when the node does not say.
+	// HSM is the status of the node's HSM, or nil if the node does not report it.
 	HSM *HSMState
-	// Activity is what it did with data in each minute of the last hour, the oldest first.
+	// Activity holds the node's per-minute request statistics for the last hour, oldest first.
 	Activity []MinuteActivity
-	// Clock is the reading of its clock guard; nil if the node runs an older version.
+	// Clock is the reading of the node's clock guard, or nil if the node runs an older version.
 	Clock *clock.Reading
-	// Generations are the master key generations in its HSM, including those that the cluster does not know.
+	// Generations lists the master key generations in the node's HSM, including any that the cluster has not recorded.
 	Generations []uint32
 }
 
-// HSMState is how the token of a node is.
+// HSMState is the status of a node's HSM.
 type HSMState struct {
-	Profile     string   `json:"profile"` // of its module
+	Profile     string   `json:"profile"` // profile of the PKCS#11 module
 	Keys        string   `json:"keys"`    // full or derive-only
 	Responsive  bool     `json:"answers"`
-	Busy        int      `json:"busy"` // of the Sessions
+	Busy        int      `json:"busy"` // PKCS#11 sessions in use
 	Open        int      `json:"sessions"`
-	Unsupported []string `json:"lacks"` // algorithms whose keys it cannot keep
+	Unsupported []string `json:"lacks"` // algorithms whose keys the HSM cannot store
 }
 
-// Certificate says how long a certificate is good.
+// Certificate describes the purpose and validity period of a certificate.
 type Certificate struct {
 	Use                 string // cluster-ca, former-cluster-ca, api-ca, cluster or api
 	NotBefore, NotAfter time.Time
 }
 
-// clusterRecord returns the record of the cluster with the newest certificate of its CA; nil before there is one.
+// clusterRecord returns the cluster record with the most recent CA certificate filled in, or nil if the cluster has not
+// been created yet.
 func (f *Fleet) clusterRecord() *directory.Cluster {
 	record := f.replica.View().Cluster()
 	if record == nil || f.config.Authority == nil {
@@ -61,7 +62,8 @@ func (f *Fleet) clusterRecord() *directory.Cluster {
 	return record
 }
 
-// HSMRedundancy says in words whether a token besides this node's is known to open the backups of the cluster. Without one, safe is false.
+// HSMRedundancy summarizes whether the backups could still be decrypted if this node's HSM were lost. The safe result
+// is true if custodians or a second HSM are known to hold the master key.
 func (f *Fleet) HSMRedundancy(ctx context.Context) (summary string, safe bool) {
 	if f.config.NodeInfo == nil {
 		return f.hsmRedundancy(nil)

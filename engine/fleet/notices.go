@@ -8,15 +8,16 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Notice is something that waits for a person while nothing is wrong with a node.
+// Notice is a condition that requires operator action but does not affect node health.
 type Notice struct {
 	Code string
-	// Detail and NextStep are for everybody. Names, of tenants or users, are for those who administer the cluster.
+	// Detail and NextStep are public. Names lists the affected tenants or users and is shown only to cluster
+	// administrators.
 	Detail, NextStep string
 	Names            []string
 }
 
-// noticeCache keeps what was found last, since every problem document and every probe asks for the node's state.
+// noticeCache caches the notices, because every problem response and health probe reads the node's status.
 type noticeCache struct {
 	mu    sync.Mutex
 	list  []Notice
@@ -25,13 +26,14 @@ type noticeCache struct {
 	dev   bool // see SetDevelopment
 }
 
-// Notices are found anew after a change of records, but not more often than noticeMinAge, and at least after noticeMaxAge.
+// Notices are recomputed when the replicated state changes, but at most once per noticeMinAge, and at least once per
+// noticeMaxAge.
 const (
 	noticeMinAge = time.Second
 	noticeMaxAge = time.Minute
 )
 
-// Notices returns what waits for a person in the whole cluster. It makes no call to another node.
+// Notices returns the cluster-wide conditions that require operator action. It does not contact other nodes.
 func (f *Fleet) Notices() []Notice {
 	n := &f.notices
 	n.mu.Lock()
@@ -43,7 +45,7 @@ func (f *Fleet) Notices() []Notice {
 	return n.list
 }
 
-// collectNotices returns the notices: a recovery of access, and the lack of a second operator or owner.
+// collectNotices reports recent access recoveries and the lack of a second operator or tenant owner.
 func collectNotices(view usecase.View, now int64) []Notice {
 	operators, recovered := 0, int64(0)
 	var alone, back []string
@@ -76,7 +78,7 @@ func collectNotices(view usecase.View, now int64) []Notice {
 				recovered, back = max(recovered, i.CreatedAt), append(back, i.ID+" in "+t.Name+", not used yet")
 			}
 		}
-		if len(users) == 0 { // its first owner is invited
+		if len(users) == 0 { // the first owner has not accepted the invitation yet
 			continue
 		}
 		if owners < 2 {

@@ -6,13 +6,13 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// What the plans of acts are counted from, beside the records (package impact). None of it checks rights: the engine
-// has.
+// The methods in this file supply package impact with the inputs for operation plans that are not in the replicated
+// state. They perform no authorization; the engine has already done so.
 
-// NodeID is the id of this node.
+// NodeID returns the ID of this node.
 func (f *Fleet) NodeID() string { return f.config.NodeID }
 
-// NodeStates is how each active node is now; none when nobody knows.
+// NodeStates returns the current status of each active node, or nil if it is unavailable.
 func (f *Fleet) NodeStates(ctx context.Context) []directory.NodeStatus {
 	if f.config.Nodes == nil {
 		return nil
@@ -20,8 +20,8 @@ func (f *Fleet) NodeStates(ctx context.Context) []directory.NodeStatus {
 	return f.config.Nodes.Nodes(ctx)
 }
 
-// NeedsSecondApprover reports whether what opens or ends the data of all tenants takes another operator beside this
-// one.
+// NeedsSecondApprover reports whether u needs a second approver for operations that expose or destroy the data of all
+// tenants.
 func (f *Fleet) NeedsSecondApprover(u *directory.User) bool {
 	return !dualControl(f.replica.View(), f.now().UnixMilli()).Satisfied(nil, u)
 }

@@ -1,9 +1,9 @@
 package fleet
 
-// Problem is something that an operator has to look at while the node serves.
+// Problem is a condition that requires operator attention while the node continues to serve requests.
 type Problem struct {
-	Code string // for programs
-	// Detail says what is wrong, in words that anybody may read, and NextStep what to do. Reason is for operators.
+	Code string // machine-readable identifier
+	// Detail describes the problem and NextStep the fix; both are public. Reason is shown only to operators.
 	Detail, NextStep, Reason string
 }
 

@@ -9,15 +9,16 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// SealedNode says what came of sealing a node.
+// SealedNode is the result of sealing one node.
 type SealedNode struct {
 	ID, Name string
-	// Reason says why the node is not sealed; empty when it is.
+	// Reason is why the node could not be sealed. It is empty on success.
 	Reason string
 }
 
-// Seal has a node log out of its token and forget every key: this one when id is empty, or all at once. Nobody can sign in to a node that
-// is sealed; it is unsealed on its machine. This takes no approval: it is for the moment in which nobody is sure of anything.
+// Seal makes a node log out of its HSM and zeroize all keys in memory. An empty id selects this node, and all selects
+// every active node. A sealed node accepts no sign-ins and must be unsealed on its host. Sealing is an emergency
+// measure, so it needs no second approver.
 func (f *Fleet) Seal(ctx context.Context, c *usecase.Call, id string, all bool) ([]SealedNode, error) {
 	r := c.Begin(rbac.SealNode)
 	if r.Resource = id; all {
@@ -60,7 +61,7 @@ func (f *Fleet) nodesToSeal(id string, all bool) ([]SealedNode, error) {
 			nodes = append(nodes, SealedNode{ID: m.ID, Name: m.Name})
 		}
 	}
-	if len(nodes) == 0 && (id == "" || id == f.config.NodeID) { // a node that nobody can join has no record of itself
+	if len(nodes) == 0 && (id == "" || id == f.config.NodeID) { // a standalone node may have no member record
 		nodes = append(nodes, SealedNode{ID: f.config.NodeID})
 	}
 	if len(nodes) == 0 {

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// shutdownVersion is the first cluster protocol version whose nodes understand a shutdown order. The order changes no
+// shutdownVersion is the first cluster protocol version whose nodes support the shutdown RPC. A shutdown changes no
 // replicated state, so the version does not have to be finalized.
 const shutdownVersion = 4
 
@@ -53,7 +53,7 @@ func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopped
 	return nodes, err
 }
 
-// checkShutdown rejects a shutdown that would leave a running node behind because it has a previous version.
+// checkShutdown rejects a shutdown if a reachable node runs a version that does not support it and would keep running.
 func (f *Fleet) checkShutdown(ctx context.Context) error {
 	if f.config.Shutdown == nil {
 		return errClusterUnavailable

@@ -17,17 +17,18 @@ import (
 // maxAncestors bounds directory.Cluster.RestoredFrom.
 const maxAncestors = 16
 
-// SiteBackup is a backup from which a new cluster is made in the place of one that is gone.
+// SiteBackup is a verified backup from which a lost cluster can be rebuilt.
 type SiteBackup struct {
 	Manifest backup.Manifest
 	Report   StateReport
-	Cluster  *directory.Cluster // the one that is gone
-	Target   string             // where it is
+	Cluster  *directory.Cluster // the lost cluster
+	Target   string             // name of the target that holds the backup
 	state    LoadedState
 }
 
-// ReadSiteBackup reads and verifies a whole backup of a cluster that is gone: the one with this id, or the newest in the targets if id is
-// empty. Place, if it is not nil, is where to look instead of the targets. One whose records do not fit together is read only if it is named.
+// ReadSiteBackup reads and verifies an entire backup of a lost cluster. An empty id selects the latest backup in the
+// configured targets. If dest is not nil, the backup is read from dest instead. A backup with inconsistent records is
+// accepted only if id selects it explicitly.
 func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, dest *BackupTarget) (*SiteBackup, error) {
 	var err error
 	named := id != ""
@@ -56,7 +57,8 @@ func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, dest *BackupTarge
 	return s, nil
 }
 
-// RestoreSite makes the cluster and gives it the state of the backup. The node must be alone and without a cluster.
+// RestoreSite creates a new cluster and restores the backup into it. The node must have no peers and no existing
+// cluster.
 func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup, cluster directory.Cluster) error {
 	ancestors := append(slices.Clone(s.Cluster.RestoredFrom), s.Manifest.ID)
 	cluster.RestoredFrom, cluster.MountedTargets = ancestors[max(0, len(ancestors)-maxAncestors):], s.Cluster.MountedTargets
@@ -78,5 +80,5 @@ func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup,
 	})
 }
 
-// Age is how old the backup is.
+// Age returns the time elapsed between the creation of the backup and now.
 func (s *SiteBackup) Age(now time.Time) time.Duration { return now.Sub(s.Manifest.CreatedAt) }

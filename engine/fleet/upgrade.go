@@ -14,14 +14,14 @@ import (
 
 const opUpgrade = "engine.upgrade"
 
-// NodeUpgrade is a node that restarts into the program that is installed on its machine.
+// NodeUpgrade is the result of restarting a node into the version installed on its host.
 type NodeUpgrade struct {
 	ID       string
-	From, To string // versions of the program; equal when there is nothing to do
+	From, To string // software versions; equal if no restart is needed
 }
 
-// UpgradeNode has a node, this one when id is empty, restart into the program that is installed on its machine, which
-// may be an older one. The node refuses when no node may fail, unless interrupt is set.
+// UpgradeNode restarts a node into the version installed on its host, which may be an older version. An empty id
+// selects this node. Unless interrupt is set, the node rejects the restart if the cluster cannot tolerate its absence.
 func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, interrupt bool) (*NodeUpgrade, error) {
 	r := c.Begin(rbac.UpgradeNode)
 	if r.Resource = id; id == "" {
@@ -56,8 +56,9 @@ func (f *Fleet) checkUpgrade(id string) error {
 	return nil
 }
 
-// MayRestart reports whether the rest of the cluster goes on without this node, which already says that it is not
-// healthy. So of two nodes that ask at the same time at least one sees the other, and no majority is lost.
+// MayRestart returns an error unless the cluster keeps its quorum without this node. The node must already be reporting
+// itself as unhealthy, so that if two nodes check concurrently, at least one sees the other as unavailable and quorum
+// is preserved.
 func (f *Fleet) MayRestart(ctx context.Context) error {
 	s, err := f.clusterStatus(ctx)
 	if err != nil {
@@ -87,14 +88,14 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 		"no node may be missing now, so this one does not restart: "+strings.Join(unhealthy, "; "))
 }
 
-// Upgrade is a command version that this program supports and the cluster does not use yet.
+// Upgrade describes a cluster protocol version that this node supports but the cluster has not finalized.
 type Upgrade struct {
 	Version uint32
-	// Detail explains the state to people, NextStep what to do.
+	// Detail describes the state of the upgrade, and NextStep how to complete it.
 	Detail, NextStep string
 }
 
-// Upgrade returns what is left of an upgrade, nil if nothing is. It makes no call to another node.
+// Upgrade returns the unfinalized upgrade, or nil if there is none. It does not contact other nodes.
 func (f *Fleet) Upgrade() *Upgrade {
 	view, newest := f.replica.View(), command.LatestVersion()
 	record := view.Cluster()
@@ -117,7 +118,7 @@ func (f *Fleet) Upgrade() *Upgrade {
 	return u
 }
 
-// outdatedMembers returns the active members that do not support a version.
+// outdatedMembers describes each active member that does not support the given cluster protocol version.
 func outdatedMembers(view usecase.View, version uint32) (old []string) {
 	for _, m := range view.Members() {
 		if m.Status == directory.MemberActive && m.CommandVersion < version {
@@ -127,8 +128,8 @@ func outdatedMembers(view usecase.View, version uint32) (old []string) {
 	return old
 }
 
-// FinaliseVersion lets the cluster use a command version, which all nodes must support. Older programs cannot run in
-// the cluster afterwards.
+// FinaliseVersion switches the cluster to a protocol version, which every node must support. Afterward, releases that
+// do not support the version can no longer run in the cluster.
 func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version uint32) (*directory.Cluster, error) {
 	r := c.Begin(rbac.FinalizeVersion)
 	r.Resource = fmt.Sprint(version)
