@@ -32,8 +32,8 @@ type Line struct {
 
 // Errors returned by Chain.Next.
 var (
-	ErrInvalidLine = errors.New("this is not a line of an audit log, or not the line that was written: it does not match its hash")
-	ErrBrokenChain = errors.New("it does not go on from the record before: one of both was changed")
+	ErrInvalidLine = errors.New("the line is not a valid audit record or does not match its hash")
+	ErrBrokenChain = errors.New("the record does not chain to the previous record: one of them was modified")
 )
 
 // Next verifies the next line, which must include its newline. After an error, the chain is unchanged.
@@ -48,11 +48,11 @@ func (c *Chain) Next(b []byte) (Line, error) {
 	switch {
 	case c.next == 0:
 	case !line.Withheld && c.node != "" && line.Node != c.node:
-		return Line{}, fmt.Errorf("it is a record of node %s", line.Node)
+		return Line{}, fmt.Errorf("the record belongs to another node, %s", line.Node)
 	case line.Sequence > c.next:
-		return Line{}, fmt.Errorf("record %d stands here, and %s is missing", line.Sequence, describeRange(c.next, line.Sequence-1))
+		return Line{}, fmt.Errorf("found record %d; missing %s", line.Sequence, describeRange(c.next, line.Sequence-1))
 	case line.Sequence < c.next:
-		return Line{}, fmt.Errorf("record %d stands here, which was copied, moved or brought in", line.Sequence)
+		return Line{}, fmt.Errorf("record %d is out of order: it was duplicated, moved or inserted", line.Sequence)
 	case !line.Withheld && l.prev != c.prev && l.prev != c.header(line.Node):
 		return line, ErrBrokenChain
 	}
@@ -77,7 +77,7 @@ func describeRange(from, to uint64) string {
 	if from == to {
 		return fmt.Sprintf("record %d", from)
 	}
-	return fmt.Sprintf("each from %d to %d", from, to)
+	return fmt.Sprintf("records %d to %d", from, to)
 }
 
 // parseWithheld parses the placeholder line for a record that the caller is not permitted to see.

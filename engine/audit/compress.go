@@ -45,7 +45,7 @@ func (k *RetentionWorker) compressOldest(ctx context.Context, refs []segmentRef,
 		err := k.compressSegment(ctx, ref)
 		if err != nil && ctx.Err() == nil {
 			k.compressFailures[ref.first] = now
-			err = fmt.Errorf("%s cannot be packed and stays as it is: %w", ref.name(), err)
+			err = fmt.Errorf("failed to compress %s, which was left unchanged: %w", ref.name(), err)
 		}
 		return err == nil, err
 	}
@@ -123,7 +123,7 @@ func (k *RetentionWorker) verifyCompressed(ctx context.Context, path string, siz
 		return err
 	}
 	if uncompressedSize != size {
-		err = fmt.Errorf("%d bytes came back of %d", uncompressedSize, size)
+		err = fmt.Errorf("decompressed size is %d bytes, expected %d", uncompressedSize, size)
 	}
 	b := make([]byte, windowBytes)
 	for r, off := k.throttled(ctx, file), int64(0); err == nil && off < size; off += int64(len(b)) {
@@ -147,7 +147,7 @@ func (k *RetentionWorker) preallocateScratch(ctx context.Context) {
 		err = file.Close()
 	}
 	if err != nil && ctx.Err() == nil {
-		k.log.Warn("there is no room to pack audit segments if the disk gets full", "error", err)
+		k.log.Warn("failed to reserve space for compressing audit segments", "error", err)
 	}
 }
 
@@ -168,7 +168,7 @@ func (k *RetentionWorker) startTime(ref segmentRef) (time.Time, error) {
 	text, _, ended := bytes.Cut(rest, []byte(`"`))
 	at, err := time.Parse(time.RFC3339Nano, string(text))
 	if !ok || !ended || err != nil {
-		return time.Time{}, fmt.Errorf("%s does not begin with a record", ref.name())
+		return time.Time{}, fmt.Errorf("%s does not start with a record", ref.name())
 	}
 	k.startTimes[ref.first] = at
 	return at, nil
@@ -185,7 +185,7 @@ func readHeader(ref segmentRef) (*line, error) {
 	}
 	l, v := parseLine(b[:bytes.IndexByte(b, '\n')+1])
 	if v != lineValid || !l.header {
-		return nil, fmt.Errorf("%s does not begin with its header", ref.name())
+		return nil, fmt.Errorf("%s does not start with a valid header", ref.name())
 	}
 	return &l, nil
 }

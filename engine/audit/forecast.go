@@ -61,7 +61,7 @@ func (k *RetentionWorker) forecast(refs []segmentRef) error {
 		}
 	}
 	if level > k.warningLevel {
-		k.log.Warn("the disk of the audit log gets full: give it more space, or keep the log for a shorter time (audit.keep)",
+		k.log.Warn("audit disk is filling up; add space or reduce audit.keep",
 			"dir", k.dir, "days", days, "free_bytes", o.free, "daily_bytes", o.daily/compressionRatio)
 	}
 	k.warningLevel = level

@@ -269,7 +269,7 @@ type fieldReader struct {
 	bad bool
 }
 
-var errIndex = errors.New("its fields are not those of an index")
+var errIndex = errors.New("malformed index")
 
 func (r *fieldReader) err() error {
 	if r.bad {
@@ -369,7 +369,7 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 	}
 	head := len(indexMagic) + 4
 	if n < head || string(start[:len(indexMagic)]) != indexMagic {
-		return nil, Hash{}, errors.New("it does not begin as an index of this version")
+		return nil, Hash{}, errors.New("unrecognized index header or version")
 	}
 	length := int(binary.BigEndian.Uint32(start[len(indexMagic):]))
 	if length > maxRoot {
@@ -383,15 +383,15 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 		}
 	}
 	if signed > n {
-		return nil, Hash{}, errors.New("it was cut off")
+		return nil, Hash{}, errors.New("the index is truncated")
 	}
 	root := Hash(sha256.Sum256(start[:signed-2]))
 	signature := int(binary.BigEndian.Uint16(start[signed-2:]))
 	if signed+signature > n || signature > maxSignature {
-		return nil, root, errors.New("it was cut off")
+		return nil, root, errors.New("the index is truncated")
 	}
 	if root != trusted && !ecdsa.VerifyASN1(key, root[:], start[signed:signed+signature]) {
-		return nil, root, errors.New("it is not signed by this node: somebody changed it or brought it in")
+		return nil, root, errors.New("the index is not signed by this node: it was modified or copied from elsewhere")
 	}
 	x, err := decodeIndex(start[head : signed-2])
 	return &indexFile{x, f, int64(signed + signature)}, root, err
@@ -410,7 +410,7 @@ func (x *indexFile) section(offset int64, s section) ([]byte, error) {
 		return nil, damaged(err)
 	}
 	if sha256.Sum256(b) != s.hash {
-		return nil, damaged(errors.New("a part of it is not what was written"))
+		return nil, damaged(errors.New("an index section does not match its hash"))
 	}
 	return b, nil
 }
@@ -448,7 +448,7 @@ func (x *indexFile) totals() (usageTotals, error) {
 // checkSegment verifies that the index belongs to the segment on disk. It does not read the whole segment.
 func (x *index) checkSegment(ref segmentRef, node string) error {
 	if x.first != ref.first || x.node != node {
-		return damaged(fmt.Errorf("it is that of the segment from record %d of node %s", x.first, x.node))
+		return damaged(fmt.Errorf("the index belongs to the segment starting at record %d on node %s", x.first, x.node))
 	}
 	f, err := os.Open(ref.path)
 	if err != nil {
@@ -461,7 +461,7 @@ func (x *index) checkSegment(ref segmentRef, node string) error {
 		same, err = x.matchesPlain(f)
 	}
 	if err = errors.Join(err, f.Close()); err == nil && !same {
-		return damaged(errors.New("the segment is another one than it was made of"))
+		return damaged(errors.New("the index does not match the segment"))
 	}
 	return err
 }

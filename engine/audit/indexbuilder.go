@@ -35,7 +35,7 @@ type indexBuilder struct {
 }
 
 // errSegmentCorrupt means that a segment fails verification. It has no index, and searches read it line by line.
-var errSegmentCorrupt = errors.New("it is not as it was written")
+var errSegmentCorrupt = errors.New("the segment failed verification")
 
 func newIndexBuilder(ref segmentRef, node string) *indexBuilder {
 	return &indexBuilder{ref: ref, node: node, root: index{node: node, first: ref.first}, usage: usageTotals{}, sum: xxhash.New()}
@@ -111,7 +111,7 @@ func (x *indexBuilder) add(lines []byte) (err error) {
 	defer func() { x.broken = err != nil }()
 	number := len(x.root.blocks)
 	if number == maxBlocks {
-		return errors.New("it is too long for an index")
+		return errors.New("the segment is too large to index")
 	}
 	k := block{start: x.root.size, first: x.at.next, from: math.MaxInt64, to: math.MinInt64}
 	if number == 0 {
@@ -228,7 +228,7 @@ func (x *indexBuilder) marshal(key crypto.Signer) ([]byte, error) {
 	root.pages, root.usage = root.pages[:last], root.pages[last]
 	body := root.encode()
 	if len(body) > maxRoot || len(parts[last]) > maxRoot {
-		return nil, fmt.Errorf("its index would have %d bytes", len(body)+len(parts[last]))
+		return nil, fmt.Errorf("the index would be too large (%d bytes)", len(body)+len(parts[last]))
 	}
 	b := binary.BigEndian.AppendUint32([]byte(indexMagic), uint32(len(body))) // #nosec G115 -- checked above
 	b = append(b, body...)

@@ -51,7 +51,7 @@ func (x *indexer) run(ctx context.Context) {
 func (x *indexer) next(ctx context.Context) (more bool) {
 	more, err := x.round(ctx)
 	if err != nil && ctx.Err() == nil && !x.errorLogged {
-		x.worker.log.Warn("an index of the audit log cannot be made: searches take longer; it is tried again", "dir", x.worker.dir, "error", err)
+		x.worker.log.Warn("failed to build audit index; will retry", "dir", x.worker.dir, "error", err)
 		x.errorLogged = true
 	}
 	return more && ctx.Err() == nil
@@ -150,7 +150,7 @@ func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
 	case err == nil:
 		return file.file.Close()
 	case errors.As(err, new(damagedError)):
-		x.worker.log.Warn("the index of an audit segment is not what this node wrote: it is made anew", "file", ref.indexPath(), "error", err)
+		x.worker.log.Warn("rebuilding corrupt audit index", "file", ref.indexPath(), "error", err)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}

@@ -73,10 +73,10 @@ type Config struct {
 func (c *Config) validate() error {
 	var errs []error
 	if c.Dir == "" {
-		errs = append(errs, errors.New("no folder is given"))
+		errs = append(errs, errors.New("the log directory is not set"))
 	}
 	if !validNode(c.Node) {
-		errs = append(errs, fmt.Errorf("node name %q: 1 to %d letters, digits, '.', '_' and '-' are allowed", c.Node, maxNode))
+		errs = append(errs, fmt.Errorf("node name %q must consist of 1 to %d letters, digits, '.', '_' and '-'", c.Node, maxNode))
 	}
 	if c.SegmentBytes == 0 {
 		c.SegmentBytes = defaultSegmentBytes
@@ -85,13 +85,13 @@ func (c *Config) validate() error {
 		c.minSegment = minSegmentBytes
 	}
 	if c.SegmentBytes < c.minSegment {
-		errs = append(errs, fmt.Errorf("segments of %d bytes: %d is the least", c.SegmentBytes, c.minSegment))
+		errs = append(errs, fmt.Errorf("segment size of %d bytes is below the minimum of %d", c.SegmentBytes, c.minSegment))
 	}
 	if c.ReserveBytes == 0 {
 		c.ReserveBytes = min(defaultReserveBytes, c.SegmentBytes/4)
 	}
 	if c.ReserveBytes < 0 || c.ReserveBytes > c.SegmentBytes/2 {
-		errs = append(errs, fmt.Errorf("a reserve of %d bytes: at most half a segment of %d is allowed", c.ReserveBytes, c.SegmentBytes))
+		errs = append(errs, fmt.Errorf("reserve of %d bytes must be between 0 and half the segment size of %d", c.ReserveBytes, c.SegmentBytes))
 	}
 	if c.Durability != Strict && c.Durability != Relaxed {
 		errs = append(errs, fmt.Errorf("unknown durability %d", c.Durability))
@@ -230,14 +230,14 @@ func (l *Log) Append(r *Record) (Receipt, error) {
 		return Receipt{}, fault.New(fault.Internal, "audit.Append", "the record has no result")
 	}
 	if n := len(r.Items); n > MaxItems {
-		return Receipt{}, fault.New(fault.Internal, "audit.Append", fmt.Sprintf("the record has %d items, %d are allowed", n, MaxItems))
+		return Receipt{}, fault.New(fault.Internal, "audit.Append", fmt.Sprintf("the record has %d items, which exceeds the limit of %d", n, MaxItems))
 	}
 	at := r.Time
 	if at.IsZero() {
 		at = time.Now()
 	}
 	if y := at.UTC().Year(); y < 0 || y > 9999 {
-		return Receipt{}, fault.New(fault.Internal, "audit.Append", "the record's year cannot be written")
+		return Receipt{}, fault.New(fault.Internal, "audit.Append", "the record's year is out of range")
 	}
 	body := bodies.Get().(*body)
 	body.write(l.cfg.Node, at, r)

@@ -38,7 +38,7 @@ func (l *Log) ReadFrom(sequence uint64) *Reader { return &Reader{log: l, next: m
 func (l *Log) Oldest() (uint64, error) {
 	refs, err := listSegments(l.cfg.Dir)
 	if err != nil || len(refs) == 0 {
-		return 0, errors.Join(err, errors.New("audit: the log has no segment"))
+		return 0, errors.Join(err, errors.New("audit: the log has no segments"))
 	}
 	return refs[0].first, nil
 }
@@ -93,7 +93,7 @@ func (r *Reader) seek() error {
 		return err
 	}
 	if len(refs) == 0 {
-		return errors.New("audit: the log has no segment")
+		return errors.New("audit: the log has no segments")
 	}
 	at := refs[0]
 	for _, ref := range refs[1:] {
@@ -115,7 +115,7 @@ func (r *Reader) nextSegment() error {
 			return errors.Join(r.Close(), r.open(ref))
 		}
 	}
-	return fmt.Errorf("audit: %s has no record %d, and no segment follows it", r.ref.name(), r.next)
+	return fmt.Errorf("audit: %s does not contain record %d, and there is no later segment", r.ref.name(), r.next)
 }
 
 func (r *Reader) open(ref segmentRef) error {
@@ -166,7 +166,7 @@ func (r *Reader) take(b []byte, last uint64) (run Run, n int, err error) {
 		sequence, ok := sequenceOf(line)
 		switch {
 		case !ok && !bytes.HasPrefix(line, []byte(lineStart+headerStart)):
-			return Run{}, n, fmt.Errorf("no line of this log at offset %d; run 'cryptoserved audit verify %s'", r.off+int64(n), r.log.cfg.Dir)
+			return Run{}, n, fmt.Errorf("invalid line at offset %d; run 'cryptoserved audit verify %s'", r.off+int64(n), r.log.cfg.Dir)
 		case sequence > last:
 			return run, n, nil
 		case sequence < r.next: // also skips the header
@@ -180,7 +180,7 @@ func (r *Reader) take(b []byte, last uint64) (run Run, n int, err error) {
 		n += length
 	}
 	if n == 0 && len(b) >= maxLine && b[0] != 0 {
-		err = fmt.Errorf("a line that does not end, at offset %d; run 'cryptoserved audit verify %s'", r.off, r.log.cfg.Dir)
+		err = fmt.Errorf("unterminated line at offset %d; run 'cryptoserved audit verify %s'", r.off, r.log.cfg.Dir)
 	}
 	return run, n, err
 }
@@ -193,7 +193,7 @@ func HashOf(line []byte) (sum [HashBytes]byte, err error) {
 		_, err = hex.Decode(sum[:], digits[from:])
 	}
 	if !ok || err != nil {
-		return sum, errors.New("audit: a line of the log does not end with its hash")
+		return sum, errors.New("audit: the line does not end with a hash")
 	}
 	return sum, nil
 }

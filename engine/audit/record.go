@@ -118,4 +118,4 @@ func ParseReceipt(s string) (Receipt, error) {
 	return r, nil
 }
 
-var errReceipt = errors.New("it is no receipt")
+var errReceipt = errors.New("invalid audit receipt")

@@ -127,7 +127,8 @@ func (k *RetentionWorker) prepareRemoval(
 		return nil, err
 	}
 	if len(findings) > 0 {
-		return nil, fmt.Errorf("%s is past its time and not as it was written, so it is kept: copy it as evidence, then remove it by hand; %s",
+		return nil, fmt.Errorf("%s has expired but was kept because it failed verification; copy it as evidence, "+
+			"then remove it manually: %s",
 			ref.name(), findings[0])
 	}
 	removal.Mark = Mark{end.next - 1, end.prev}
@@ -161,7 +162,8 @@ func (k *RetentionWorker) finishRemoval(ctx context.Context, ref segmentRef) (bo
 		return false, err
 	}
 	if end.next != removal.Sequence+1 || end.prev != removal.Hash {
-		return false, fmt.Errorf("%s is of records that were removed already, up to %d: move it out of the folder", ref.name(), removal.Sequence)
+		return false, fmt.Errorf("%s contains records that were already removed (up to %d); move it out of the "+
+			"audit directory", ref.name(), removal.Sequence)
 	}
 	err = k.removeSegment(ref, removal)
 	return err == nil, err

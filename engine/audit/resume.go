@@ -34,7 +34,7 @@ func (l *Log) resume() error {
 		// gap.
 		if header, err := readHeader(refs[n-1]); err != nil || header != nil && header.prev != (Hash{}) {
 			return errors.Join(err, &CorruptError{Dir: l.cfg.Dir, Finding: Finding{File: refs[n-1].name(), Sequence: refs[n-1].first,
-				Problem: "the segment before it is missing, or was packed by somebody"}})
+				Problem: "the previous segment is missing or was compressed externally"}})
 		}
 	case n > 1:
 		// The previous segment determines the chain position, even if the newest segment has no header yet.
@@ -79,16 +79,17 @@ func (l *Log) walk(ref segmentRef, at chainPos, newest bool) (*scan, segmentFile
 	case err != nil:
 		err = fmt.Errorf("%s: %w", ref.path, err)
 	case s.headerNode != "" && s.headerNode != l.cfg.Node:
-		err = fmt.Errorf("the log in %s belongs to node %s, this is node %s: give each node a folder of its own",
+		err = fmt.Errorf("the log in %s belongs to node %s, but this is node %s; give each node its own directory",
 			l.cfg.Dir, s.headerNode, l.cfg.Node)
 	case len(found) > 0:
 		err = &CorruptError{Dir: l.cfg.Dir, Finding: found[0]}
 	case s.end == 0 && (!newest || s.at.unknown):
 		err = &CorruptError{Dir: l.cfg.Dir, Finding: Finding{File: ref.name(), Sequence: ref.first,
-			Problem: "the segment has no header, and no earlier segment shows what it continues"}}
+			Problem: "the segment has no header, and there is no earlier segment to chain it to"}}
 	case s.end == 0 && s.at.next != ref.first:
 		err = &CorruptError{Dir: l.cfg.Dir, Finding: Finding{File: ref.name(), Sequence: s.at.next,
-			Problem: fmt.Sprintf("the segment is named for sequence %d, %d was due: the records between are missing",
+			Problem: fmt.Sprintf("the segment's name starts at sequence %d, expected %d: the records in between "+
+				"are missing",
 				ref.first, s.at.next)}}
 	}
 	if err != nil {
@@ -104,12 +105,12 @@ func (l *Log) walk(ref segmentRef, at chainPos, newest bool) (*scan, segmentFile
 func (l *Log) continueAt(s *scan, file segmentFile) error {
 	if s.torn > 0 {
 		if _, err := file.WriteAt(make([]byte, s.torn), s.end); err != nil {
-			return fmt.Errorf("%s: cut the unfinished end: %w", s.ref.path, err)
+			return fmt.Errorf("%s: discard torn write: %w", s.ref.path, err)
 		}
 		if err := file.datasync(); err != nil {
-			return fmt.Errorf("%s: cut the unfinished end: %w", s.ref.path, err)
+			return fmt.Errorf("%s: discard torn write: %w", s.ref.path, err)
 		}
-		l.cfg.Log.Warn("audit log: the end of the last write was missing, its rest was cut; no operation in it had been answered",
+		l.cfg.Log.Warn("discarded torn write at end of audit log",
 			"file", s.ref.path, "offset", s.end, "bytes", s.torn, "sequence", s.at.next)
 	}
 	l.seg = &segment{file: file, size: s.size}
@@ -126,7 +127,7 @@ func (l *Log) continueAt(s *scan, file segmentFile) error {
 func (l *Log) startAfterGap(refs []segmentRef) error {
 	statement, err := l.latestStatement()
 	if err != nil {
-		l.cfg.Log.Error("what the node had said about its audit log is damaged", "error", err)
+		l.cfg.Log.Error("audit retention statement is corrupt", "error", err)
 	}
 	if statement == nil && len(refs) == 0 {
 		return l.create()
@@ -152,7 +153,7 @@ func (l *Log) startAfterGap(refs []segmentRef) error {
 	if err := l.writeGapMarker(l.seq + 1); err != nil {
 		return err
 	}
-	l.cfg.Log.Error("the newest segments of the audit log are missing: somebody removed them; a new one begins behind them",
+	l.cfg.Log.Error("newest audit segments are missing; resuming after a gap",
 		"dir", l.cfg.Dir, "known", last, "sequence", l.seq+1)
 	return l.create()
 }
@@ -191,7 +192,7 @@ func (l *Log) create() error {
 	}
 	file, err := l.cfg.storage.create(context.Background(), spare, l.cfg.SegmentBytes)
 	if err != nil {
-		return fmt.Errorf("the first segment of %d bytes cannot be made, free space under %s: %w", l.cfg.SegmentBytes, l.cfg.Dir, err)
+		return fmt.Errorf("failed to allocate the first segment (%d bytes); free up space in %s: %w", l.cfg.SegmentBytes, l.cfg.Dir, err)
 	}
 	l.seg = &segment{file: file, size: l.cfg.SegmentBytes}
 	l.writing, l.head = l.seg, hexOf([HashBytes]byte{})
@@ -209,10 +210,10 @@ func (l *Log) writeHeader() error {
 	b := appendHeaderStart(nil, l.cfg.Node, l.seq+1, &l.head)
 	b, _ = appendHash(b, 0, &l.head)
 	if _, err := l.seg.file.WriteAt(b, 0); err != nil {
-		return fmt.Errorf("write a segment's header: %w", err)
+		return fmt.Errorf("write segment header: %w", err)
 	}
 	if err := l.seg.file.datasync(); err != nil {
-		return fmt.Errorf("write a segment's header: %w", err)
+		return fmt.Errorf("write segment header: %w", err)
 	}
 	l.off = int64(len(b))
 	return nil

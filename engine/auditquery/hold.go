@@ -59,7 +59,7 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 	r.Resource = spec.Name
 	err := s.base.ChangeAs(ctx, c, &r, rbac.SetAuditHold, func(user *directory.User) (command.Command, error) {
 		if spec.From.IsZero() {
-			return nil, fault.BadField("from", "is required: the time of the first record that the case needs")
+			return nil, fault.BadField("from", "is required; set it to the time of the earliest record to preserve")
 		}
 		if directory.LooksLikeID(spec.Name) {
 			return nil, usecase.ErrNameIsID
@@ -93,7 +93,7 @@ func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref str
 			}
 		}
 		if found == nil {
-			return nil, fault.New(fault.NotFound, opHold, "there is no such hold")
+			return nil, fault.New(fault.NotFound, opHold, "legal hold not found")
 		}
 		r.Resource = holdResource(found)
 		return command.ReleaseAuditHold{ID: found.ID}, nil
@@ -109,7 +109,7 @@ func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 	}
 	view := s.base.Store.View()
 	if view.Cluster() == nil {
-		return nil, fault.New(fault.StaleReplica, opHold, "this node has no state yet")
+		return nil, fault.New(fault.StaleReplica, opHold, "this node has not received the cluster state yet")
 	}
 	holds := view.AuditHolds()
 	if err := s.base.ConfirmLease(c); err != nil {

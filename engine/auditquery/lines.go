@@ -27,10 +27,10 @@ type LinesRequest struct {
 }
 
 var (
-	errUnknownNode    = fault.BadField("node", "is no node of the cluster")
+	errUnknownNode    = fault.BadField("node", "is not a cluster member")
 	errLogUnavailable = fault.New(fault.Unavailable, "engine.audit",
-		"the node does not answer, or cannot read its audit log; its own log says why")
-	errLinesRange = fault.BadField("last", "is not above after")
+		"the node is unreachable or cannot read its audit log; see that node's log")
+	errLinesRange = fault.BadField("last", "must be greater than after")
 )
 
 // AuditExtents returns the range of records in each node's log that falls between from and to. A zero time means no

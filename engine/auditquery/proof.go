@@ -28,12 +28,12 @@ const proofTimeout = 5 * time.Second
 
 var errProofInProgress = &fault.Error{
 	Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second,
-	Detail: "your last proof is still being made: ask for one after the other",
+	Detail: "your previous proof request is still in progress; request one proof at a time",
 }
 
 var errPolicyNotReady = fault.New(fault.Unavailable, "engine.audit",
-	"not every node of the cluster signs its audit log yet: try again in some "+
-		"seconds; if it stays so, start the node that is away, or finish the upgrade")
+	"not every node is signing its audit log yet; retry in a few seconds, and if the error persists, start any "+
+		"unavailable node or finalize the upgrade")
 
 var errNotSigned = fault.New(fault.Unavailable, "engine.audit", "this node does not sign its audit log")
 

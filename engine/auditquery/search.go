@@ -33,7 +33,7 @@ const (
 )
 
 // ProblemBusy is the Problem of a node that is busy with other searches.
-const ProblemBusy = "its audit log is being searched for others; try again in some seconds"
+const ProblemBusy = "the node is busy with other audit log searches; retry in a few seconds"
 
 // NodeResult is the search result from one node.
 type NodeResult struct {
@@ -60,8 +60,8 @@ type SearchResult struct {
 }
 
 // absentMessage is deliberately vague, because the record may belong to another tenant.
-const absentMessage = "no log of the cluster has the record of this receipt: it was changed or removed, " +
-	"its node was removed, or you may not see it"
+const absentMessage = "no record was found for this receipt: the record was modified or removed, its node was " +
+	"removed, or you do not have permission to view it"
 
 // SearchRequest is an audit log search. Receipt, in the form NODE/SEQUENCE/HASH, selects a single record.
 type SearchRequest struct {
@@ -75,18 +75,18 @@ type SearchRequest struct {
 }
 
 var (
-	errBadLimit         = fault.New(fault.Malformed, "engine.audit", "limit is not 1 to 1000")
-	errBadCursor        = fault.New(fault.Malformed, "engine.audit", "after is not what an answer had as next")
-	errBadReceipt       = fault.New(fault.Malformed, "engine.audit", "a receipt has the form NODE/SEQUENCE/HASH")
+	errBadLimit         = fault.New(fault.Malformed, "engine.audit", "limit must be between 1 and 1000")
+	errBadCursor        = fault.New(fault.Malformed, "engine.audit", "after must be the next cursor from a previous response")
+	errBadReceipt       = fault.New(fault.Malformed, "engine.audit", "the receipt must have the form NODE/SEQUENCE/HASH")
 	errSearchInProgress = &fault.Error{
 		Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second,
-		Detail: "your last search of the audit log still runs: wait for its answer, then try again",
+		Detail: "your previous audit log search is still running; retry when it has finished",
 	}
 	errTooManySearches = &fault.Error{
 		Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second,
-		Detail: "others are searching the audit log: try again in some seconds, or on another node",
+		Detail: "too many concurrent audit log searches; retry in a few seconds or on another node",
 	}
-	errSearchUnavailable = fault.New(fault.Unavailable, "engine.audit", "this node cannot search its audit log")
+	errSearchUnavailable = fault.New(fault.Unavailable, "engine.audit", "audit log search is unavailable on this node")
 )
 
 // SearchAudit searches the audit logs of all nodes. Users see the records of their own tenant. Operators and auditors

@@ -48,7 +48,7 @@ type NodeUsage struct {
 	audit.Usage
 }
 
-var errBadMonth = fault.BadField("month", "is no month such as 2026-12")
+var errBadMonth = fault.BadField("month", "must have the form YYYY-MM, such as 2026-12")
 
 // requiredAction returns the permission that the request requires. A user who may create tenants may see each tenant's
 // totals, but not the usage of individual subjects.

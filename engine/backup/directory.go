@@ -28,7 +28,7 @@ type Directory struct {
 // is detected.
 func NewDirectory(path string) (*Directory, error) {
 	if !filepath.IsAbs(path) {
-		return nil, fmt.Errorf("backup: the directory %q must be given with its whole path", path)
+		return nil, fmt.Errorf("backup: directory %q must be an absolute path", path)
 	}
 	d := &Directory{path: filepath.Clean(path)}
 	return d, d.check()
@@ -41,11 +41,11 @@ func (d *Directory) check() error {
 	info, err := os.Stat(d.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("backup: %w: make the directory %s, or mount what should be there", ErrNoTarget, d.path)
+		return fmt.Errorf("backup: %w: create or mount the directory %s", ErrNoTarget, d.path)
 	case err != nil:
-		return d.wrapError("look at", err)
+		return d.wrapError("access", err)
 	case !info.IsDir():
-		return fmt.Errorf("backup: %w: %s is no directory", ErrNoTarget, d.path)
+		return fmt.Errorf("backup: %w: %s is not a directory", ErrNoTarget, d.path)
 	}
 	_, err = d.checkMarker()
 	return err
@@ -66,24 +66,24 @@ func (d *Directory) Put(ctx context.Context, name string, r io.Reader) error {
 	d.removeStaleTemps()
 	f, err := atomicfile.New(final, atomicfile.Options{})
 	if err != nil {
-		return d.wrapError("write into", err)
+		return d.wrapError("write to", err)
 	}
 	defer f.Discard()
 	if _, err := io.Copy(f, &contextReader{ctx: ctx, r: r}); err != nil {
-		return d.wrapError("write into", err)
+		return d.wrapError("write to", err)
 	}
 	// Commit syncs too, but a cancellation during a slow sync must still prevent the backup from appearing.
 	if err := f.Temp().Sync(); err != nil {
-		return d.wrapError("write into", err)
+		return d.wrapError("write to", err)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	switch err := f.Commit(); {
 	case errors.As(err, new(*atomicfile.SyncDirError)):
-		return errors.Join(d.wrapError("write into", err), removeIfExists(final))
+		return errors.Join(d.wrapError("write to", err), removeIfExists(final))
 	case err != nil:
-		return d.wrapError("write into", err)
+		return d.wrapError("write to", err)
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 // sync makes the directory's entries durable.
 func (d *Directory) sync() error {
 	if err := atomicfile.SyncDir(d.path); err != nil {
-		return d.wrapError("write into", err)
+		return d.wrapError("write to", err)
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func (d *Directory) wrapError(what string, err error) error {
 		err = &fs.PathError{Op: what, Path: d.path, Err: syscall.EROFS}
 		return fmt.Errorf("backup: %w: %w", ErrCredentials, atomicfile.Explain(err))
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("backup: %w: give the daemon's user the right to %s %s: %w", ErrCredentials, what, d.path, err)
+		return fmt.Errorf("backup: %w: grant the service account permission to %s %s: %w", ErrCredentials, what, d.path, err)
 	}
 	return fmt.Errorf("backup: %s %s: %w", what, d.path, err)
 }

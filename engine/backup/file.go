@@ -139,26 +139,27 @@ func open(r io.Reader, keys []secret.Bytes) (Manifest, *Reader, error) {
 	}
 	sealed := make([]byte, seal.Overhead)
 	if _, err := io.ReadFull(source, sealed); err != nil {
-		return m, nil, source.explain(readError("its seal", err))
+		return m, nil, source.explain(readError("the manifest's authentication tag", err))
 	}
 	_, err = k.Open(nil, manifestData(head), sealed)
 	switch {
 	case errors.Is(err, seal.ErrDamaged) && !bytes.Equal(check, m.KeyCheck):
 		var rotated string
 		if len(m.LaterKCV) > 0 {
-			rotated = ". It is a later generation, which an HSM copy from before that rotation lacks"
+			rotated = ". The key is a later generation, so an HSM backup taken before that rotation does not " +
+				"contain it"
 		}
-		return m, nil, fmt.Errorf("%w (or its manifest was changed): it names cluster %s and a master key with the check value %s; "+
-			"use a token that holds this master key%s", ErrWrongKey, m.Cluster, m.SealedUnder(), rotated)
+		return m, nil, fmt.Errorf("%w (or its manifest was modified): the manifest names cluster %s and the "+
+			"master key with check value %s; use an HSM that holds this master key%s", ErrWrongKey, m.Cluster, m.SealedUnder(), rotated)
 	case errors.Is(err, seal.ErrDamaged):
-		return m, nil, damaged("its manifest or the seal of it was changed")
+		return m, nil, damaged("the manifest failed authentication")
 	case err != nil:
 		return m, nil, err
 	}
 	m.Authentic = true
 	frames, err := seal.NewFrameReader(source, k, bodyData(head, sealed))
 	if err != nil {
-		return m, nil, source.explain(readError("its body", err))
+		return m, nil, source.explain(readError("the body", err))
 	}
 	return m, &Reader{source: source, frames: frames}, nil
 }
@@ -187,7 +188,7 @@ func (b *Reader) next() ([]byte, error) {
 	}
 	plaintext, last, err := b.frames.Next()
 	if err != nil {
-		return nil, b.source.explain(damaged("of its body, " + frameDetail(err)))
+		return nil, b.source.explain(damaged("invalid body: " + frameDetail(err)))
 	}
 	if last {
 		b.last = true
@@ -246,7 +247,7 @@ func (h *trailerReader) explain(err error) error {
 	case h.n > 0 || len(h.trailer) == 0:
 		return err
 	case strings.HasPrefix(string(h.trailer), magic) || strings.HasPrefix(magic, string(h.trailer)):
-		return damaged("it was cut: hardly its beginning is there")
+		return damaged("the file is truncated within its header")
 	}
 	return ErrNotBackup
 }
@@ -254,14 +255,14 @@ func (h *trailerReader) explain(err error) error {
 // checkTrailer compares what was read with the trailer. The source must have been read to its end.
 func (h *trailerReader) checkTrailer() error {
 	if len(h.trailer) != trailerBytes {
-		return damaged("it was cut: its trailer is not whole")
+		return damaged("the file is truncated within its trailer")
 	}
 	if binary.BigEndian.Uint64(h.trailer) != uint64(h.n) { //nolint:gosec // a length
-		return damaged(fmt.Sprintf("its trailer gives %d bytes and it has %d: it was cut or extended",
+		return damaged(fmt.Sprintf("the trailer records %d bytes, but the file has %d: it was truncated or extended",
 			binary.BigEndian.Uint64(h.trailer), h.n))
 	}
 	if !bytes.Equal(h.trailer[8:], h.hash.Sum(nil)) {
-		return damaged("its content does not fit the SHA-256 in its trailer")
+		return damaged("the contents do not match the SHA-256 in the trailer")
 	}
 	return nil
 }

@@ -37,11 +37,11 @@ var (
 	// ErrDamaged means that a file was modified, truncated, extended or assembled from other backups.
 	ErrDamaged = errors.New("the backup is damaged")
 	// ErrWrongKey means that a backup was encrypted under a different master key.
-	ErrWrongKey = errors.New("the backup was made under another master key")
+	ErrWrongKey = errors.New("the backup was encrypted under a different master key")
 	// ErrNewer means that a file uses the format of a newer release.
-	ErrNewer = errors.New("the backup was made by a newer program")
+	ErrNewer = errors.New("the backup was created by a newer version")
 	// ErrNotBackup means that a file does not start with a backup header.
-	ErrNotBackup = errors.New("this is not a backup")
+	ErrNotBackup = errors.New("the file is not a backup")
 )
 
 // Hex is a byte slice that is marshaled as a hexadecimal string.
@@ -160,19 +160,19 @@ func IDOf(name string) string {
 func (m *Manifest) validate() error {
 	switch {
 	case m.Format != Format:
-		return fmt.Errorf("its format is %d, not %d", m.Format, Format)
+		return fmt.Errorf("format is %d, expected %d", m.Format, Format)
 	case !ValidID(m.ID):
-		return errors.New("its id has not the form backup_<time>_<16 hex>")
+		return errors.New("the ID does not have the form backup_<time>_<16 hex>")
 	case !wordPattern.MatchString(m.Cluster) || !wordPattern.MatchString(m.Node) || !versionPattern.MatchString(m.Program):
-		return errors.New("its cluster id, node id or program version is missing or has signs that none has")
+		return errors.New("the cluster ID, node ID or software version is missing or contains invalid characters")
 	case m.CreatedAt.IsZero() || m.CreatedAt.Location() != time.UTC || !m.CreatedAt.Equal(m.CreatedAt.Truncate(time.Millisecond)):
-		return errors.New("its time is missing, not in UTC or not in whole milliseconds")
+		return errors.New("the creation time is missing, not in UTC or not in whole milliseconds")
 	case m.Index == 0 || m.Term == 0 || m.Commands == 0:
-		return errors.New("its index, term or version of commands is 0")
+		return errors.New("the index, term or cluster protocol version is 0")
 	case len(m.StateDigest) != sha256.Size || len(m.MasterKCV) != checkBytes || len(m.KeyCheck) != checkBytes:
-		return errors.New("a digest or check value has not its length")
+		return errors.New("a digest or check value has the wrong length")
 	case len(m.LaterKCV) != 0 && len(m.LaterKCV) != checkBytes:
-		return errors.New("the check value of its master key has not its length")
+		return errors.New("the master key check value has the wrong length")
 	}
 	for _, b := range m.Recovery {
 		if !wordPattern.MatchString(b.Name) || len(b.Data) == 0 {
@@ -192,7 +192,7 @@ func (m *Manifest) encode() ([]byte, error) {
 		return nil, err
 	}
 	if len(text)+1 > maxManifest {
-		return nil, fmt.Errorf("its manifest has %d bytes, more than %d", len(text)+1, maxManifest)
+		return nil, fmt.Errorf("the manifest has %d bytes, which exceeds the limit of %d", len(text)+1, maxManifest)
 	}
 	head := fmt.Appendf(nil, "%s%d %d\n", magic, Format, len(text)+1)
 	return append(append(head, text...), '\n'), nil
@@ -221,18 +221,18 @@ func readHead(r io.Reader) (m Manifest, head []byte, err error) {
 		return m, nil, newerFormatError(format, text[:n])
 	}
 	if err != nil {
-		return m, nil, readError("its manifest", err)
+		return m, nil, readError("the manifest", err)
 	}
 	if err := json.Unmarshal(text, &m); err != nil {
-		return Manifest{}, nil, damaged("its manifest cannot be read")
+		return Manifest{}, nil, damaged("the manifest cannot be parsed")
 	}
 	// The encoding is canonical, so any difference means that the file was modified.
 	again, err := m.encode()
 	if err != nil {
-		return Manifest{}, nil, damaged("its manifest is impossible: " + err.Error())
+		return Manifest{}, nil, damaged("invalid manifest: " + err.Error())
 	}
 	if !bytes.Equal(again, head) {
-		return Manifest{}, nil, damaged("its manifest is not as a program writes it")
+		return Manifest{}, nil, damaged("the manifest is not canonically encoded")
 	}
 	return m, head, nil
 }
@@ -252,14 +252,14 @@ func readFirstLine(r io.Reader) (format, length int, line []byte, err error) {
 	first, rest, _ := strings.Cut(string(line[len(magic):len(line)-1]), " ")
 	format, err = strconv.Atoi(first)
 	if err != nil || format < 1 || strconv.Itoa(format) != first {
-		return 0, 0, nil, damaged("the format in its first line is impossible")
+		return 0, 0, nil, damaged("invalid format version in the first line")
 	}
 	length, err = strconv.Atoi(rest)
 	switch {
 	case format != Format: // a newer format may define the rest of the line differently
 		return format, maxManifest, line, nil
 	case err != nil || length < 1 || length > maxManifest || strconv.Itoa(length) != rest:
-		return 0, 0, nil, damaged("the length in its first line is impossible")
+		return 0, 0, nil, damaged("invalid manifest length in the first line")
 	}
 	return format, length, line, nil
 }
@@ -272,15 +272,15 @@ func firstLineError(line []byte, err error) error {
 	case len(line) == 0:
 		return fmt.Errorf("%w: the file is empty", ErrNotBackup)
 	}
-	return readError("its first line", err)
+	return readError("the first line", err)
 }
 
 func newerFormatError(format int, text []byte) error {
-	program := "the program that made it"
+	program := "the version that created it"
 	if found := programPattern.FindSubmatch(text); found != nil {
 		program = "cryptoserved " + string(found[1])
 	}
-	return fmt.Errorf("%w: its format is %d and this program reads format %d; use %s or later", ErrNewer, format, Format, program)
+	return fmt.Errorf("%w: it uses format %d, but this version reads only format %d; use %s or later", ErrNewer, format, Format, program)
 }
 
 // sealKey converts key to a seal.Key and computes its check value.
@@ -302,12 +302,14 @@ func bodyData(head, sealed []byte) []byte {
 	return h.Sum(lp.Append(nil, labelBody))
 }
 
-func damaged(how string) error { return fmt.Errorf("%w: %s; use another copy of it", ErrDamaged, how) }
+func damaged(how string) error {
+	return fmt.Errorf("%w: %s; use another copy of the backup", ErrDamaged, how)
+}
 
 // readError converts an unexpected end of file to ErrDamaged and returns any other error unchanged.
 func readError(what string, err error) error {
 	if isEnd(err) {
-		return damaged("it was cut: " + what + " is not whole")
+		return damaged("the file is truncated: " + what + " is incomplete")
 	}
 	return err
 }

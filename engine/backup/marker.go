@@ -71,8 +71,8 @@ func (d *Directory) checkMarker() (marked bool, err error) {
 }
 
 func (d *Directory) notMounted() error {
-	return fmt.Errorf("backup: %w: %s has no marker file, so its share is probably not mounted: mount it and restart "+
-		"the service, or, if this is the intended directory, run 'touch %s'", ErrNoTarget, d.path, filepath.Join(d.path, Marker))
+	return fmt.Errorf("backup: %w: %s has no marker file, so its share is probably not mounted; mount it and "+
+		"restart the service, or run 'touch %s' if this is the intended directory", ErrNoTarget, d.path, filepath.Join(d.path, Marker))
 }
 
 // History summarizes the cluster's records of earlier backups to a target name.
@@ -98,7 +98,7 @@ func (d *Directory) Claim(ctx context.Context, h History) (created bool, err err
 		return false, d.notMounted()
 	}
 	if err := atomicfile.Replace(filepath.Join(d.path, Marker), []byte(markerText)); err != nil {
-		return false, d.wrapError("write into", err)
+		return false, d.wrapError("write to", err)
 	}
 	_, err = d.checkMarker()
 	return true, err

@@ -57,7 +57,8 @@ func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
 			return m.Cluster == other.last.Cluster && slices.Contains(top.last.RestoredFrom, m.ID)
 		})
 		if FutureDated(top.last.CreatedAt, now) || alongside || forked {
-			return nil, fmt.Errorf("%w: it is %s for cluster %s and %s for cluster %s; name the backup to restore",
+			return nil, fmt.Errorf("%w: the candidates are %s from cluster %s and %s from cluster %s; specify the "+
+				"backup to restore",
 				ErrAmbiguous, top.last.ID, top.last.Cluster, other.last.ID, other.last.Cluster)
 		}
 	}

@@ -58,13 +58,14 @@ func (c S3Config) validate() (host string, tls bool, err error) {
 	u, err := url.Parse(c.Endpoint)
 	switch {
 	case err != nil || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return "", false, errors.New("the endpoint has not the form https://host:port")
+		return "", false, errors.New("the endpoint must have the form https://host:port")
 	case u.Scheme != "https" && (u.Scheme != "http" || !loopback(u.Hostname())):
-		return "", false, errors.New("the endpoint must begin with https://: without it nothing proves which server answers")
+		return "", false, errors.New("the endpoint must start with https:// so that the server is authenticated")
 	case !bucketPattern.MatchString(c.Bucket):
-		return "", false, fmt.Errorf("%q is not the name of a bucket", c.Bucket)
+		return "", false, fmt.Errorf("invalid bucket name %q", c.Bucket)
 	case !prefixPattern.MatchString(c.Prefix):
-		return "", false, fmt.Errorf("the prefix %q must be empty, or parts that each end in a slash, as in site-1/backups/", c.Prefix)
+		return "", false, fmt.Errorf("prefix %q must be empty or consist of segments that each end in a slash, "+
+			"such as site-1/backups/", c.Prefix)
 	case c.AccessKey == "" || c.SecretKey.Len() == 0:
 		return "", false, errors.New("the access key or the secret key is missing")
 	}
@@ -134,7 +135,7 @@ func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 	case err == nil:
 		return fmt.Errorf("backup: %w: %s", ErrExists, name)
 	case minio.ToErrorResponse(err).Code != minio.NoSuchKey:
-		return s.wrapError(ctx, "look for a backup", err)
+		return s.wrapError(ctx, "look up backup", err)
 	}
 	src := &contextReader{ctx: ctx, r: r}
 	_, err := s.core.Client.PutObject(ctx, s.bucket, s.prefix+name, src, -1, minio.PutObjectOptions{
@@ -144,14 +145,15 @@ func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 	})
 	if err != nil {
 		s.abort(ctx, name)
-		return s.wrapError(ctx, "store a backup", err)
+		return s.wrapError(ctx, "upload backup", err)
 	}
 	info, err := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
 	if err != nil {
-		return s.wrapError(ctx, "look at the stored backup", err)
+		return s.wrapError(ctx, "verify uploaded backup", err)
 	}
 	if info.Size != src.read {
-		return fmt.Errorf("backup: %s holds %d bytes of %s and not %d: delete it and look at the store's log", s.name, info.Size, name, src.read)
+		return fmt.Errorf("backup: %s stored %d bytes of %s instead of %d; delete the object and check the object "+
+			"store's log", s.name, info.Size, name, src.read)
 	}
 	return nil
 }
@@ -171,7 +173,7 @@ func (s *S3) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	}
 	body, _, _, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
-		return nil, s.wrapError(ctx, "read a backup", err)
+		return nil, s.wrapError(ctx, "read backup", err)
 	}
 	return &object{body, s, ctx}, nil
 }
@@ -187,11 +189,11 @@ type object struct {
 // Read implements io.Reader.
 func (o *object) Read(p []byte) (int, error) {
 	if err := o.ctx.Err(); err != nil {
-		return 0, o.s.wrapError(o.ctx, "read a backup", err)
+		return 0, o.s.wrapError(o.ctx, "read backup", err)
 	}
 	n, err := o.ReadCloser.Read(p)
 	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped io.EOF is no end, but how a failure shows
-		err = o.s.wrapError(o.ctx, "read a backup", err)
+		err = o.s.wrapError(o.ctx, "read backup", err)
 	}
 	return n, err
 }
@@ -203,7 +205,7 @@ func (s *S3) List(ctx context.Context) ([]Item, error) {
 	items := []Item{}
 	for o := range s.core.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + "backup_"}) {
 		if o.Err != nil {
-			return nil, s.wrapError(ctx, "list the backups", o.Err)
+			return nil, s.wrapError(ctx, "list backups", o.Err)
 		}
 		if name := strings.TrimPrefix(o.Key, s.prefix); IDOf(name) != "" {
 			items = append(items, Item{Name: name, Bytes: o.Size, Modified: o.LastModified.UTC()})
@@ -222,10 +224,10 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 	}
 	// DeleteObject succeeds whether or not the object exists, so check first.
 	if _, err := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{}); err != nil {
-		return s.wrapError(ctx, "look for a backup", err)
+		return s.wrapError(ctx, "look up backup", err)
 	}
 	if err := s.core.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}); err != nil {
-		return s.wrapError(ctx, "delete a backup", err)
+		return s.wrapError(ctx, "delete backup", err)
 	}
 	return nil
 }
@@ -243,15 +245,16 @@ func (s *S3) wrapError(ctx context.Context, what string, err error) error {
 	case response.Code == minio.NoSuchKey:
 		return fmt.Errorf("backup: %w in %s", ErrNotFound, s.name)
 	case response.Code == minio.NoSuchBucket:
-		return fmt.Errorf("backup: %w: make the bucket of %s, or name another one", ErrNoTarget, s.name)
+		return fmt.Errorf("backup: %w: %s; create the bucket or configure another one", ErrNoTarget, s.name)
 	case response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden:
-		return fmt.Errorf("backup: %w: %s in %s gave %s; check access key, secret key, region and the rights of the key",
+		return fmt.Errorf("backup: %w: %s in %s: %s; check the access key, secret key, region and the key's "+
+			"permissions",
 			ErrCredentials, what, s.name, describeS3Error(response))
 	case response.StatusCode == http.StatusInsufficientStorage || response.Code == "QuotaExceeded" ||
 		response.Code == "XMinioStorageFull" || response.Code == "XMinioAdminBucketQuotaExceeded":
 		return fmt.Errorf("backup: %w: free space in %s or keep fewer backups", ErrFull, s.name)
 	case response.StatusCode != 0:
-		return fmt.Errorf("backup: %s in %s: the store answered %d %s", what, s.name, response.StatusCode, describeS3Error(response))
+		return fmt.Errorf("backup: %s in %s: the object store returned %d %s", what, s.name, response.StatusCode, describeS3Error(response))
 	}
 	return fmt.Errorf("backup: %s in %s: %w", what, s.name, maskEOF(err))
 }
@@ -279,7 +282,7 @@ func describeS3Error(r minio.ErrorResponse) string {
 // maskEOF replaces an EOF error so that a dropped connection is not mistaken for the end of a file.
 func maskEOF(err error) error {
 	if isEnd(err) {
-		return errors.New("the connection was cut")
+		return errors.New("the connection was closed unexpectedly")
 	}
 	return err
 }

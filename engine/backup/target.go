@@ -40,13 +40,13 @@ type Item struct {
 
 var (
 	// ErrNotFound means that the named backup does not exist.
-	ErrNotFound = errors.New("there is no such backup")
+	ErrNotFound = errors.New("backup not found")
 	// ErrExists means that the name is already in use. Backups are never overwritten.
-	ErrExists = errors.New("there is a backup of this name already")
+	ErrExists = errors.New("a backup with this name already exists")
 	// ErrNoTarget means that the directory or bucket does not exist.
 	ErrNoTarget = errors.New("the backup target does not exist")
 	// ErrCredentials means that the target denied this node access.
-	ErrCredentials = errors.New("the backup target refuses this node")
+	ErrCredentials = errors.New("access to the backup target was denied")
 	// ErrFull means that the target has no space left.
 	ErrFull = errors.New("the backup target is full")
 )
@@ -54,7 +54,7 @@ var (
 // checkName rejects names that FileName cannot produce, which also prevents path traversal.
 func checkName(name string) error {
 	if IDOf(name) == "" {
-		return fmt.Errorf("%w: a name is backup_<time>_<16 hex>%s", ErrNotFound, Extension)
+		return fmt.Errorf("%w: the name must have the form backup_<time>_<16 hex>%s", ErrNotFound, Extension)
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ type contextReader struct {
 // end of the data.
 type sourceError struct{ err error }
 
-func (e sourceError) Error() string { return "read what is to be stored: " + e.err.Error() }
+func (e sourceError) Error() string { return "read source data: " + e.err.Error() }
 func (e sourceError) Unwrap() error { return e.err }
 
 // Read implements io.Reader.

@@ -18,7 +18,7 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 	before := view.Member(self.ID)
 	switch {
 	case before == nil && len(view.Members()) > 0, before != nil && before.Status != directory.MemberActive:
-		return fault.New(fault.Forbidden, "engine.AnnounceMember", "this node is no member of the cluster: it was removed, or never joined")
+		return fault.New(fault.Forbidden, "engine.AnnounceMember", "this node is not a cluster member: it was removed or never joined")
 	case before != nil && before.Address == self.Address && before.API == self.API &&
 		before.CommandVersion == self.CommandVersion && before.Program == self.Program:
 		return nil

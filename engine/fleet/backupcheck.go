@@ -144,7 +144,7 @@ func (f *Fleet) checkBackups(ctx context.Context, limit time.Duration) {
 	}
 	c.read = p.read
 	if before := c.result.Swap(result); result.problem != nil && (before == nil || before.problem == nil) {
-		f.log.Error("the latest backup cannot be retrieved", "backup", result.expected.Backup,
+		f.log.Error("failed to retrieve latest backup", "backup", result.expected.Backup,
 			"target", result.expected.Target, "error", result.problem)
 	}
 }
@@ -165,8 +165,8 @@ type listing struct {
 }
 
 var (
-	errBackupMissing = errors.New("it was deleted, moved or hidden by a delete marker")
-	errOtherTarget   = errors.New("only other nodes have the target")
+	errBackupMissing = errors.New("the backup file was deleted, moved or hidden by a delete marker")
+	errOtherTarget   = errors.New("the backup target is configured only on other nodes")
 )
 
 func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
@@ -216,7 +216,7 @@ func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (key
 		switch {
 		case t.Node != run.Node || t.Name != "" && t.Name != run.Target:
 		case t.Problem != "":
-			return nil, cmp.Or(failed, fmt.Errorf("node %s, which wrote it, cannot be checked: %s", writer.Name, t.Problem))
+			return nil, cmp.Or(failed, fmt.Errorf("node %s wrote the backup but cannot be checked: %s", writer.Name, t.Problem))
 		default:
 			known = true
 			items, _ := t.Storage.List(ctx) // returns the node's cached listing
@@ -244,7 +244,7 @@ func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	l = listing{err: errors.New("the target does not respond")}
+	l = listing{err: errors.New("the backup target is not responding")}
 	if _, stuck := p.f.checker.listing.LoadOrStore(t.Name, true); !stuck {
 		done := make(chan listing, 1)
 		go func() {
@@ -303,7 +303,7 @@ func (f *Fleet) readKeys(ctx context.Context, t *BackupTarget, id string) (keys.
 			return nil, err
 		}
 		if m.ID != id {
-			return nil, fmt.Errorf("%w: the file holds %s", backup.ErrDamaged, m.ID)
+			return nil, fmt.Errorf("%w: the file contains a different backup, %s", backup.ErrDamaged, m.ID)
 		}
 		state, err := f.config.Archive.Read(body)
 		if err != nil {

@@ -24,19 +24,19 @@ func (f *Fleet) BackupProblem() *Problem {
 }
 
 func (f *Fleet) runProblem(rehearse bool, minutes uint32) *Problem {
-	const next = "Run 'cryptoserve backup list --runs' to see what was tried and why it failed."
+	const next = "Run 'cryptoserve backup list --runs' to see recent attempts and their errors."
 	if minutes == 0 {
 		return nil
 	}
 	what := "backup"
 	if rehearse {
-		what = "rehearsal of a backup"
+		what = "restore rehearsal"
 	}
 	now := f.now()
 	h := f.summarizeRuns(rehearse, now)
 	if h.failed != nil {
 		return &Problem{
-			Code: "backup-failed", Detail: fmt.Sprintf("The last scheduled %s failed, at %s; %s.", what, formatMillis(h.failed.At), describeLastSuccess(h.lastSuccess)), NextStep: next,
+			Code: "backup-failed", Detail: fmt.Sprintf("The last scheduled %s failed at %s; %s.", what, formatMillis(h.failed.At), describeLastSuccess(h.lastSuccess)), NextStep: next,
 			Reason: h.failed.Failed,
 		}
 	}
@@ -47,14 +47,14 @@ func (f *Fleet) runProblem(rehearse bool, minutes uint32) *Problem {
 	if h.first == 0 || now.Sub(expected) < backupLateAfter || since(h.pending, now) < backupTimeout {
 		return nil
 	}
-	return &Problem{Code: "backup-late", Detail: fmt.Sprintf("The next scheduled %s is late; %s.", what, describeLastSuccess(h.lastSuccess)), NextStep: next}
+	return &Problem{Code: "backup-late", Detail: fmt.Sprintf("The next scheduled %s is overdue; %s.", what, describeLastSuccess(h.lastSuccess)), NextStep: next}
 }
 
 func describeLastSuccess(good int64) string {
 	if good == 0 {
-		return "there has been no good one"
+		return "none has succeeded yet"
 	}
-	return "the last good one is of " + formatMillis(good)
+	return "the last success was at " + formatMillis(good)
 }
 
 // backupSummary describes the scheduled backups for the cluster status.
@@ -64,14 +64,14 @@ func (f *Fleet) backupSummary() string {
 	}
 	switch s := f.BackupStatus(); {
 	case !s.Scheduled && (!s.Expected || len(s.Warnings) == 0):
-		return "none are made by themselves: see 'cryptoserve backup schedule --help'"
+		return "not scheduled; see 'cryptoserve backup schedule --help'"
 	case len(s.Warnings) > 0:
 		return s.Warnings[0].String()
 	case !s.Checked:
 		return "scheduled; this node has not checked the target"
 	case s.Latest.IsZero():
-		return "as scheduled; " + describeLastSuccess(0)
+		return "on schedule; " + describeLastSuccess(0)
 	default:
-		return "as scheduled; " + describeLastSuccess(s.Latest.UnixMilli())
+		return "on schedule; " + describeLastSuccess(s.Latest.UnixMilli())
 	}
 }

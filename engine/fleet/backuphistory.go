@@ -127,7 +127,7 @@ func (f *Fleet) claimDirectory(ctx context.Context, dest *BackupTarget, run *dir
 		}),
 	})
 	if created {
-		f.log.Info("marked a directory as a backup target", "target", dest.Name, "place", d.String())
+		f.log.Info("marked directory as backup target", "target", dest.Name, "place", d.String())
 	}
 	run.Mounted = err == nil && cluster.Since4() && d.Mounted()
 	return err

@@ -71,8 +71,8 @@ func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string
 		t := &f.config.Targets[i]
 		found, err := f.listTarget(ctx, t, keys)
 		if err != nil {
-			return nil, "", fault.Wrap(fault.Unavailable, opBackup, fmt.Sprintf("the target %s does not answer, and may "+
-				"have the newest backup: repair it, or name the backup to restore", t.Name), err)
+			return nil, "", fault.Wrap(fault.Unavailable, opBackup, fmt.Sprintf("backup target %s is unavailable "+
+				"and may contain the latest backup; repair the target or specify the backup to restore", t.Name), err)
 		}
 		all = append(append(all, found...), hiddenIn(ctx, t)...)
 	}
@@ -89,8 +89,8 @@ func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string
 		}
 		hasCopy := func(o BackupInfo) bool { return o.ID == b.ID && o.Manifest != nil }
 		if b.Manifest == nil && b.ID > id && !slices.ContainsFunc(all, hasCopy) {
-			return nil, "", fault.New(fault.Conflict, opBackup, fmt.Sprintf("%s in target %s may be the latest backup and "+
-				"cannot be read: %s. Recover it, or name the backup to restore", b.ID, b.Target, b.Problem))
+			return nil, "", fault.New(fault.Conflict, opBackup, fmt.Sprintf("%s in target %s may be the latest "+
+				"backup but cannot be read: %s; recover it or specify the backup to restore", b.ID, b.Target, b.Problem))
 		}
 	}
 	if latest == nil {
@@ -111,7 +111,7 @@ func ownManifests(all []BackupInfo) (list []*backup.Manifest) {
 	return list
 }
 
-const hiddenProblem = "a delete marker hides it (see 'Recover a hidden backup' in the manual's page on backups)"
+const hiddenProblem = "the backup is hidden by a delete marker (see operate/backups.md)"
 
 // hiddenIn returns the backups hidden by delete markers, if the target is a bucket whose object versions this node may
 // list.

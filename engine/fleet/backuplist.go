@@ -82,7 +82,7 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 	}
 	for _, t := range f.remoteTargets(ctx) {
 		if t.Problem != "" {
-			list.UnreadableNodes = append(list.UnreadableNodes, "the node "+memberName(f.replica.View().Member(t.Node), t.Node)+": "+t.Problem)
+			list.UnreadableNodes = append(list.UnreadableNodes, "node "+memberName(f.replica.View().Member(t.Node), t.Node)+": "+t.Problem)
 			continue
 		}
 		found, err := f.listTarget(ctx, &BackupTarget{Name: t.Name, Node: t.Node, Storage: dedupedTarget{t.Storage, t.Name, list.Backups}}, keys)
@@ -148,7 +148,7 @@ func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.B
 				list[i].Manifest = &m
 			}
 			if want := written[list[i].ID]; err == nil && item.Bytes < want {
-				err = fmt.Errorf("%w: it was truncated from %d to %d bytes", backup.ErrDamaged, want, item.Bytes)
+				err = fmt.Errorf("%w: the file was truncated from %d to %d bytes", backup.ErrDamaged, want, item.Bytes)
 			}
 			if err != nil {
 				list[i].Problem = errorDetail(storageFault(err))

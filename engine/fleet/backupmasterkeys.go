@@ -32,7 +32,7 @@ func (f *Fleet) missingMasterKeys(state LoadedState) (missing []string) {
 		}
 		effect := "no key in the backup depends on it"
 		if len(names) > 0 {
-			effect = "unusable without it: " + strings.Join(names[:min(len(names), maxKeysListed)], ", ")
+			effect = "keys that depend on it: " + strings.Join(names[:min(len(names), maxKeysListed)], ", ")
 		}
 		if more := len(names) - maxKeysListed; more > 0 {
 			effect += fmt.Sprintf(" and %d more", more)

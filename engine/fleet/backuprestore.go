@@ -63,7 +63,7 @@ func (f *Fleet) rehearse(ctx context.Context, dest *BackupTarget, id string, run
 		if missing := report.MissingMasterKeys; len(missing) > 0 {
 			run.Failed = truncate(missing[0], directory.BackupTextMax)
 		} else if report.ProblemCount > 0 {
-			run.Failed = truncate(fmt.Sprintf("%d records do not fit together, the first: %s", report.ProblemCount, report.Problems[0]), directory.BackupTextMax)
+			run.Failed = truncate(fmt.Sprintf("the backup has %d inconsistent records (first: %s)", report.ProblemCount, report.Problems[0]), directory.BackupTextMax)
 		}
 	}
 	return found, f.finishRun(ctx, run, err)
@@ -84,8 +84,8 @@ func (f *Fleet) openBackup(ctx context.Context, dest *BackupTarget, id string) (
 			return nil, err
 		}
 		if m.Commands > command.LatestVersion() {
-			return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("the backup needs commands of version %d, and this program knows "+
-				"version %d: use cryptoserved %s or later", m.Commands, command.LatestVersion(), m.Program))
+			return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("the backup requires cluster protocol "+
+				"version %d, but this node supports only version %d; use cryptoserved %s or later", m.Commands, command.LatestVersion(), m.Program))
 		}
 		s, err := f.config.Archive.Read(body)
 		m.Bytes = counted.n
@@ -98,7 +98,8 @@ func (f *Fleet) openBackup(ctx context.Context, dest *BackupTarget, id string) (
 	report.Changed, report.ChangedCount = state.Losses()
 	report.MissingMasterKeys = f.missingMasterKeys(state)
 	if m.ID != id || report.Digest != [32]byte(m.StateDigest) || report.Index != m.Index || report.Term != m.Term || report.Cluster != m.Cluster {
-		return m, nil, report, fmt.Errorf("%w: its manifest is that of another state; use another copy of it", backup.ErrDamaged)
+		return m, nil, report, fmt.Errorf("%w: the manifest does not match the contents; use another copy of the "+
+			"backup", backup.ErrDamaged)
 	}
 	return m, state, report, nil
 }
@@ -147,7 +148,8 @@ func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, i
 	case f.base.CheckReason(in.Reason) != nil:
 		err = f.base.CheckReason(in.Reason)
 	case !f.replica.Leads():
-		err = fault.New(fault.NotLeader, opBackup, "only the node that leads restores a backup: ask that one (see the status of the cluster)")
+		err = fault.New(fault.NotLeader, opBackup, "only the leader can restore a backup; send the request to the "+
+			"leader shown by 'cryptoserve cluster status'")
 	default:
 		dest, err = f.locate(ctx, id, in.Target)
 	}
@@ -168,7 +170,7 @@ func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, i
 	if err != nil {
 		return nil, err
 	}
-	f.log.Warn("a backup was restored", "backup", id, "cluster", done.Manifest.Cluster, "index", done.Manifest.Index, "before", done.Before,
+	f.log.Warn("restored backup", "backup", id, "cluster", done.Manifest.Cluster, "index", done.Manifest.Index, "before", done.Before,
 		"replaced", done.Replaced, "forced", in.Force, "reason", in.Reason, "request", c.RequestID)
 	return done, nil
 }
@@ -198,12 +200,14 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 		}
 		before, err := f.backUp(ctx, home, f.newRun(home))
 		if err != nil {
-			return nil, fault.Wrap(fault.Of(err), opBackup, "nothing was restored: the present state could not be backed up first: "+errorDetail(err), err)
+			return nil, fault.Wrap(fault.Of(err), opBackup, "nothing was restored because the current state could "+
+				"not be backed up first: "+errorDetail(err), err)
 		}
 		out.Before = before.Backup
 		// Writes committed during that backup are missing from it and must not be lost silently.
 		if _, now := state.Losses(); now != out.Replaced && !in.Force {
-			return nil, fault.New(fault.Conflict, opBackup, "the state changed while it was backed up: stop those who change it, and try again")
+			return nil, fault.New(fault.Conflict, opBackup, "the state changed during the pre-restore backup; "+
+				"stop all writes and retry")
 		}
 	}
 	if _, err := f.base.AuthorizeUser(c, rbac.RestoreBackup); err != nil { // reading the backup may have outlasted the lease
@@ -229,40 +233,45 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	case cluster == nil:
 		return errNoCluster
 	case formatKCV(m.MasterKCV) != formatKCV(cluster.MasterKCV):
-		return conflict("the backup belongs to the master key with the check value %s, and this cluster has %s: use a token with the right one",
+		return conflict("the backup requires the master key with check value %s, but this cluster's is %s; use an "+
+			"HSM that holds the backup's master key",
 			formatKCV(m.MasterKCV), formatKCV(cluster.MasterKCV))
 	case m.Commands > cluster.ProtocolVersion():
-		return conflict("the backup needs commands of version %d, and this cluster is finalised at %d: finalise version %d first", m.Commands,
+		return conflict("the backup requires cluster protocol version %d, but this cluster uses version %d; run "+
+			"'cryptoserve cluster finalise %d' first", m.Commands,
 			cluster.ProtocolVersion(), m.Commands)
 	case m.Cluster != cluster.ID && !in.NewCluster:
-		return conflict("the backup is of the cluster %s, and this is %s: if that one is gone and this one was made in its place, say so (new_cluster)",
+		return conflict("the backup belongs to cluster %s, but this is cluster %s; set new_cluster if the "+
+			"original cluster no longer exists and this one replaces it",
 			m.Cluster, cluster.ID)
 	case m.Cluster == cluster.ID && in.NewCluster:
-		return conflict("the backup is of this cluster: leave new_cluster out")
+		return conflict("the backup belongs to this cluster; omit new_cluster")
 	case in.Force:
 		return nil
 	case len(report.MissingMasterKeys) > 0:
 		return conflict("%s. Load the missing keys into the HSM, or force the restore without them",
 			strings.Join(report.MissingMasterKeys, ". "))
 	case report.ProblemCount > 0:
-		return conflict("%d records of the backup do not fit together, the first: %s; use another backup, or force it", report.ProblemCount, report.Problems[0])
+		return conflict("the backup has %d inconsistent records (first: %s); use another backup or force the restore", report.ProblemCount, report.Problems[0])
 	}
 	for _, r := range view.BackupRuns() {
 		if r.Restore && r.Succeeded() && r.Backup == m.ID {
-			return conflict("the backup was restored already, at %s: what came after that would be lost; force it to restore it again",
+			return conflict("the backup was already restored at %s, and restoring it again would discard later "+
+				"changes; force the restore to proceed",
 				time.UnixMilli(r.At).UTC().Format(time.RFC3339))
 		}
 	}
 	if m.Cluster == cluster.ID && report.ChangedCount > 0 {
-		return conflict("the backup of %s is older than what is there, of which %d records would change: %s. Every key stays, so that what was encrypted "+
-			"since still opens. A rehearsal lists all; force the restore if it is meant", m.CreatedAt.Format(time.RFC3339), report.ChangedCount,
+		return conflict("the backup from %s is older than the current state, and restoring it would change %d "+
+			"records: %s. All keys are preserved, so data encrypted since the backup remains decryptable. "+
+			"Rehearse the backup to review the changes, or force the restore to proceed", m.CreatedAt.Format(time.RFC3339), report.ChangedCount,
 			summarizeNames(report.Changed))
 	}
 	if m.Cluster != cluster.ID {
 		for _, t := range view.Tenants() {
 			if v := view.Tenant(t.ID); len(v.Applications())+len(v.Objects()) > 0 {
-				return conflict("this cluster is in use: tenant %s has applications or keys, and would stay beside "+
-					"those of the backup; force it if that is meant", t.Name)
+				return conflict("this cluster is in use: tenant %s has applications or keys, which would remain "+
+					"alongside those from the backup; force the restore to proceed", t.Name)
 			}
 		}
 	}
@@ -279,8 +288,9 @@ func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
 		if m.ActiveAt == 0 || i < 0 || here[i].Tenant == m.Tenant && here[i].Check.Equal(&m.Check) {
 			continue
 		}
-		return fault.New(fault.Conflict, opBackup, fmt.Sprintf("the master key of generation %d is another one in the backup, or another tenant's: this "+
-			"cluster replaced its master key before the restore. Make the new cluster once more, and restore the backup first", m.Generation))
+		return fault.New(fault.Conflict, opBackup, fmt.Sprintf("master key generation %d has a different key or "+
+			"tenant in the backup, because this cluster rotated its master key before the restore; recreate the "+
+			"cluster and restore the backup before rotating", m.Generation))
 	}
 	return nil
 }

@@ -52,7 +52,8 @@ func (f *Fleet) exclusively(work func() error) error {
 	}
 	if !f.backups.acquire(wait) {
 		return &fault.Error{
-			Kind: fault.Conflict, Op: opBackup, Detail: "this node makes, rehearses or restores a backup already: try again when it is done",
+			Kind: fault.Conflict, Op: opBackup, Detail: "a backup, rehearsal or restore is already running on " +
+				"this node; retry when it has finished",
 			RetryAfter: 5 * time.Second,
 		}
 	}
@@ -126,10 +127,10 @@ func (f *Fleet) finishRun(ctx context.Context, run *directory.BackupRun, err err
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	if _, recordErr := f.replica.Propose(ctx, command.RecordBackup{Run: *run}); recordErr != nil {
-		f.log.Warn("a run of backups could not be noted", "run", run.ID, "backup", run.Backup, "error", recordErr)
+		f.log.Warn("failed to record backup run", "run", run.ID, "backup", run.Backup, "error", recordErr)
 	}
 	if err != nil {
-		f.log.Error("a backup, rehearsal or restore failed", "run", run.ID, "backup", run.Backup, "target", run.Target, "error", err)
+		f.log.Error("backup, rehearsal or restore failed", "run", run.ID, "backup", run.Backup, "target", run.Target, "error", err)
 	}
 	return err
 }
@@ -145,7 +146,7 @@ func (f *Fleet) backupKeys(ctx context.Context) (list []secret.Bytes, err error)
 		list = append(list, key)
 	}
 	if len(list) == 0 {
-		return nil, fault.New(fault.HSMUnavailable, opBackup, "the keys of the token are not loaded")
+		return nil, fault.New(fault.HSMUnavailable, opBackup, "the master key is not loaded from the HSM")
 	}
 	return list, nil
 }
@@ -211,7 +212,7 @@ func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *direct
 	return m, err
 }
 
-var errNoCluster = fault.New(fault.Unavailable, opBackup, "this node has not learned of its cluster yet: try again")
+var errNoCluster = fault.New(fault.Unavailable, opBackup, "this node has not received the cluster state yet; retry shortly")
 
 // ReadBackup streams an encrypted backup file for off-site storage. It calls begin with the file size to obtain the
 // destination. If it returns an error, the copy is incomplete.
@@ -257,7 +258,7 @@ func (f *Fleet) copyBackup(ctx context.Context, dest *BackupTarget, id string, b
 	}
 	n, err := io.Copy(to, from)
 	if err == nil && n != items[i].Bytes {
-		err = fmt.Errorf("%d of %d bytes could be read", n, items[i].Bytes)
+		err = fmt.Errorf("read only %d of %d bytes", n, items[i].Bytes)
 	}
 	return err
 }

@@ -102,9 +102,9 @@ func (f *Fleet) recordMissingTarget(ctx context.Context, target string, rehearse
 	}
 	f.runScheduled(ctx, action, run, func(*audit.Record) error {
 		return f.finishRun(ctx, run, fault.New(fault.Unavailable, opBackup,
-			"no node that could make it has a target named "+target+
-				": add it to backup.targets in the nodes' configuration, "+
-				"or choose another one with 'cryptoserve backup schedule --target'"))
+			"no eligible node has a backup target named "+target+
+				"; add it to backup.targets in the node configuration, "+
+				"or select another target with 'cryptoserve backup schedule --target'"))
 	})
 }
 
@@ -128,7 +128,7 @@ func (f *Fleet) runScheduled(
 ) {
 	if err := f.claimRun(ctx, run); err != nil {
 		if !errors.Is(err, fault.Conflict) && !errors.Is(err, fault.NotLeader) {
-			f.log.Warn("a scheduled backup or rehearsal could not begin", "error", err)
+			f.log.Warn("failed to start scheduled backup or rehearsal", "error", err)
 		}
 		return
 	}
@@ -137,7 +137,7 @@ func (f *Fleet) runScheduled(
 	r.Resource = run.Backup
 	c.SkipLease() // internal calls rely on no revocable permission
 	if err := f.base.AuditBeforeAndAfter(c, &r, func() error { return work(&r) }); err != nil {
-		f.log.Error("a scheduled backup or rehearsal failed", "action", string(action), "error", err)
+		f.log.Error("scheduled backup or rehearsal failed", "action", string(action), "error", err)
 	}
 }
 
@@ -173,18 +173,18 @@ func (f *Fleet) scheduledRehearsal(ctx context.Context, dest *BackupTarget) {
 // the next scheduled backup.
 func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.BackupSchedule) {
 	if !f.base.Clock().Trusted() {
-		f.log.Warn("old backups are kept because the clock is not trusted", "target", dest.Name)
+		f.log.Warn("skipped pruning backups: clock is not trusted", "target", dest.Name)
 		return
 	}
 	keys, err := f.backupKeys(ctx)
 	if err != nil {
-		f.log.Warn("old backups were not deleted", "error", err)
+		f.log.Warn("failed to prune backups", "error", err)
 		return
 	}
 	defer destroyAll(keys)
 	found, err := f.listTarget(ctx, dest, keys)
 	if err != nil {
-		f.log.Warn("old backups were not deleted", "target", dest.Name, "error", err)
+		f.log.Warn("failed to prune backups", "target", dest.Name, "error", err)
 		return
 	}
 	view := f.replica.View()
@@ -200,11 +200,11 @@ func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.Back
 	keep := backup.Retention{Newest: int(s.Keep), Daily: int(s.Days), Weekly: int(s.Weeks), Monthly: int(s.Months)}
 	for _, name := range backup.Prune(view.Cluster().ID, list, keep, f.now()) {
 		if err := dest.Storage.Delete(ctx, name); err != nil && !errors.Is(err, backup.ErrNotFound) {
-			f.log.Warn("an old backup could not be deleted",
+			f.log.Warn("failed to delete expired backup",
 				"backup", backup.IDOf(name), "target", dest.Name, "error", err)
 			continue
 		}
-		f.log.Info("an old backup was deleted", "backup", backup.IDOf(name), "target", dest.Name)
+		f.log.Info("deleted expired backup", "backup", backup.IDOf(name), "target", dest.Name)
 	}
 }
 

@@ -109,12 +109,13 @@ func (f *Fleet) keysNotBackedUp(result *checkResult) int {
 
 func (f *Fleet) keysNotBackedUpWarning(n int) Problem {
 	t := Problem{
-		Code: "keys-not-backed-up", Reason: fmt.Sprintf("the latest retrievable backup lacks %d of them", n),
-		Detail:   "Some keys in use are in no backup. Data encrypted with them is unrecoverable if the cluster is lost.",
-		NextStep: "Run 'cryptoserve backup create', and see 'cryptoserve backup schedule --help'.",
+		Code: "keys-not-backed-up", Reason: fmt.Sprintf("the latest retrievable backup lacks %d of the keys in use", n),
+		Detail: "Some keys in use have not been backed up. Data encrypted with them is unrecoverable if the " +
+			"cluster is lost.",
+		NextStep: "Run 'cryptoserve backup create'. To schedule backups, see 'cryptoserve backup schedule --help'.",
 	}
 	if f.activeSchedule() != nil && f.replica.View().Cluster().Since4() {
-		t.NextStep = "New keys are backed up automatically within about 15 minutes. To do it now, run " +
+		t.NextStep = "New keys are backed up automatically within about 15 minutes. To back them up now, run " +
 			"'cryptoserve backup create'."
 	}
 	return t

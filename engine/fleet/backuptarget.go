@@ -20,11 +20,10 @@ type BackupTarget struct {
 }
 
 var errNoBackupTarget = fault.New(fault.Unavailable, opBackup,
-	"this node has no place for backups: name one in its configuration (backup.targets), and start it again")
+	"this node has no backup target; set backup.targets in its configuration and restart it")
 
 var errNoBackup = fault.New(fault.NotFound, opBackup,
-	"there is no such backup in the targets of this node, nor in the "+
-		"directories of others that answer")
+	"backup not found in this node's targets or in the backup directories of reachable nodes")
 
 // target returns the target with the given name. An empty name selects the only target, or else the schedule's target.
 func (f *Fleet) target(name string) (*BackupTarget, error) {
@@ -119,7 +118,7 @@ func storageFault(err error) error {
 	if err == nil || fault.Of(err) != fault.Internal && fault.Of(err) != fault.Unknown {
 		return err
 	}
-	kind, detail := fault.Unavailable, "the backup target returned an error: see the node's log"
+	kind, detail := fault.Unavailable, "the backup target returned an error; see the node's log"
 	switch {
 	case errors.Is(err, backup.ErrNotFound):
 		return errNoBackup

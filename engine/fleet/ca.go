@@ -33,14 +33,16 @@ func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool)
 		case f.config.NewAuthority == nil:
 			return nil, errClusterUnavailable
 		case !record.Since3():
-			return nil, fault.New(fault.Conflict, opAuthority, "the CA can be replaced once the upgrade is finished: run 'cryptoserve cluster finalise 3' first")
+			return nil, fault.New(fault.Conflict, opAuthority, "rotating the CA requires cluster protocol version "+
+				"3; run 'cryptoserve cluster finalise 3' first")
 		case use && record.NextAuthority == nil:
-			return nil, fault.New(fault.Conflict, opAuthority, "there is no new CA that could be used: run 'cryptoserve cluster rotate-ca' first")
+			return nil, fault.New(fault.Conflict, opAuthority, "no new CA is pending; run 'cryptoserve cluster rotate-ca' first")
 		case use:
 			return command.UseAuthority{At: f.now().UnixMilli()}, nil
 		case record.NextAuthority != nil:
-			return nil, fault.New(fault.Conflict, opAuthority, "there is a new CA already: give programs what 'cryptoserve cluster ca' prints, then run "+
-				"'cryptoserve cluster rotate-ca --use'")
+			return nil, fault.New(fault.Conflict, opAuthority, "a new CA is already pending; distribute the "+
+				"output of 'cryptoserve cluster ca' to all clients, then run 'cryptoserve cluster rotate-ca "+
+				"--use'")
 		}
 		next, err := f.config.NewAuthority(ctx)
 		if err != nil {
@@ -53,9 +55,11 @@ func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool)
 	}
 	out := &AuthorityChange{Certificates: f.trustedCAs()}
 	if use {
-		out.NextStep = "The nodes show certificates of the new CA within a minute. Programs can forget the one before."
+		out.NextStep = "All nodes will present certificates from the new CA within a minute. Clients can then " +
+			"stop trusting the previous CA."
 	} else {
-		out.NextStep = "Give these certificates to every program that trusts the CA. When all have them, run 'cryptoserve cluster rotate-ca --use'."
+		out.NextStep = "Distribute these certificates to every client that trusts the CA, then run 'cryptoserve " +
+			"cluster rotate-ca --use'."
 	}
 	return out, nil
 }

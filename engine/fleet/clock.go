@@ -59,7 +59,7 @@ func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 		switch {
 		case len(disagree) > 0:
 			return fault.New(fault.Conflict, opClock, fmt.Sprintf(
-				"the clocks of %s and %s differ by more than %v: synchronize the clocks of all nodes first",
+				"the clocks of %s and %s differ by more than %v; synchronize the clocks of all nodes first",
 				f.config.NodeID, disagree[0], clock.MaxSkew))
 		case now.Trusted():
 			return nil
@@ -69,7 +69,7 @@ func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 		}
 		if err := f.base.Guard.Confirm(now); err != nil {
 			return fault.Wrap(fault.Unavailable, opClock,
-				"the confirmation could not be saved and lasts only until a restart: check the data directory's disk", err)
+				"the clock confirmation could not be saved and will be lost on restart; check the data disk", err)
 		}
 		return nil
 	})
@@ -85,8 +85,9 @@ func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *di
 		return nil
 	}
 	if !view.Cluster().Since4() {
-		return fault.New(fault.Conflict, opClock, "scheduled deletions must be postponed, which needs cluster protocol "+
-			"version 4: upgrade every node and run 'cryptoserve cluster finalise 4', or cancel the deletions")
+		return fault.New(fault.Conflict, opClock, "scheduled deletions must be postponed, which requires cluster "+
+			"protocol version 4; upgrade every node and run 'cryptoserve cluster finalise 4', or cancel the "+
+			"deletions")
 	}
 	cmd, err := f.base.GuardCommand(c.Subject, user, command.PostponeDeletions{Until: until, By: now.Gap().Milliseconds()})
 	if err != nil {

@@ -101,7 +101,7 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	record := f.clusterRecord()
 	if record == nil {
 		return nil, fault.New(fault.Unavailable, "engine.cluster",
-			"this node has not learned of its cluster yet: try again")
+			"this node has not received the cluster state yet; retry shortly")
 	}
 	s := &ClusterStatus{Record: record, Trusted: f.trustedCAs(), Node: f.config.NodeID}
 	now := f.config.Nodes.Nodes(ctx)
@@ -112,7 +112,7 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 		if i >= 0 && m.Status == directory.MemberActive {
 			info.Status = &now[i]
 		} else if m.Status == directory.MemberActive {
-			info.Status = &directory.NodeStatus{ID: m.ID, Reason: "nothing is known of it yet"}
+			info.Status = &directory.NodeStatus{ID: m.ID, Reason: "no status reported yet"}
 		}
 		s.Members = append(s.Members, info)
 	}
@@ -139,7 +139,7 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	s.Upgrade, s.Backups = f.Upgrade(), f.backupSummary()
 	s.Notices = f.notices.relevant(collectNotices(view, f.now().UnixMilli()))
 	if len(nonVoters) > 0 {
-		s.FaultTolerance += "; not counted, because they are catching up: " + strings.Join(nonVoters, ", ")
+		s.FaultTolerance += "; non-voters still catching up: " + strings.Join(nonVoters, ", ")
 	}
 	return s, nil
 }
@@ -150,25 +150,23 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 	spare, names := q.Spare(), strings.Join(unhealthy, ", ")
 	switch {
 	case q.Voters == 0:
-		return "it is not known who belongs to the cluster: wait, or look at another node"
+		return "cluster membership is unknown; retry shortly or query another node"
 	case len(unhealthy) == 0 && q.Voters == 1:
-		return "no node may fail: there is only one; add two nodes"
+		return "no fault tolerance: this is a single-node cluster; add two nodes"
 	case len(unhealthy) == 0 && spare == 0:
-		return "no node may fail: one more failure stops writes; add a node"
+		return "no fault tolerance: one node failure stops writes; add a node"
 	case len(unhealthy) == 0:
 		return fmt.Sprintf("%d of %d nodes can fail", spare, q.Voters)
 	case spare < 0:
-		return fmt.Sprintf("%d of %d nodes are healthy, which is no majority: "+
-			"changes may be refused, and nodes may stop serving; start or "+
-			"mend %s, and only if most never answer again go on with one node (cryptoserved cluster force-new)",
+		return fmt.Sprintf("%d of %d nodes are healthy, which is below quorum: writes may fail and nodes may stop "+
+			"serving; start or repair %s, and force a new cluster ('cryptoserved cluster force-new') only if a "+
+			"majority is permanently lost",
 			q.Healthy, q.Voters, names)
 	case spare == 0:
-		return fmt.Sprintf("%d of %d nodes are healthy: one more failure stops writes; "+
-			"start or mend %s, or remove it and add another",
+		return fmt.Sprintf("%d of %d nodes are healthy: one more failure stops writes; start, repair or replace %s",
 			q.Healthy, q.Voters, names)
 	default:
-		return fmt.Sprintf("%d of %d nodes are healthy: %d more can fail; "+
-			"start or mend %s, or remove it and add another",
+		return fmt.Sprintf("%d of %d nodes are healthy: %d more can fail; start, repair or replace %s",
 			q.Healthy, q.Voters, spare, names)
 	}
 }
@@ -197,7 +195,7 @@ func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeD
 	if err == nil {
 		list = f.config.Nodes.Digests(ctx)
 		if verdict = compareDigests(list); verdict == Differ {
-			f.log.Error("nodes have different states at one index: remove the node that differs and let it join again",
+			f.log.Error("state digests differ at the same index; remove the diverged node and rejoin it",
 				"digests", list)
 			r.Cause = "different"
 		}

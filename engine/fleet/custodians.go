@@ -29,8 +29,8 @@ func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *director
 	err := f.base.ChangeAs(ctx, c, &r, rbac.SetCustodians, func(*directory.User) (command.Command, error) {
 		view := f.replica.View()
 		if !view.Cluster().Since3() {
-			return nil, fault.New(fault.Conflict, opCustodians, "the nodes learn of custodians once the upgrade is finished: run 'cryptoserve cluster "+
-				"finalise 3' first")
+			return nil, fault.New(fault.Conflict, opCustodians, "custodians require cluster protocol version 3; "+
+				"run 'cryptoserve cluster finalise 3' first")
 		}
 		if err := in.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, opCustodians, err.Error())
@@ -57,8 +57,9 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	}
 	t, err := f.config.Keys.TransferKeys(ctx, in.PublicKey, algs.SHA256)
 	if fault.Of(err) == fault.AlgorithmDisallowed {
-		return nil, fault.Wrap(fault.AlgorithmDisallowed, opCustodians, "this token is derive-only or marks no key as trusted, so it cannot wrap its keys "+
-			"for custodians: back the token up with the tool of its vendor, and keep that copy off line", err)
+		return nil, fault.Wrap(fault.AlgorithmDisallowed, opCustodians, "the HSM cannot wrap its keys for "+
+			"custodians because it is derive-only or marks no key as trusted; back up the HSM with the vendor's "+
+			"tool and store the copy offline", err)
 	}
 	if err != nil {
 		return nil, err
@@ -85,8 +86,8 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 // whose check values differ from those that the cluster recorded for the generation.
 func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
 	if !t.Check.Equal(&m.Check) {
-		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("the token of this node has another master key of "+
-			"generation %d than the cluster: give it a newer copy of the token", m.Generation))
+		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("master key generation %d in "+
+			"this node's HSM does not match the cluster's; restore a more recent copy of the HSM", m.Generation))
 	}
 	proof, err := derive.CustodianProof(ctx, f.config.HSM, m.Generation, t.Master, t.WrapPrivate, t.WrapSecret)
 	return directory.CustodianKeys{Generation: m.Generation, Transfer: t, Proof: proof}, err

@@ -40,10 +40,12 @@ func secondApproverError(p directory.DualControl, u *directory.User, what, next 
 		names = append(names, o.Name)
 	}
 	if len(names) == 0 {
-		return fault.New(fault.Forbidden, "engine.two-people", what+" needs two people, and the other operator was taken away less than a day ago: "+
-			"try again a day after that, or make somebody an operator who signs in at an identity provider")
+		return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver, and the other "+
+			"operator was removed less than a day ago; "+
+			"retry one day after the removal, or grant the operator role to a user who signs in through an "+
+			"identity provider")
 	}
-	return fault.New(fault.Forbidden, "engine.two-people", what+" needs two people: "+next+" Who can: "+strings.Join(names, ", "))
+	return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver: "+next+" Who can approve it: "+strings.Join(names, ", "))
 }
 
 // requireRestoreApproval allows a restore if another operator requested the same restore within the last 24 hours.
@@ -71,5 +73,6 @@ func (f *Fleet) requireRestoreApproval(ctx context.Context, u *directory.User, r
 		}
 	}
 	run.AskedBy, run.Forced = u.ID, forced
-	return f.finishRun(ctx, run, secondApproverError(p, u, "a restore", u.Name+" asks for it: another operator runs the same command within a day."))
+	return f.finishRun(ctx, run, secondApproverError(p, u, "restoring a backup", u.Name+" has requested it, and another "+
+		"operator must run the same command within 24 hours."))
 }

@@ -30,9 +30,9 @@ const causeJoinCode fault.Cause = "join-code"
 
 // errJoinCode is returned for every invalid join code, so that a caller cannot learn why a code was rejected.
 var errJoinCode = fault.Wrap(fault.Unauthenticated, "engine.join",
-	"the invitation code is unknown, used or over: ask for a new one", causeJoinCode)
+	"the invitation code is unknown, already used or expired; request a new invitation", causeJoinCode)
 
-var errNoJoin = fault.New(fault.NotFound, "engine.join", "there is no such request to join, or it is over")
+var errNoJoin = fault.New(fault.NotFound, "engine.join", "join request not found or expired")
 
 // JoinInfo describes a join request to an operator.
 type JoinInfo struct {
@@ -67,7 +67,7 @@ type JoinRequest struct {
 func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequest) (*directory.Join, error) {
 	r := c.Begin(rbac.RequestJoin)
 	if joinRequestBytes(&in.Join) > maxJoinBytes {
-		return nil, f.base.FinishCoalesced(c, &r, fault.New(fault.TooLarge, "engine.join", "the request to join is too long"))
+		return nil, f.base.FinishCoalesced(c, &r, fault.New(fault.TooLarge, "engine.join", "the join request is too large"))
 	}
 	if err := f.base.RequireUpToDate(ctx, c, nil); err != nil {
 		return nil, f.base.FinishCoalesced(c, &r, err)
@@ -162,13 +162,13 @@ func checkJoin(j *directory.Join, signature []byte) error {
 			return fault.BadField("join_key", err.Error())
 		}
 		if j.OAEP != string(algs.SHA256) && j.OAEP != "SHA-1" {
-			return fault.BadField("oaep_hash", "is neither SHA-256 nor SHA-1")
+			return fault.BadField("oaep_hash", "must be SHA-256 or SHA-1")
 		}
 	default:
-		return fault.BadField("method", "is neither wrap, shared nor preloaded")
+		return fault.BadField("method", "must be wrap, shared or preloaded")
 	}
 	if !signedBy(j, j.RequestDigest(), signature) {
-		return fault.Wrap(fault.Forbidden, "engine.join", "the request is not signed by the node key that it announces",
+		return fault.Wrap(fault.Forbidden, "engine.join", "the join request is not signed by the node key that it contains",
 			fault.Cause("signature"))
 	}
 	return nil
@@ -230,7 +230,7 @@ func (f *Fleet) checkValues() (directory.KeyCheckValues, error) {
 	}
 	check := f.config.Keys.KeyCheckValues()
 	if len(check.Master) == 0 {
-		return check, fault.New(fault.HSMUnavailable, "engine.join", "the token does not show its keys now: try again")
+		return check, fault.New(fault.HSMUnavailable, "engine.join", "the key check values are unavailable from the HSM; retry shortly")
 	}
 	return check, nil
 }
@@ -251,8 +251,10 @@ func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprin
 		}
 		view := f.replica.View()
 		if p := dualControl(view, f.now().UnixMilli()); by != nil && !p.Satisfied(view.User(j.InvitedBy), by) {
-			return nil, secondApproverError(p, by, "a join", "the node gets the keys with which it can decrypt the data of all tenants, and "+by.Name+
-				" has invited it or could have. Another operator compares the fingerprint and approves it.")
+			return nil, secondApproverError(p, by, "approving a join", "the node receives keys that can decrypt the data of "+
+				"all tenants, and "+by.Name+
+				" invited it or could have done so. Another operator must verify the fingerprint and approve the "+
+				"join.")
 		}
 		decision := command.DecideJoin{ID: j.ID, Approve: true, Fingerprint: j.Fingerprint(), By: deciderID(by)}
 		if err := f.transferKeys(ctx, j, &decision); err != nil {
@@ -273,8 +275,9 @@ func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *c
 	}
 	if j.Method != directory.JoinWrap {
 		if !check.Equal(&j.Check) {
-			return fault.New(fault.Conflict, "engine.join", "the token of the node has other keys than the cluster: "+
-				"use the same partition, load the cluster's keys into it, or join with the method wrap")
+			return fault.New(fault.Conflict, "engine.join", "the keys in the joining node's HSM do not match the "+
+				"cluster's; use the same HSM partition, load the cluster's keys into the HSM, or join with the "+
+				"wrap method")
 		}
 		return nil
 	}
@@ -283,7 +286,8 @@ func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *c
 		return err
 	}
 	if !check.Equal(&transfer.Check) {
-		return fault.New(fault.Internal, "engine.join", "the token wrapped other keys than it has")
+		return fault.New(fault.Internal, "engine.join", "the check values of the wrapped keys do not match the "+
+			"keys in the HSM")
 	}
 	decision.Transfer = &transfer
 	return nil
@@ -329,7 +333,7 @@ func (f *Fleet) waitingJoin(id string) (*directory.Join, error) {
 	case j == nil || j.ExpiresAt <= f.now().UnixMilli():
 		return nil, errNoJoin
 	case j.State != directory.JoinWaiting:
-		return nil, fault.New(fault.Conflict, "engine.join", "the request to join was decided already: it is "+j.State.String())
+		return nil, fault.New(fault.Conflict, "engine.join", "the join request was already decided; its state is "+j.State.String())
 	default:
 		return j, nil
 	}
@@ -342,11 +346,11 @@ func matchesFingerprint(j *directory.Join, given string) error {
 	whole := j.Fingerprint()
 	switch {
 	case len(digits) < minFingerprint || len(digits) > 2*len(whole) || strings.Trim(digits, "0123456789abcdef") != "":
-		return fault.BadField("fingerprint", "must be the fingerprint that the joining node shows, or at least its first 16 "+
-			"hexadecimal digits")
+		return fault.BadField("fingerprint", "must be the fingerprint displayed by the joining node, or at least "+
+			"its first 16 hex digits")
 	case !strings.HasPrefix(hex.EncodeToString(whole[:]), digits):
-		return fault.Wrap(fault.Forbidden, "engine.join", "the fingerprint is not that of the node that asks to join: "+
-			"deny the request, and find out who else has the code", fault.Cause("fingerprint"))
+		return fault.Wrap(fault.Forbidden, "engine.join", "the fingerprint does not match the node that requested "+
+			"to join; deny the request and find out who else has the invitation code", fault.Cause("fingerprint"))
 	default:
 		return nil
 	}
@@ -393,18 +397,19 @@ func (f *Fleet) checkProof(view usecase.View, j *directory.Join, in *JoinProof) 
 	}
 	switch {
 	case j.State != directory.JoinApproved && j.State != directory.JoinDone:
-		return false, fault.New(fault.Conflict, "engine.join", "the request to join is not approved: it is "+j.State.String())
+		return false, fault.New(fault.Conflict, "engine.join", "the join request is not approved; its state is "+j.State.String())
 	case !check.Equal(&in.Check):
-		return false, fault.Wrap(fault.Conflict, "engine.join", "the node's token has other keys than the cluster: their check values differ",
+		return false, fault.Wrap(fault.Conflict, "engine.join", "the keys in the joining node's HSM do not match "+
+			"the cluster's: their check values differ",
 			fault.Cause("check-values"))
 	case !signedBy(j, directory.JoinCompleteDigest(j.ID, &check), in.Signature):
-		return false, fault.Wrap(fault.Forbidden, "engine.join", "the proof is not signed by the node key that was approved",
+		return false, fault.Wrap(fault.Forbidden, "engine.join", "the join proof is not signed by the approved node key",
 			fault.Cause("signature"))
 	case j.State == directory.JoinApproved:
 		return false, nil
 	}
 	if m := view.Member(j.Node); m == nil || m.Status != directory.MemberActive {
-		return false, fault.New(fault.Conflict, "engine.join", "the node joined and was removed since: ask for a new invitation")
+		return false, fault.New(fault.Conflict, "engine.join", "the node was removed after it joined; request a new invitation")
 	}
 	return true, nil
 }

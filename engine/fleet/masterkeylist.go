@@ -109,7 +109,7 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 			if i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == member.ID }); i >= 0 {
 				one.Trouble = facts[i].MasterKeyProblem
 			} else if f.config.NodeInfo != nil && !one.Holds && m.RetiredAt == 0 {
-				one.Trouble = "the node does not answer: start or mend it, or remove it from the cluster"
+				one.Trouble = "the node is unreachable; start it, repair it or remove it from the cluster"
 			}
 			info.Nodes = append(info.Nodes, one)
 		}
@@ -132,8 +132,8 @@ func (k *MasterKeys) nextStep() string {
 	}
 	for i := range k.List { // report only the first match
 		if m := &k.List[i]; m.Protects && len(m.Removed) > 0 {
-			return "The token of " + strings.Join(m.Removed, ", ") + ", which was removed, may still have the master key of generation " +
-				fmt.Sprint(m.Generation) + ": run '" + rotateCommand(m.TenantName) + " --rotate-keys'."
+			return "The HSM of removed node " + strings.Join(m.Removed, ", ") + " may still hold master key generation " +
+				fmt.Sprint(m.Generation) + ". Run '" + rotateCommand(m.TenantName) + " --rotate-keys'."
 		}
 	}
 	return ""
@@ -160,12 +160,12 @@ func (m *MasterKeyInfo) nextStep() string {
 	case pending && len(failures) > 0:
 		return "The rotation is stalled. " + strings.Join(failures, ". ") + ". " + stalledAdvice
 	case !pending && len(waiting) > 0 && len(waiting) == len(m.Nodes):
-		return fmt.Sprintf("No node has the master key of generation %d. ", m.Generation) +
+		return fmt.Sprintf("No node has master key generation %d. ", m.Generation) +
 			lostAdvice(m.Generation, m.Protects, m.TenantName)
 	case len(waiting) > 0 && len(failures) > 0:
-		return "The new master key is not in the token of " + strings.Join(waiting, ", ") + " yet. " + strings.Join(failures, ". ")
+		return "The new master key has not reached the HSM of " + strings.Join(waiting, ", ") + " yet. " + strings.Join(failures, ". ")
 	case len(waiting) > 0:
-		return "The new master key is on its way to " + strings.Join(waiting, ", ") + ": look again in a moment."
+		return "The new master key is being transferred to " + strings.Join(waiting, ", ") + ". Check again shortly."
 	case pending:
 		return "Every node has the new master key; waiting for the leader to activate it."
 	}

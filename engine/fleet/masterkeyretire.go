@@ -61,7 +61,8 @@ func (f *Fleet) RetireMasterKey(
 		}
 		if p := dualControl(view, at); !p.Satisfied(asked, by) {
 			r.Cause = "asked"
-			waiting = secondApproverError(p, by, "to delete a master key", by.Name+" asks for it: another operator runs the same command within a day.")
+			waiting = secondApproverError(p, by, "retiring a master key", by.Name+" has requested it, and another "+
+				"operator must run the same command within 24 hours.")
 		}
 		return command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}, nil
 	})
@@ -95,35 +96,39 @@ func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*director
 		names = append(names, n.String())
 	}
 	if generation == 1 {
-		return conflict("the first master key stays: the nodes know each other and open their own logs by it. It is also needed by %s", strings.Join(names, ", "))
+		return conflict("master key generation 1 cannot be retired: nodes use it to authenticate each other and "+
+			"to decrypt their Raft logs. It is also needed by %s", strings.Join(names, ", "))
 	}
 	for _, m := range view.MasterKeys() {
 		switch {
 		case m.Generation != generation:
 		case m.Pending():
-			return conflict("the rotation to generation %d is in progress: run 'cryptoserve cluster cancel-rotation'", generation)
+			return conflict("the rotation to generation %d is in progress; to cancel it, run 'cryptoserve cluster "+
+				"cancel-rotation'", generation)
 		case m.RetiredAt != 0:
-			return conflict("the master key of generation %d was retired already", generation)
+			return conflict("master key generation %d is already retired", generation)
 		case view.Protects(m):
 			if t := view.Tenant(m.Tenant).Record(); t != nil {
-				return conflict("the master key of generation %d is in use for the tenant %s: replace it first with '%s', or delete the tenant", generation,
+				return conflict("master key generation %d is in use by tenant %s; rotate it first with '%s', or "+
+					"delete the tenant", generation,
 					t.Name, rotateCommand(t.Name))
 			}
-			return conflict("the master key of generation %d is in use: replace it first with '%s'", generation, rotateCommand(""))
+			return conflict("master key generation %d is in use; rotate it first with '%s'", generation, rotateCommand(""))
 		case len(names) > 0 && len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m):
 			if in.Abandon {
 				return m, nil
 			}
-			return conflict("no node has the master key of generation %d, which is needed by %s: restore it from an HSM "+
+			return conflict("no node has master key generation %d, which is needed by %s; restore it from an HSM "+
 				"backup, or add --abandon to continue without it", generation, strings.Join(names, ", "))
 		case len(names) > 0:
-			return conflict("the master key of generation %d is needed by %s: 'cryptoserve cluster master-key' says what ends that", generation,
+			return conflict("master key generation %d is still needed by %s; run 'cryptoserve cluster master-key' "+
+				"to see how to release it", generation,
 				strings.Join(names, ", "))
 		default:
 			return m, nil
 		}
 	}
-	return nil, fault.New(fault.NotFound, opMaster, fmt.Sprintf("there is no master key of generation %d", generation))
+	return nil, fault.New(fault.NotFound, opMaster, fmt.Sprintf("master key generation %d not found", generation))
 }
 
 // rejectInherited fails if a retirement would delete keys that this cluster cannot prove it created. The cluster that
@@ -141,9 +146,9 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 	if !inherited(view, m) && creator != keys.OtherCluster && !unproven {
 		return nil
 	}
-	return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the master key of generation %d is inherited from another "+
-		"cluster, or may be, and that cluster loses its data if it still uses the key in this HSM: add --abandon to "+
-		"retire the key without deleting it, or --delete-inherited if that cluster is gone", m.Generation))
+	return fault.New(fault.Conflict, opMaster, fmt.Sprintf("master key generation %d may be inherited from "+
+		"another cluster, which would lose its data if it still uses the key in this HSM; add --abandon to "+
+		"retire the key without deleting it, or --delete-inherited if that cluster no longer exists", m.Generation))
 }
 
 // inherited reports whether a generation came from another cluster's backup. Member records are never deleted or
@@ -168,10 +173,11 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 		return nil // a deleted tenant's key decrypts no backup, and its data is meant to be lost
 	}
 	conflict := func(format string, args ...any) error {
-		return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...)+", or say that they may be lost (--lose-backups)")
+		return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...)+", or add --lose-backups to accept losing those backups")
 	}
 	if f.config.Archive == nil || len(f.config.Targets) == 0 {
-		return conflict("this node has no place for backups, so it does not know whether some need this master key: ask a node that has one")
+		return conflict("this node has no backup target and cannot check whether backups need this master key; " +
+			"send the request to a node that has one")
 	}
 	var list BackupList
 	if err := f.listBackups(ctx, &list); err != nil {
@@ -179,18 +185,20 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 	}
 	for _, t := range list.Targets {
 		if t.Problem != "" {
-			return conflict("the target %s does not say which backups it has, and some may need this master key: %s. Mend it", t.Name, t.Problem)
+			return conflict("backup target %s may contain backups that need this master key but cannot be listed: "+
+				"%s; repair the target", t.Name, t.Problem)
 		}
 	}
 	if len(list.UnreadableNodes) > 0 {
-		return conflict("some backups may need this master key, and not every node says which it has: %s. Mend or remove it", strings.Join(list.UnreadableNodes, "; "))
+		return conflict("backups on other nodes may need this master key but cannot be listed: %s; repair or "+
+			"remove those nodes", strings.Join(list.UnreadableNodes, "; "))
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
 	readLater, readAll := true, !f.timestampsInOrder(m, list)
 	for _, b := range slices.Backward(list.Backups) { // oldest first
 		if b.Manifest == nil {
-			return conflict("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, b.Problem)
+			return conflict("backup %s may need this master key but cannot be read: %s; delete the backup", b.ID, b.Problem)
 		}
 		at := b.Manifest.CreatedAt.UnixMilli()
 		opens := bytes.Equal(b.Manifest.LaterKCV, m.Check.Master)
@@ -204,7 +212,7 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 			// of a backup reveal. Once a backup has no such keys, no later backup has any.
 			var err error
 			if mayHave, err = f.backupNeeds(ctx, b.ID, m.Generation); err != nil {
-				return conflict("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, errorDetail(err))
+				return conflict("backup %s may need this master key but cannot be read: %s; delete the backup", b.ID, errorDetail(err))
 			}
 			readLater = mayHave || !own && readLater
 		}
@@ -215,7 +223,7 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 	if found == 0 {
 		return nil
 	}
-	return conflict("%d backups need this master key, the newest is %s: delete them when their time is over", found, newest)
+	return conflict("%d backups need this master key (newest: %s); delete them when they expire", found, newest)
 }
 
 // timestampsInOrder reports whether timestamps reliably show which backups were created while a generation was active.

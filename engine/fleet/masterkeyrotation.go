@@ -37,8 +37,8 @@ func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotatio
 		case f.config.MasterKeys == nil:
 			return nil, errClusterUnavailable
 		case !view.Cluster().Since3():
-			return nil, fault.New(fault.Conflict, opMaster, "the master key can be replaced once the upgrade is "+
-				"finished: run 'cryptoserve cluster finalise 3' first")
+			return nil, fault.New(fault.Conflict, opMaster, "master key rotation requires cluster protocol "+
+				"version 3; run 'cryptoserve cluster finalise 3' first")
 		}
 		begin := command.BeginMasterKey{Maker: f.config.NodeID, RotateKeys: in.RotateKeys, At: f.now().UnixMilli()}
 		if in.Tenant != "" {
@@ -110,17 +110,17 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 		case err != nil:
 			return 0, err
 		case creator == keys.NoObjects && untagged != 0:
-			return conflict("the HSM already has a master key of generation %d, which may belong to the cluster that "+
-				"this one was restored from. To create a new key, add --generation %d. If you provisioned the existing "+
-				"key for this cluster, add --generation %[1]d", untagged, generation)
+			return conflict("the HSM already has master key generation %d, which may belong to the cluster that "+
+				"this one was restored from. To create a new key, add --generation %d. If you provisioned the "+
+				"existing key for this cluster, add --generation %[1]d", untagged, generation)
 		case creator == keys.NoObjects, creator == keys.UnknownCreator && adopts:
 			if generation != next && !view.Cluster().Since4() {
 				return 0, needsVersion4(fmt.Sprintf("skipping generation %d", next))
 			}
 			return generation, nil
 		case selected != 0:
-			return conflict("a cluster has already created generation %d in the HSM of a node: choose another "+
-				"number, or omit --generation", selected)
+			return conflict("a cluster has already created generation %d in a node's HSM; choose another number "+
+				"or omit --generation", selected)
 		case creator == keys.UnknownCreator && untagged == 0:
 			untagged = generation
 		}
@@ -144,7 +144,7 @@ func (f *Fleet) peerGenerations(ctx context.Context) map[uint32]bool {
 }
 
 func needsVersion4(what string) error {
-	return fault.New(fault.Conflict, opMaster, what+" requires cluster protocol version 4: upgrade every node, then run "+
+	return fault.New(fault.Conflict, opMaster, what+" requires cluster protocol version 4; upgrade every node, then run "+
 		"'cryptoserve cluster finalise 4'")
 }
 

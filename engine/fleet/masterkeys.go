@@ -107,7 +107,7 @@ func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 	}
 	if len(list) > 0 { // a standalone node may have restored generations from a backup
 		if err := f.registerStandalone(ctx); err != nil {
-			f.log.Warn("the member record of this node could not be created; retrying", "error", err)
+			f.log.Warn("failed to create member record; will retry", "error", err)
 		}
 	}
 	if !isActive(view, f.config.NodeID) {
@@ -160,7 +160,7 @@ func (f *Fleet) recordStepResult(m *directory.MasterKey, s *generationProgress, 
 		failure = fmt.Sprintf("generation %d could not be deleted: %s", m.Generation, failure)
 	}
 	if failure != s.failure {
-		f.log.Warn("a step of a master key failed; it is tried again", "generation", m.Generation, "error", err)
+		f.log.Warn("master key reconciliation failed; will retry", "generation", m.Generation, "error", err)
 	}
 	s.failure, s.failedAt = failure, f.now()
 }
@@ -238,7 +238,7 @@ func (f *Fleet) ensureMasterKey(
 	}
 	check, there := store.MasterKeys()[m.Generation]
 	if !there {
-		return fault.New(fault.HSMUnavailable, opMaster, "the token does not show the new master key: try again")
+		return fault.New(fault.HSMUnavailable, opMaster, "the new master key is not visible in the HSM; retry shortly")
 	}
 	hold := command.HoldMasterKey{Generation: m.Generation, Node: self, Check: check, At: f.now().UnixMilli()}
 	return superseded(f.proposeTransferStep(ctx, m, self, "held", hold))
@@ -262,8 +262,9 @@ func (f *Fleet) fetchMasterKey(
 	_, other := store.MasterKeys()[m.Generation]
 	switch h := m.Holder(self); {
 	case other && (m.Pending() || f.heldByPeer(view, m)):
-		return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the HSM has a different master key of generation %d, "+
-			"which was left untouched; delete it with the vendor utility if no cluster or backup needs it", m.Generation))
+		return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the HSM has a different key for master key "+
+			"generation %d, which was left untouched; delete it with the vendor utility if no cluster or backup "+
+			"needs it", m.Generation))
 	case other:
 		return nil
 	case h != nil && h.Transfer != nil:
@@ -394,8 +395,8 @@ func verifyMasterRequest(view usecase.View, member *directory.Member, generation
 	key, err := directory.ParseNodeKey(in.NodeKey)
 	digest := in.Digest(view.Cluster().ID, member.ID, generation)
 	if err != nil || sha256.Sum256(in.NodeKey) != member.Key || !ecdsa.VerifyASN1(key, digest[:], in.Signature) {
-		return fault.New(fault.Forbidden, opMaster, "the node "+memberName(member, member.ID)+" asks for the master key with a request that its node "+
-			"key has not signed: it gets none. Look at that machine")
+		return fault.New(fault.Forbidden, opMaster, "denied the master key request from node "+memberName(member, member.ID)+" because it is not signed by the node's "+
+			"key; investigate that host")
 	}
 	return nil
 }

@@ -85,8 +85,8 @@ func (f *Fleet) MissingMasterKey() *Problem {
 	}
 	return &Problem{
 		Code: "master-key-missing", NextStep: next,
-		Detail: "The HSM of this node lacks the master key of generation " + strings.Join(missing, ", ") +
-			", so keys under it cannot be used here.",
+		Detail: "This node's HSM lacks master key generation " + strings.Join(missing, ", ") +
+			", so the keys that depend on it are unavailable on this node.",
 	}
 }
 
@@ -148,7 +148,7 @@ func (f *Fleet) StalledRotation() *Problem {
 	switch {
 	case len(causes) > 0:
 	case m.Generated() && len(holdersOf(view, m)) == 0:
-		causes = []string{"No node has the new key any more"}
+		causes = []string{"No node has the new key anymore"}
 	case f.now().Sub(time.UnixMilli(m.BeganAt)).Abs() > rotationWait:
 		causes = []string{"No node reports an error; 'cryptoserve cluster master-key' shows which nodes lack the key"}
 	default:

@@ -36,7 +36,8 @@ func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, for
 		}
 		if id == f.config.NodeID {
 			return nil, nil, fault.New(fault.Conflict, "engine.incident",
-				"this is the node that you are asking: whoever has it sees your session; ask another node")
+				"this request was sent to the node being contained, so an attacker who controls it can see your "+
+					"session; send the request to another node")
 		}
 		return incident.Node(view, view.Member(id), now), command.ContainNode{Member: id, At: now, Keep: c.Subject.Session}, nil
 	})
@@ -49,10 +50,10 @@ const (
 )
 
 var (
-	errClusterUnavailable = fault.New(fault.Unavailable, "engine.cluster", "this node does not know how the others are")
+	errClusterUnavailable = fault.New(fault.Unavailable, "engine.cluster", "cluster operations are unavailable on this node")
 	errNoClusterPort      = fault.New(fault.Conflict, "engine.cluster",
-		"this node has no cluster port, so no other can join: set cluster.listen and start it again")
-	errNoMember = fault.New(fault.NotFound, "engine.cluster", "there is no such node in the cluster")
+		"other nodes cannot join because this node has no cluster port; set cluster.listen and restart the node")
+	errNoMember = fault.New(fault.NotFound, "engine.cluster", "node not found in the cluster")
 )
 
 // InviteMember creates a single-use code that lets one node request to join. A lifetime of 0 means
@@ -81,7 +82,7 @@ func (f *Fleet) inviteMember(
 			lifetime = JoinInvitationLifetime
 		}
 		if lifetime < time.Minute || lifetime > MaxJoinInvitationLifetime {
-			return nil, fault.BadField("expires_minutes", "must be 1 to 1440, which is a day")
+			return nil, fault.BadField("expires_minutes", "must be between 1 and 1440 (one day)")
 		}
 		var err error
 		if code, err = f.newJoinCode(); err != nil {
@@ -137,7 +138,7 @@ func (f *Fleet) DropJoinInvitation(ctx context.Context, c *usecase.Call, id stri
 	r.Resource = id
 	return f.base.ChangeAs(ctx, c, &r, rbac.DropJoinInvitation, func(*directory.User) (command.Command, error) {
 		if !slices.ContainsFunc(f.replica.View().JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.ID == id }) {
-			return nil, fault.New(fault.NotFound, "engine.join", "there is no such invitation")
+			return nil, fault.New(fault.NotFound, "engine.join", "join invitation not found")
 		}
 		return command.DropJoinInvitation{ID: id}, nil
 	})
@@ -173,7 +174,7 @@ func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in
 	if err != nil {
 		return nil, err
 	}
-	f.log.Warn("a member was removed", "member", id, "forced", in.Force, "reason", in.Reason, "request", c.RequestID)
+	f.log.Warn("removed cluster member", "member", id, "forced", in.Force, "reason", in.Reason, "request", c.RequestID)
 	return f.replica.View().Member(id), nil
 }
 
@@ -195,9 +196,10 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	case found == nil:
 		return errNoMember
 	case found.Record.Status != directory.MemberActive:
-		return fault.New(fault.Conflict, "engine.cluster", "the node was removed already")
+		return fault.New(fault.Conflict, "engine.cluster", "the node was already removed")
 	case active == 1:
-		return fault.New(fault.Conflict, "engine.cluster", "it is the last node: to end a cluster, stop it and delete its data directory")
+		return fault.New(fault.Conflict, "engine.cluster", "the last node cannot be removed; to decommission the "+
+			"cluster, stop the node and delete its data directory")
 	case force || !found.Status.Voter:
 		return nil
 	}
@@ -207,8 +209,9 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	}
 	rest.Majority = rest.Voters/2 + 1
 	if rest.Spare() < 0 {
-		return fault.New(fault.Conflict, "engine.cluster", fmt.Sprintf("%d of the %d nodes that would be left answer, and %d must: nothing "+
-			"could be written any more; start the others first, or remove it by force if they never come back", rest.Healthy, rest.Voters,
+		return fault.New(fault.Conflict, "engine.cluster", fmt.Sprintf("removing the node would stop writes: only "+
+			"%d of the %d remaining nodes are healthy, and a quorum requires %d; start the other nodes first, "+
+			"or force the removal if they are permanently lost", rest.Healthy, rest.Voters,
 			rest.Majority))
 	}
 	return nil
@@ -235,19 +238,19 @@ func (f *Fleet) checkLeadershipTransfer(ctx context.Context, to string) error {
 	case err != nil:
 		return err
 	case s.Quorum.Voters < 2:
-		return fault.New(fault.Conflict, "engine.cluster", "there is no other node that could lead: add one first")
+		return fault.New(fault.Conflict, "engine.cluster", "there is no other voter to transfer leadership to; add a node first")
 	case to == "":
 		return nil
 	case to == s.Leader:
-		return fault.New(fault.Conflict, "engine.cluster", "the node leads already")
+		return fault.New(fault.Conflict, "engine.cluster", "the node is already the leader")
 	}
 	for _, m := range s.Members {
 		switch {
 		case m.Record.ID != to || m.Record.Status != directory.MemberActive:
 		case !m.Status.Reachable || !m.Status.Healthy:
-			return fault.New(fault.Conflict, "engine.cluster", "the node does not answer, or is not healthy: it cannot lead")
+			return fault.New(fault.Conflict, "engine.cluster", "the node is unreachable or unhealthy and cannot become the leader")
 		case !m.Status.Voter:
-			return fault.New(fault.Conflict, "engine.cluster", "the node is still catching up: it can lead when it has a vote")
+			return fault.New(fault.Conflict, "engine.cluster", "the node is still catching up; retry when it has become a voter")
 		default:
 			return nil
 		}

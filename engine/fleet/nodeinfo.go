@@ -72,15 +72,16 @@ func (f *Fleet) HSMRedundancy(ctx context.Context) (summary string, safe bool) {
 }
 
 func (f *Fleet) hsmRedundancy(facts []NodeInfo) (summary string, safe bool) {
-	const lost = ". A backup is worth nothing without a token that opens it: let a node with a token of its own join, or copy the token and keep " +
-		"the copy elsewhere, as the manual's page on backups says"
+	const lost = ". Backups cannot be restored without the master key: add a node with its own HSM, or back up " +
+		"the HSM and store the copy off-site (see operate/backups.md)"
 	if c := f.replica.View().Custodians(); c != nil {
-		return fmt.Sprintf("%d of the %d custodians of ceremony %s bring a token back that opens the backups made since %s", c.Needed, c.Shares, c.ID,
+		return fmt.Sprintf("%d of the %d custodians from ceremony %s can recover the master key for backups "+
+			"created since %s", c.Needed, c.Shares, c.ID,
 			time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly)), true
 	}
 	i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == f.config.NodeID })
 	if i < 0 || facts[i].HSMID == "" {
-		return "the token of this node does not answer, so it is not known who could open the backups", false
+		return "this node's HSM is unavailable, so it is unknown which HSMs can decrypt the backups", false
 	}
 	own := &facts[i]
 	hsms, nodes := map[string]bool{}, 0
@@ -92,10 +93,11 @@ func (f *Fleet) hsmRedundancy(facts []NodeInfo) (summary string, safe bool) {
 	}
 	switch {
 	case len(hsms) > 1:
-		return fmt.Sprintf("%d tokens of the cluster open its backups; if all of them can be lost at once, keep a copy of one elsewhere", len(hsms)), true
+		return fmt.Sprintf("%d HSMs in the cluster can decrypt its backups; if all of them could be lost at once, "+
+			"store an HSM backup off-site", len(hsms)), true
 	case nodes > 1:
-		return fmt.Sprintf("%d nodes share one token, and no copy of it is known", nodes) + lost, false
+		return fmt.Sprintf("%d nodes share one HSM, and no copy of it is known", nodes) + lost, false
 	default:
-		return "only the token of this node is known to open the backups" + lost, false
+		return "only this node's HSM is known to be able to decrypt the backups" + lost, false
 	}
 }

@@ -89,25 +89,30 @@ func collectNotices(view usecase.View, now int64) []Notice {
 	if recovered != 0 {
 		list = append(list, Notice{
 			Code: "access-recovered", Names: back,
-			Detail: "Access was recovered on the machine of a node at " + time.UnixMilli(recovered).UTC().Format(time.RFC3339) +
-				": somebody was invited without an administrator.",
-			NextStep: "If none of you knows of it, 'cryptoserve cluster status' names who it is. Any operator ends it with 'cryptoserve incident " +
-				"recovery NAME'. Then look at who can use that machine.",
+			Detail: "Access recovery was run on a node's host at " + time.UnixMilli(recovered).UTC().Format(time.RFC3339) +
+				": a user was invited without an administrator's approval.",
+			NextStep: "If this was unexpected, run 'cryptoserve cluster status' to identify the user, revoke the " +
+				"access with 'cryptoserve incident recovery NAME' as an operator, and review who can log in to " +
+				"that host.",
 		})
 	}
 	if operators < 2 {
 		list = append(list, Notice{
-			Code:   "one-operator",
-			Detail: describeUserCount(operators) + " can sign in as an operator. Without an operator nobody administers the appliance.",
-			NextStep: "As an operator who is an owner too, run 'cryptoserve invitation create --role operator --role owner' and give the code " +
-				"to another person. Without a session of one, run 'cryptoserved recover-access' on the machine of a node.",
+			Code: "one-operator",
+			Detail: describeUserCount(operators) + " can sign in as an operator. The appliance cannot be " +
+				"administered without an operator.",
+			NextStep: "As a user with both the operator and owner roles, run 'cryptoserve invitation create " +
+				"--role operator --role owner' and give the code to a second person. If no such user can sign " +
+				"in, run 'cryptoserved recover-access' on a node's host.",
 		})
 	}
 	if len(alone) > 0 {
 		list = append(list, Notice{
 			Code: "one-owner", Names: alone,
-			Detail:   "A tenant has fewer than two owners who can sign in. Without an owner nobody administers it.",
-			NextStep: "As an owner of the tenant, run 'cryptoserve invitation create --role owner' and give the code to another person.",
+			Detail: "A tenant has fewer than two owners who can sign in. A tenant cannot be administered " +
+				"without an owner.",
+			NextStep: "As an owner of the tenant, run 'cryptoserve invitation create --role owner' and give the " +
+				"code to a second person.",
 		})
 	}
 	return list
@@ -115,7 +120,7 @@ func collectNotices(view usecase.View, now int64) []Notice {
 
 func describeUserCount(n int) string {
 	if n == 0 {
-		return "Nobody"
+		return "No user"
 	}
-	return "Only one person"
+	return "Only one user"
 }

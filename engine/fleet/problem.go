@@ -10,7 +10,7 @@ type Problem struct {
 func (t *Problem) String() string {
 	text := t.Detail
 	if t.Reason != "" {
-		text += " The reason: " + t.Reason + "."
+		text += " Reason: " + t.Reason + "."
 	}
 	return text + " " + t.NextStep
 }

@@ -53,7 +53,7 @@ func (f *Fleet) nodesToSeal(id string, all bool) ([]SealedNode, error) {
 		return nil, errClusterUnavailable
 	}
 	if all && id != "" {
-		return nil, fault.BadField("node", "must be absent when all nodes are sealed")
+		return nil, fault.BadField("node", "must be omitted when sealing all nodes")
 	}
 	var nodes []SealedNode
 	for _, m := range f.replica.View().Members() {

@@ -66,7 +66,7 @@ func (f *Fleet) checkShutdown(ctx context.Context) error {
 	}
 	if len(old) > 0 {
 		return fault.New(fault.Conflict, "engine.cluster",
-			"a previous version does not support cluster shutdown: upgrade or stop "+strings.Join(old, ", ")+" first")
+			"some nodes run a version that does not support cluster shutdown; upgrade or stop "+strings.Join(old, ", ")+" first")
 	}
 	return nil
 }

@@ -47,12 +47,12 @@ func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, dest *BackupTarge
 		return nil, storageFault(err)
 	}
 	if report.ProblemCount > 0 && !named {
-		return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("%d records of %s, the newest backup, do not fit together, the first: %s; name the "+
-			"backup to restore, this one or an older one", report.ProblemCount, id, report.Problems[0]))
+		return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("%d records are inconsistent in the latest "+
+			"backup, %s (first: %s); specify this backup or an older one explicitly", report.ProblemCount, id, report.Problems[0]))
 	}
 	s := &SiteBackup{Manifest: m, Report: report, Cluster: state.Cluster(), Target: dest.Name, state: state}
 	if s.Cluster == nil {
-		return nil, fault.New(fault.Conflict, opBackup, "the backup has no record of its cluster: use another one")
+		return nil, fault.New(fault.Conflict, opBackup, "the backup contains no cluster record; use another backup")
 	}
 	return s, nil
 }

@@ -69,8 +69,8 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 	}
 	if s.Quorum.Voters < 3 {
 		return fault.New(fault.Conflict, opUpgrade,
-			"no other node can take over while this one restarts: choose a time, and accept the "+
-				"interruption of a few seconds with --interrupt")
+			"no other node can take over while this node restarts; add --interrupt to accept an outage of a few "+
+				"seconds")
 	}
 	var unhealthy []string
 	for i := range s.Members {
@@ -79,13 +79,13 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 		switch n := m.Status; {
 		case n == nil || !n.Voter || m.Record.ID == f.config.NodeID:
 		case !n.Reachable:
-			unhealthy = append(unhealthy, name+" does not answer")
+			unhealthy = append(unhealthy, name+" is unreachable")
 		case !n.Healthy:
-			unhealthy = append(unhealthy, name+" is not well: "+n.Reason)
+			unhealthy = append(unhealthy, name+" is unhealthy: "+n.Reason)
 		}
 	}
 	return fault.New(fault.Unavailable, opUpgrade,
-		"no node may be missing now, so this one does not restart: "+strings.Join(unhealthy, "; "))
+		"restarting this node now would cause quorum loss: "+strings.Join(unhealthy, "; "))
 }
 
 // Upgrade describes a cluster protocol version that this node supports but the cluster has not finalized.
@@ -104,15 +104,15 @@ func (f *Fleet) Upgrade() *Upgrade {
 	}
 	u := &Upgrade{
 		Version: newest,
-		Detail: fmt.Sprintf("An upgrade is not finished: version %d of the commands is not finalised, "+
-			"so what came with it is refused and "+
-			"corrected rules do not hold yet. Until then each node can go back to the program before.", newest),
+		Detail: fmt.Sprintf("An upgrade is incomplete: cluster protocol version %d is not finalized, so its "+
+			"features are unavailable and its rule corrections are not in effect. Until it is finalized, each "+
+			"node can be rolled back to the previous version.", newest),
 		NextStep: fmt.Sprintf(
-			"Run 'cryptoserve cluster finalise %d' when you are content with the new program.", newest),
+			"Run 'cryptoserve cluster finalise %d' once you have verified the new version.", newest),
 	}
 	if old := outdatedMembers(view, newest); len(old) > 0 {
-		u.NextStep = fmt.Sprintf("Install the new program on the other nodes (%s), "+
-			"then run 'cryptoserve cluster finalise %d'.",
+		u.NextStep = fmt.Sprintf("Install the new version on the other nodes (%s), then run 'cryptoserve cluster "+
+			"finalise %d'.",
 			strings.Join(old, ", "), newest)
 	}
 	return u
@@ -122,7 +122,7 @@ func (f *Fleet) Upgrade() *Upgrade {
 func outdatedMembers(view usecase.View, version uint32) (old []string) {
 	for _, m := range view.Members() {
 		if m.Status == directory.MemberActive && m.CommandVersion < version {
-			old = append(old, fmt.Sprintf("%s knows commands up to version %d", memberName(m, m.ID), m.CommandVersion))
+			old = append(old, fmt.Sprintf("%s supports up to protocol version %d", memberName(m, m.ID), m.CommandVersion))
 		}
 	}
 	return old
@@ -141,12 +141,12 @@ func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version ui
 		now := view.Cluster().ProtocolVersion()
 		if version <= now {
 			return nil, fault.New(fault.Conflict, "engine.cluster",
-				fmt.Sprintf("the cluster writes commands of version %d already", now))
+				fmt.Sprintf("the cluster already uses protocol version %d", now))
 		}
 		if old := outdatedMembers(view, version); len(old) > 0 {
 			return nil, fault.New(fault.Conflict, "engine.cluster",
-				"not all nodes know this version: "+strings.Join(old, ", ")+
-					"; install a newer program there first")
+				"not all nodes support this protocol version: "+strings.Join(old, ", ")+
+					"; upgrade those nodes first")
 		}
 		return command.FinaliseVersion{Version: version}, nil
 	})
