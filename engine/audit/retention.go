@@ -19,36 +19,37 @@ import (
 )
 
 const (
-	// retentionInterval is the time between two looks at the folder, lowSpaceInterval that while its disk is nearly full.
+	// retentionInterval is the time between retention passes. lowSpaceInterval replaces it while the disk is nearly
+	// full.
 	retentionInterval = time.Minute
 	lowSpaceInterval  = 2 * time.Second
-	// throttleFactor leaves the processor to the service: keeping takes a hundredth of one.
+	// throttleFactor is the ratio of sleep time to work time. It limits retention work to 1% of one CPU.
 	throttleFactor = 99
-	// protectedSegments is how many of the newest segments stay as they are. The log needs two to be opened again, also by a program
-	// that does not know packed ones.
+	// protectedSegments is the number of newest segments that are never compressed or removed. Open needs the last two,
+	// and earlier releases cannot read compressed segments.
 	protectedSegments = 2
-	// nearlyFullSegments and lowSpaceFraction are the free space, in segments and as a part of the disk, below which packing does not rest, and
-	// does not wait until a segment is old enough.
+	// With fewer than nearlyFullSegments segments of free space, throttling is disabled. With less than
+	// 1/lowSpaceFraction of the disk free, segments are compressed regardless of age.
 	nearlyFullSegments = 4
 	lowSpaceFraction   = 10
 )
 
-// RetentionConfig says how long a log is kept, and how.
+// RetentionConfig configures a RetentionWorker.
 type RetentionConfig struct {
 	Log *Log
-	// Key signs what the node says about removed segments. It is an ECDSA key on P-256.
+	// Key is the ECDSA P-256 key that signs retention statements and indexes.
 	Key crypto.Signer
-	// CompressAfter is how long a segment stays as it was written, after its last record; then it is packed. A full disk has it packed
-	// before. Zero is for ever.
+	// CompressAfter is how long after its last record a segment is compressed. Low disk space triggers compression
+	// earlier. Zero disables age-based compression.
 	CompressAfter time.Duration
-	// Retention is how long a segment is kept at all. Zero is for ever.
+	// Retention is how long a segment is kept. Zero keeps segments indefinitely.
 	Retention time.Duration
-	// Needed reports whether somebody still needs a segment whose time to be kept has passed. It and all behind it then stay. nearlyFull says that
-	// the disk has no room for much more. Nil means that nobody does.
+	// Needed reports whether an expired segment is still needed, in which case it and all later segments are kept.
+	// nearlyFull is set if the disk is almost out of space. If Needed is nil, expired segments are never needed.
 	Needed func(s Span, nearlyFull bool) bool
-	// Now is the clock; nil means time.Now.
+	// Now returns the current time. If nil, time.Now is used.
 	Now func() time.Time
-	// Clock decides whether a segment is old enough to remove. Nil trusts Now.
+	// Clock provides the guarded time that decides whether a segment has expired. If nil, Now is trusted.
 	Clock func() clock.Reading
 
 	// Tests replace these: beforeStep simulates a crash before a step, space reports the size of the disk, and
@@ -58,10 +59,10 @@ type RetentionConfig struct {
 	throttleFactor time.Duration
 }
 
-// Span is what a closed segment has.
+// Span is the range of sequence numbers and times in a closed segment.
 type Span struct {
 	First, Last uint64    // sequence numbers
-	From, To    time.Time // of its first record, and of the first one behind it; after a step of the clock those of all its records
+	From, To    time.Time // start of this segment and of the next; widened after a clock step
 }
 
 func (c *RetentionConfig) validate() error {
@@ -93,27 +94,27 @@ func (c *RetentionConfig) validate() error {
 	return errors.Join(errs...)
 }
 
-// RetentionWorker packs and removes the closed segments of a log. It works on one segment at a time, and each step can be cut off anywhere:
-// the next run goes on.
+// RetentionWorker compresses and removes the closed segments of a log, one at a time. Every step can be interrupted
+// safely; the next pass resumes the work.
 type RetentionWorker struct {
 	RetentionConfig
 	dir string
 	log *slog.Logger
 
-	statement        *Statement // the newest; nil before the first
+	statement        *Statement // the latest statement; nil if there is none
 	signed           []byte
-	startTimes       map[uint64]time.Time // when the first record of a segment was written
-	recheckAt        time.Time            // when the oldest segment is read again, which had to stay
-	removalErr       error                // why it had to
-	held             bool                 // somebody needs the oldest segment, whose time has passed
-	chainErr         error                // why the log is not the one that was closed
-	compressFailures map[uint64]time.Time // segments that could not be packed, and when
+	startTimes       map[uint64]time.Time // cached time of each segment's first record
+	recheckAt        time.Time            // when to retry removing the oldest segment
+	removalErr       error                // why the oldest segment could not be removed
+	held             bool                 // the oldest segment has expired but is still needed
+	chainErr         error                // set if the log contradicts the signed statement
+	compressFailures map[uint64]time.Time // time of each segment's last failed compression
 	lastLogged       string
-	warningLevel     int // how often the log was told of a disk that gets full, since it had room
+	warningLevel     int // number of warnAtDaysLeft thresholds crossed
 	indexer          indexer
 }
 
-// NewRetentionWorker returns the keeper of an open log.
+// NewRetentionWorker returns a retention worker for an open log.
 func NewRetentionWorker(c RetentionConfig) (*RetentionWorker, error) {
 	if err := c.validate(); err != nil {
 		return nil, fault.Wrap(fault.Internal, "audit.NewKeeper", "the audit log cannot be kept", err)
@@ -126,12 +127,12 @@ func NewRetentionWorker(c RetentionConfig) (*RetentionWorker, error) {
 	return k, nil
 }
 
-// Run keeps the log until ctx ends.
+// Run compresses, removes and indexes segments until ctx is canceled.
 func (k *RetentionWorker) Run(ctx context.Context) {
 	var indexing sync.WaitGroup
 	defer indexing.Wait()
 	indexing.Go(func() { k.indexer.run(ctx) })
-	runtime.LockOSThread() // its processor time is measured
+	runtime.LockOSThread() // throttling measures this thread's CPU time
 	defer runtime.UnlockOSThread()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -149,7 +150,7 @@ func (k *RetentionWorker) Run(ctx context.Context) {
 	}
 }
 
-// logOnce logs what is wrong, once.
+// logOnce logs err unless it repeats the previous error.
 func (k *RetentionWorker) logOnce(err error) {
 	text := ""
 	if err != nil && !errors.Is(err, context.Canceled) {
@@ -161,8 +162,8 @@ func (k *RetentionWorker) logOnce(err error) {
 	k.lastLogged = text
 }
 
-// runOnce performs the retention work that is due. Without the node's key, as when the token is away, it packs and
-// removes nothing.
+// runOnce performs the retention work that is due. It removes nothing until it has signed a statement with the node's
+// key, which requires the HSM.
 func (k *RetentionWorker) runOnce(ctx context.Context) error {
 	for {
 		refs, err := listSegments(k.dir)
@@ -170,7 +171,7 @@ func (k *RetentionWorker) runOnce(ctx context.Context) error {
 			return err
 		}
 		err = errors.Join(k.forecast(refs), k.updateStatement(refs))
-		err = errors.Join(err, k.chainErr) // a log that is not the node's own is evidence: nothing of it is removed
+		err = errors.Join(err, k.chainErr) // a forked log is evidence, so nothing is removed from it
 		closed := max(0, len(refs)-protectedSegments)
 		if closed > 0 {
 			k.preallocateScratch(ctx)
@@ -189,7 +190,7 @@ func (k *RetentionWorker) runOnce(ctx context.Context) error {
 	}
 }
 
-// updateStatement keeps the statement up to date: it says how far the log has come.
+// updateStatement signs a new statement if another segment has been closed or a statement file is missing.
 func (k *RetentionWorker) updateStatement(refs []segmentRef) error {
 	if k.statement == nil {
 		if err := k.loadStatement(refs); err != nil {
@@ -207,10 +208,10 @@ func (k *RetentionWorker) updateStatement(refs []segmentRef) error {
 			return err
 		}
 		if header == nil {
-			return nil // it begins just now
+			return nil // the segment has just been created
 		}
 		switch mark := (Mark{header.seq - 1, header.prev}); {
-		case mark == next.Closed, mark.Hash == Hash{}: // nothing new, or the log begins here
+		case mark == next.Closed, mark.Hash == Hash{}: // unchanged, or the log starts here
 		case mark.Sequence <= next.Closed.Sequence:
 			k.chainErr = k.forkedLogError(next.Closed)
 		default:
@@ -230,7 +231,8 @@ func (k *RetentionWorker) updateStatement(refs []segmentRef) error {
 	return k.signAndStore(next, func() error { return nil })
 }
 
-// loadStatement reads what the node said before. Only its own key counts: a statement decides which segments are removed.
+// loadStatement loads the latest stored statement. It accepts only statements signed with this node's key, because a
+// statement determines which segments are removed.
 func (k *RetentionWorker) loadStatement(refs []segmentRef) error {
 	own, err := x509.MarshalPKIXPublicKey(k.Key.Public())
 	if err != nil {
@@ -259,7 +261,7 @@ func (k *RetentionWorker) loadStatement(refs []segmentRef) error {
 	return nil
 }
 
-// checkContinuity reports whether the log goes on from where a segment was closed before.
+// checkContinuity returns an error unless the log continues from the last closed position in the statement.
 func (k *RetentionWorker) checkContinuity(refs []segmentRef, closed Mark) error {
 	if closed.Sequence == 0 || k.statement.firstPos().next > closed.Sequence {
 		return nil
@@ -273,7 +275,7 @@ func (k *RetentionWorker) checkContinuity(refs []segmentRef, closed Mark) error 
 		case err != nil:
 			return err
 		case header.prev == Hash{}:
-			return nil // it began anew behind a gap, which its chain shows
+			return nil // the log restarted after a gap, which the chain itself shows
 		case header.seq == closed.Sequence+1 && header.prev == closed.Hash:
 			return nil
 		}
@@ -287,7 +289,8 @@ func (k *RetentionWorker) forkedLogError(closed Mark) error {
 		"then stop the node, move the files of the folder away as evidence, and start it", closed.Sequence, k.dir)
 }
 
-// signAndStore signs a statement and writes it, into the folder of the log and to its copy. What record does is done in between.
+// signAndStore signs a statement, calls record, and then writes the statement to the log directory and to its second
+// copy.
 func (k *RetentionWorker) signAndStore(next Statement, record func() error) error {
 	next.Version, next.Format, next.Node = 1, statementFormat, k.Log.cfg.Node
 	next.Revision++
@@ -343,7 +346,7 @@ type throttledReader struct {
 	segmentReader
 	worker *RetentionWorker
 	ctx    context.Context //nolint:containedctx // io.ReaderAt has no place for it
-	worked time.Duration   // of the thread, at the beginning of the last rest
+	worked time.Duration   // thread CPU time at the start of the last pause
 }
 
 func (k *RetentionWorker) throttled(ctx context.Context, l segmentReader) *throttledReader {
@@ -356,6 +359,6 @@ func (c *throttledReader) ReadAt(b []byte, off int64) (int, error) {
 		return n, err
 	}
 	since := c.worked
-	c.worked = threadTime() // what resting itself takes counts for the next rest
+	c.worked = threadTime() // CPU time spent pausing counts toward the next pause
 	return n, c.worker.throttle(c.ctx, c.worked-since)
 }

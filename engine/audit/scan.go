@@ -8,50 +8,50 @@ import (
 )
 
 const (
-	// sectorBytes is the smallest unit in which a disk keeps or loses a write.
+	// sectorBytes is the smallest unit that a disk writes atomically.
 	sectorBytes = 512
 	// windowBytes is how much of a segment is read at a time.
 	windowBytes = 256 << 10
-	// maxFindings bounds the findings of one segment; what follows in it is not walked.
+	// maxFindings limits the findings per segment. The rest of the segment is skipped once it is reached.
 	maxFindings = 100
 )
 
-// zeros is what bytes are compared with; comparing is many times faster than looking at each.
+// zeros is used to test for zero bytes with bytes.Equal, which is many times faster than a loop.
 var zeros [windowBytes / 4]byte
 
-// chainPos is a position in the hash chain: what the next line must contain.
+// chainPos is a position in the hash chain: the sequence number and prev hash expected in the next line.
 type chainPos struct {
 	next    uint64          // sequence number of the next record
-	prev    [HashBytes]byte // hash of the line before
-	unknown bool            // nothing is known: the next line says where it goes on
+	prev    [HashBytes]byte // hash of the previous line
+	unknown bool            // accept any position from the next line
 }
 
-// scan walks the lines of one segment. Open and Verify share it, so that both judge alike.
+// scan verifies the lines of one segment. Open and Verify both use it, so they apply the same rules.
 type scan struct {
 	file io.ReaderAt
 	size int64
 	ref  segmentRef
-	node string // whose log it is; empty until the first header is read
+	node string // owner of the log; empty until the first header is read
 	at   chainPos
-	// newest allows an unfinished end. live says that somebody may be writing to the segment meanwhile.
+	// newest allows a torn write at the end of the segment. live means that the segment may be written concurrently.
 	newest, live bool
 	report       func(Finding)
-	// record is called with each record that is whole, unless it is nil.
+	// record, if not nil, is called for each valid record.
 	record func(*line)
 
-	headerNode string // the node that the header names
+	headerNode string // node name in the segment header
 	records    uint64
-	items      uint64 // of all records
-	end        int64  // where the next line goes
-	torn       int64  // bytes after end that a write left unfinished
-	damaged    bool   // the bytes before the current line were not a line
+	items      uint64 // total batch items
+	end        int64  // offset just past the last line
+	torn       int64  // length of the torn write that follows end
+	damaged    bool   // the bytes before the current line were invalid
 	findings   int
 
-	window []byte // bytes of the file from base on
+	window []byte // buffered file contents, starting at base
 	base   int64
 }
 
-// run walks the segment. Its error is one of reading; what is wrong with the lines goes to report.
+// run verifies the segment. It returns only read errors; integrity problems are passed to report.
 func (s *scan) run() error {
 	for off := int64(0); off < s.size; {
 		b, n, err := s.line(off)
@@ -102,7 +102,7 @@ func (s *scan) run() error {
 	return nil
 }
 
-// link checks that a whole line belongs where it stands, and takes the chain on.
+// link checks that a valid line continues the hash chain, and advances the chain position.
 func (s *scan) link(off int64, l *line) {
 	switch {
 	case l.header != (off == 0):
@@ -129,7 +129,7 @@ func (s *scan) link(off int64, l *line) {
 		s.addFinding(off, fmt.Sprintf("sequence %d stands here, %d was due: the line was copied, moved or brought in", l.seq, s.at.next))
 		return
 	case l.seq > s.at.next && s.damaged && off > 0:
-		// Already reported, as what stands where the lines between were.
+		// The invalid bytes in place of the missing lines have already been reported.
 	case l.seq > s.at.next && l.header:
 		s.addFinding(off, fmt.Sprintf("records %d to %d are missing before this segment: %s was removed, or the end of the segment before was cut off",
 			s.at.next, l.seq-1, segmentName(s.at.next)))
@@ -155,9 +155,9 @@ func (s *scan) addFinding(off int64, problem string) {
 	s.report(Finding{File: s.ref.name(), Offset: off, Sequence: s.at.next, Problem: problem})
 }
 
-// inspectTail looks at what follows off, where no whole line begins. The end is that of the last byte that is not zero: off
-// itself when nothing follows. Torn reports whether a write that was cut off can have left these bytes, none of which was
-// known to be durable.
+// inspectTail examines the data at off, where no valid line starts. It returns the offset just past the last nonzero
+// byte, or off if there is none, and reports whether the data could be a torn write of records that were never
+// acknowledged as durable.
 func (s *scan) inspectTail(off int64) (end int64, torn bool, err error) {
 	if end, err = s.lastByte(off); err != nil || end == off {
 		return end, false, err
@@ -172,7 +172,7 @@ func (s *scan) inspectTail(off int64) (end int64, torn bool, err error) {
 	return end, s.isTornWrite(off, region), nil
 }
 
-// isPartialLine reports whether the bytes are the beginning of the one line that is due at off.
+// isPartialLine reports whether b is a prefix of the line expected at off.
 func (s *scan) isPartialLine(off int64, b []byte) bool {
 	if s.at.unknown {
 		return false
@@ -199,15 +199,15 @@ func (s *scan) isPartialLine(off int64, b []byte) bool {
 	return bytes.Equal(due[:n], b[:n])
 }
 
-// isTornWrite reports whether the bytes from off on are what is left of a write of which some sectors did not reach the disk:
-// the zeros fill whole sectors, all else is lines of the log or parts of them at the edge of a hole, and no line after
-// says that what is missing here had been durable. Such lines were never answered for.
+// isTornWrite reports whether b, which starts at off, could be a write of which only some sectors reached the disk.
+// That requires that the zeros cover whole sectors, that everything else is valid lines or fragments next to a hole,
+// and that no later line claims the missing records as durable. Such records were never acknowledged as durable.
 func (s *scan) isTornWrite(off int64, b []byte) bool {
 	aligned := func(i int) bool { return (off+int64(i))%sectorBytes == 0 }
 	for i := 0; i < len(b); {
 		if b[i] == 0 {
 			j := i
-			for b[j] == 0 { // the last byte is not zero
+			for b[j] == 0 { // terminates because the last byte is nonzero
 				j++
 			}
 			if i > 0 && !aligned(i) || !aligned(j) {
@@ -233,7 +233,7 @@ func (s *scan) isTornWrite(off int64, b []byte) bool {
 	return true
 }
 
-// validFragment checks a run of bytes between holes. After a hole it may begin inside a line.
+// validFragment checks a run of bytes between holes. A run that follows a hole may start in the middle of a line.
 func (s *scan) validFragment(b []byte, afterHole bool) bool {
 	for first := true; len(b) > 0; first = false {
 		n := bytes.IndexByte(b, '\n') + 1
@@ -256,12 +256,13 @@ func (s *scan) validFragment(b []byte, afterHole bool) bool {
 	return true
 }
 
-// changed reports whether the bytes at off are others than before, as when a line was being written while it was read.
+// changed reports whether the bytes at off differ from before, which happens if a line was read while it was being
+// written.
 func (s *scan) changed(off int64, before []byte) (bool, error) {
 	if !s.live {
 		return false, nil
 	}
-	before = slices.Clone(before) // it is part of the window
+	before = slices.Clone(before) // before aliases the window
 	s.window = s.window[:0]
 	b, err := s.bytes(off, len(before))
 	if err != nil {
@@ -270,7 +271,7 @@ func (s *scan) changed(off int64, before []byte) (bool, error) {
 	return !bytes.HasPrefix(b, before), nil
 }
 
-// skip returns where to go on after damage at off: the next line, or the next edge of a hole.
+// skip returns the offset at which to resume after damage at off: the next line or the next edge of a hole.
 func (s *scan) skip(off int64) (int64, error) {
 	hole := false
 	for start := off; off < s.size; {
@@ -294,7 +295,7 @@ func (s *scan) skip(off int64) (int64, error) {
 	return s.size, nil
 }
 
-// lastByte returns the end of the last byte at or after off that is not zero, or off.
+// lastByte returns the offset just past the last nonzero byte at or after off, or off if there is none.
 func (s *scan) lastByte(off int64) (int64, error) {
 	end := off
 	chunk := make([]byte, min(int64(len(zeros)), s.size-off))
@@ -311,8 +312,8 @@ func (s *scan) lastByte(off int64) (int64, error) {
 	return end, nil
 }
 
-// line returns what stands at off, and the length of the line that it begins with: 0 when none ends within maxLine bytes
-// and before a zero. The bytes are valid until the next call.
+// line returns the data at off and the length of the line that starts there. The length is 0 if no newline occurs
+// within maxLine bytes and before a zero byte. The data is valid until the next call.
 func (s *scan) line(off int64) ([]byte, int, error) {
 	b, err := s.bytes(off, shortLine)
 	if err != nil {
@@ -320,8 +321,8 @@ func (s *scan) line(off int64) ([]byte, int, error) {
 	}
 	n, open := lineLength(b)
 	if open && len(b) < maxLine {
-		// Only a line with items is so long. Most have none: a window that always held a longest line ahead would read a
-		// good part of the segment twice.
+		// Only batch records are this long, and they are rare. Always buffering maxLine bytes ahead would read much of
+		// the segment twice.
 		if b, err = s.bytes(off, maxLine); err != nil {
 			return nil, 0, err
 		}
@@ -330,8 +331,7 @@ func (s *scan) line(off int64) ([]byte, int, error) {
 	return b, n, nil
 }
 
-// bytes returns what stands at off: at least n bytes, or all up to the end of the file. They are valid until the next
-// call.
+// bytes returns at least n bytes at off, or everything up to the end of the file. The data is valid until the next call.
 func (s *scan) bytes(off int64, n int) ([]byte, error) {
 	end := s.base + int64(len(s.window))
 	if off < s.base || off >= end || end < s.size && end-off < int64(n) {
@@ -347,8 +347,8 @@ func (s *scan) bytes(off int64, n int) ([]byte, error) {
 	return s.window[off-s.base:], nil
 }
 
-// lineLength returns the length of the line at the start of b with its newline, or 0 when none ends within maxLine bytes
-// and before a zero. Open says that b ends before that is known.
+// lineLength returns the length of the first line in b, including its newline, or 0 if no newline occurs within maxLine
+// bytes and before a zero byte. The open result is true if b contains neither a newline nor a zero byte.
 func lineLength(b []byte) (n int, open bool) {
 	b = b[:min(len(b), maxLine)]
 	if n = bytes.IndexByte(b, '\n') + 1; n > 0 {

@@ -14,17 +14,19 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Query says which records are wanted. An empty field matches all.
+// Query selects audit records. An empty field matches all records.
 type Query struct {
-	// Before is where a search goes on: it finds records with lower sequence numbers. 0 begins with the newest.
+	// Before resumes a search: only records with lower sequence numbers match. Zero starts at the newest record.
 	Before uint64 `json:"before,omitempty"`
-	// Sequence is that of the one record that is wanted.
+	// Sequence selects a single record.
 	Sequence uint64 `json:"sequence,omitempty"`
-	// Hash is the hash that this one must have, in hex. A record that was written anew does not count, whatever hash its line claims.
+	// Hash is the required hash of the selected record, in hex. The hash is recomputed, so a modified record does not
+	// match even if its line claims this hash.
 	Hash string    `json:"hash,omitempty"`
 	From time.Time `json:"from,omitzero"` // inclusive
 	To   time.Time `json:"to,omitzero"`   // exclusive
-	// Tenant is whose records may be seen, and Appliance that those of the appliance itself may be too. An empty Tenant sees all.
+	// Tenant restricts the results to one tenant's records, and Appliance adds the appliance-level records. An empty
+	// Tenant matches all records.
 	Tenant    string `json:"tenant,omitempty"`
 	Appliance bool   `json:"appliance,omitempty"`
 
@@ -32,16 +34,17 @@ type Query struct {
 	Subject   string `json:"subject,omitempty"`
 	Action    string `json:"action,omitempty"`
 	Context   string `json:"context,omitempty"`
-	KeyID     string `json:"key_id,omitempty"` // also of an item
+	KeyID     string `json:"key_id,omitempty"` // also matches batch items
 	Result    string `json:"result,omitempty"`
 	Code      string `json:"code,omitempty"`
-	// Actions are those of which one is wanted, and Except is the subject whose records are not. Older programs do not know them: see Only.
+	// Actions matches any of the listed actions, and Except excludes one subject. Earlier releases ignore both fields;
+	// see SearchResult.Filter.
 	Actions []string `json:"actions,omitempty"`
 	Except  string   `json:"except,omitempty"`
-	Limit   int      `json:"limit"` // how many records at most; 1 or more. Long ones end a search sooner
+	Limit   int      `json:"limit"` // maximum number of records, at least 1; see also maxResultBytes
 }
 
-// Filter leaves out what a program found that does not know all fields of a query.
+// Filter applies q.Actions and q.Except to a result from a node whose release ignores those fields.
 func (f *SearchResult) Filter(q *Query) {
 	all := len(f.Records)
 	oldest := earliest(f.Records)
@@ -49,24 +52,25 @@ func (f *SearchResult) Filter(q *Query) {
 		return len(q.Actions) > 0 && !slices.Contains(q.Actions, e.Action) || q.Except != "" && e.Subject == q.Except
 	})
 	if f.Next > 0 && f.Reached.IsZero() && len(f.Records) < all {
-		f.Reached = oldest // there is room for more records, which the next search finds
+		f.Reached = oldest // the page is no longer full, so report how far the search got
 	}
 }
 
-// maxResultBytes is about how long the lines are that one search finds, whatever its limit: a batch can have 300 KB. An answer between nodes
-// is a message of at most transport.MaxMessageBytes, 4 MiB.
+// maxResultBytes is the approximate limit on the total size of the lines in one result, regardless of Query.Limit. A
+// batch record can be 300 KB, and a peer RPC response is limited to transport.MaxMessageBytes (4 MiB).
 const maxResultBytes = 2 << 20
 
-// SearchResult is what a search found.
+// SearchResult is one page of search results.
 type SearchResult struct {
-	Records []Entry `json:"records"` // the newest first
-	// Next is Before for what follows; 0 when the whole log was searched.
+	Records []Entry `json:"records"` // newest first
+	// Next is the Query.Before value for the next page, or 0 if the whole log was searched.
 	Next uint64 `json:"next,omitempty"`
-	// Reached is the time from which on everything was searched, when the search ended before it found enough.
+	// Reached is set if the search stopped before filling the page. All records from that time onward have been
+	// searched.
 	Reached time.Time `json:"reached,omitzero"`
 }
 
-// Entry is a record as its line has it: from its values follow the bytes that its hash is made of.
+// Entry is a decoded record line. Its fields are sufficient to reconstruct the hashed bytes.
 type Entry struct {
 	Version   int     `json:"v"`
 	Sequence  uint64  `json:"seq"`
@@ -97,24 +101,25 @@ type Entry struct {
 	Hash      string  `json:"hash"`
 }
 
-// applianceActionPrefixes select the actions that concern the appliance rather than a tenant. What people look for in
-// the log is not: it belongs to their tenant.
+// applianceActionPrefixes select the actions that concern the appliance rather than a tenant. Audit searches are
+// excluded, because a user's search terms belong to the user's tenant.
 var applianceActionPrefixes = []string{"access.", "audit.remove", "backup.", "cluster.", "node.", "tenant."}
 
-// search looks for the lines of a query. Lines have one fixed form in which no text can look like a field, so bytes tell.
+// search holds the state of one query. It matches lines by substring, which is safe because the canonical encoding
+// prevents a string value from looking like a field.
 type search struct {
 	*Query
 
-	needles   [][]byte // every line that is wanted has all of them; the rarest first
-	terms     []uint64 // the same for an index
+	needles   [][]byte // substrings that a match must all contain, rarest first
+	terms     []uint64 // index terms for the needles
 	actions   map[string]bool
 	except    []byte
-	keyID     [][]byte // a line that is wanted has one of them
+	keyID     [][]byte // a match must contain one of these
 	tenant    []byte
-	remaining int      // how many lines are still wanted
-	found     [][]byte // the newest lines of a segment, the oldest first
-	size      int      // bytes of all lines found, in this segment and those before
-	full      bool     // older lines have no room
+	remaining int      // number of matches still needed
+	found     [][]byte // newest matches in the current segment, oldest first
+	size      int      // total bytes of all matches so far
+	full      bool     // the page has no room for older matches
 }
 
 func newSearch(q *Query) *search {
@@ -152,17 +157,17 @@ func newSearch(q *Query) *search {
 	return s
 }
 
-// maxSearches is how many searches of a log run at once, for this node and for others: each reads as much as the disk gives.
+// maxSearches limits the concurrent searches of a log, both local and from peers, because each can saturate the disk.
 const maxSearches = 2
 
-// ErrBusy is what Log.Search returns when it had no turn in time.
+// ErrBusy is returned by Log.Search if no search slot becomes available in time.
 var ErrBusy = &fault.Error{
 	Kind: fault.RateLimited, Op: "audit.Search", RetryAfter: time.Second, Detail: "the audit log is being searched for others: try again in some seconds",
 }
 
-// Search returns matching records, newest first. If time runs out it reports how far it got.
-// It finds every record whose Append has returned, also one that is not on the disk yet.
-// It waits for its turn, and returns ErrBusy when that did not come in time.
+// Search returns matching records, newest first. If it runs out of time, the result reports how far it got. It finds
+// every record whose Append has returned, even one that was not yet durable. It returns ErrBusy if no search slot
+// becomes available in time.
 func (l *Log) Search(ctx context.Context, q Query) (SearchResult, error) {
 	end := searchDeadline(ctx)
 	done, err := l.acquireSearch(ctx, end)
@@ -173,7 +178,8 @@ func (l *Log) Search(ctx context.Context, q Query) (SearchResult, error) {
 	return searchUntil(ctx, end, l.cfg.Dir, &l.indexes, q)
 }
 
-// acquireSearch waits for a search slot and for pending records to be written. The search ends with a call of done.
+// acquireSearch waits for a search slot and for pending records to be written. The caller must call done to release the
+// slot.
 func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), err error) {
 	wait, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
@@ -185,7 +191,7 @@ func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), er
 	l.mu.Lock()
 	last := l.seq
 	l.mu.Unlock()
-	_ = l.waitSynced(ctx, last) // a log that can be written no more can still be read
+	_ = l.waitSynced(ctx, last) // a latched log can still be read
 	return func() { <-l.searches }, nil
 }
 
@@ -195,10 +201,10 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 		return SearchResult{}, err
 	}
 	if q.Sequence > 0 {
-		q.Before, known = q.Sequence+1, nil // a record is found by its place alone
+		q.Before, known = q.Sequence+1, nil // lookups by sequence number bypass the index
 	}
 	s, out := newSearch(&q), SearchResult{Records: []Entry{}}
-	passed := false // a segment that was read began before the time that is wanted
+	passed := false // a scanned segment starts before q.From
 	for _, ref := range slices.Backward(refs) {
 		if q.Before > 0 && ref.first >= q.Before {
 			continue
@@ -211,7 +217,7 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 			break
 		}
 		began, err := s.segment(ref, index, &out)
-		if errors.Is(err, fs.ErrNotExist) { // removed meanwhile, and so is all before it
+		if errors.Is(err, fs.ErrNotExist) { // removed concurrently, along with all older segments
 			break
 		}
 		if err != nil {
@@ -233,11 +239,12 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 	return out, nil
 }
 
-// defaultSearchTimeout is for a context without a deadline.
+// defaultSearchTimeout applies if the context has no deadline.
 const defaultSearchTimeout = time.Minute
 
-// searchDeadline returns when a search ends. A quarter of the time until the deadline of ctx is left for a segment that has just begun and for the
-// answer: whoever waits until then, such as another node, would get nothing that comes later.
+// searchDeadline returns the time after which a search starts no further segment. It reserves a quarter of the time
+// until the deadline of ctx for finishing the current segment and sending the response, because the caller, such as a
+// peer, stops waiting at that deadline.
 func searchDeadline(ctx context.Context) time.Time {
 	now, left := time.Now(), defaultSearchTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -246,7 +253,7 @@ func searchDeadline(ctx context.Context) time.Time {
 	return now.Add(left - left/4)
 }
 
-// flush moves what a segment had into the answer.
+// flush decodes the pending matches and appends them to the result.
 func (s *search) flush(to *SearchResult) error {
 	for _, line := range slices.Backward(s.found) {
 		var e Entry
@@ -261,10 +268,11 @@ func (s *search) flush(to *SearchResult) error {
 	return nil
 }
 
-// earliest returns the earliest time of records. After a step of the clock it need not be that of the oldest.
+// earliest returns the earliest timestamp in records. After a clock step, it may not belong to the record with the
+// lowest sequence number.
 func earliest(records []Entry) (first time.Time) {
 	for i := range records {
-		at, _ := time.Parse(time.RFC3339Nano, records[i].Time) // the log wrote it
+		at, _ := time.Parse(time.RFC3339Nano, records[i].Time) // the log writes only valid timestamps
 		if i == 0 || at.Before(first) {
 			first = at
 		}
@@ -272,11 +280,11 @@ func earliest(records []Entry) (first time.Time) {
 	return first
 }
 
-// searchBytes is how much of a segment is in memory at once. It has room for the longest line.
+// searchBytes is the size of the search buffer. It exceeds the maximum line length.
 const searchBytes = 1 << 20
 
-// segment moves what one segment has into the answer, and returns the time of its first record. An index says where to look; without one
-// that is everywhere.
+// segment appends the matches in one segment to the result and returns the time of the segment's first record. It scans
+// the candidate blocks from the index, or the whole segment if index is nil.
 func (s *search) segment(ref segmentRef, index *candidates, to *SearchResult) (began time.Time, err error) {
 	if index == nil {
 		index = new(candidates)
@@ -298,7 +306,7 @@ func (s *search) segment(ref segmentRef, index *candidates, to *SearchResult) (b
 			return began, errors.Join(err, s.flush(to))
 		}
 	}
-	if index.end < size { // what the index does not have yet
+	if index.end < size { // scan the unindexed tail
 		first, err := s.read(file, byteRange{index.end, size})
 		if err == nil {
 			err = s.flush(to)
@@ -310,10 +318,10 @@ func (s *search) segment(ref segmentRef, index *candidates, to *SearchResult) (b
 			began = first
 		}
 	}
-	if s.full { // older records come next time
+	if s.full { // leave older records for the next page
 		return began, nil
 	}
-	if ref.compressed { // it can only be read from its beginning on
+	if ref.compressed { // a compressed segment can only be read forward
 		for _, part := range index.ranges {
 			if _, err := s.read(file, part); err != nil {
 				return began, err
@@ -335,7 +343,7 @@ func (s *search) segment(ref segmentRef, index *candidates, to *SearchResult) (b
 	return began, nil
 }
 
-// read looks through a part of a segment and returns the time of its first record.
+// read searches part of a segment and returns the time of its first record.
 func (s *search) read(file io.ReaderAt, part byteRange) (began time.Time, err error) {
 	first := true
 	return began, forEachChunk(file, part, func(lines []byte) {
@@ -346,7 +354,8 @@ func (s *search) read(file io.ReaderAt, part byteRange) (began time.Time, err er
 	})
 }
 
-// forEachChunk calls f with whole lines of a part of a segment that begins with one, some at a time, up to the end of what is written.
+// forEachChunk calls f with successive chunks of complete lines from part, which must start at a line boundary. It
+// stops at the end of the written data.
 func forEachChunk(file io.ReaderAt, part byteRange, f func([]byte)) error {
 	buffer := make([]byte, max(0, min(part.to-part.from, searchBytes)))
 	for off := part.from; off < part.to; {
@@ -354,12 +363,12 @@ func forEachChunk(file io.ReaderAt, part byteRange, f func([]byte)) error {
 		if err := readFull(file, b, off); err != nil {
 			return err
 		}
-		if end := bytes.IndexByte(b, 0); end >= 0 { // nothing is written behind it
+		if end := bytes.IndexByte(b, 0); end >= 0 { // end of the written data
 			b, part.to = b[:end], off+int64(end)
 		}
 		whole := bytes.LastIndexByte(b, '\n') + 1
 		if whole == 0 {
-			return nil // a line that is being written
+			return nil // the last line is still being written
 		}
 		f(b[:whole])
 		off += int64(whole)
@@ -367,7 +376,8 @@ func forEachChunk(file io.ReaderAt, part byteRange, f func([]byte)) error {
 	return nil
 }
 
-// nearRecord returns a part of a plain segment in which the record with a number stands, if the segment is as it was written.
+// nearRecord uses binary search to find a range of an uncompressed segment that contains the given record, provided
+// that the segment is intact.
 func nearRecord(file io.ReaderAt, size int64, wanted uint64) (byteRange, error) {
 	at := byteRange{0, size}
 	b := make([]byte, maxLine+maxHeader)
@@ -385,11 +395,11 @@ func nearRecord(file io.ReaderAt, size int64, wanted uint64) (byteRange, error) 
 			at.from = middle + int64(n)
 		}
 	}
-	at.to = min(at.to+int64(maxLine), size) // a line may begin before the middle and end behind it
+	at.to = min(at.to+int64(maxLine), size) // a line may straddle the end of the range
 	return at, nil
 }
 
-// sequenceOf returns the number of a record by the beginning of its line.
+// sequenceOf returns the sequence number at the start of a record line.
 func sequenceOf(line []byte) (sequence uint64, ok bool) {
 	rest, ok := bytes.CutPrefix(line, []byte(lineStart+lineSeq))
 	for _, digit := range rest {
@@ -402,7 +412,7 @@ func sequenceOf(line []byte) (sequence uint64, ok bool) {
 }
 
 func firstTime(part []byte) time.Time {
-	_, rest, _ := bytes.Cut(part, []byte("\n")) // the header
+	_, rest, _ := bytes.Cut(part, []byte("\n")) // skip the header
 	return timeOf(rest)
 }
 
@@ -416,7 +426,8 @@ func timeOf(line []byte) time.Time {
 	return at
 }
 
-// lines looks through whole lines. With a needle it jumps from one to the next.
+// lines searches a chunk of complete lines. If the query has needles, it skips directly to the lines that contain the
+// first one.
 func (s *search) lines(part []byte) {
 	for len(part) > 0 {
 		start := 0
@@ -465,21 +476,22 @@ func (s *search) matches(line []byte) bool {
 	return !at.Before(s.From) && (s.To.IsZero() || at.Before(s.To))
 }
 
-// actionOf returns the action of a record.
+// actionOf returns the action field of a record line.
 func actionOf(line []byte) []byte {
 	_, rest, _ := bytes.Cut(line, []byte(`,"action":"`))
 	action, _, _ := bytes.Cut(rest, []byte(`"`))
 	return action
 }
 
-// hasHash reports whether a line has this hash and is what it was made of.
+// hasHash reports whether a line both claims the given hash and actually hashes to it.
 func hasHash(line []byte, hash string) bool {
 	hashed, rest, _ := bytes.Cut(line, []byte(lineHash))
 	sum := hexOf(sha256.Sum256(hashed))
 	return string(sum[:]) == hash && string(rest) == hash+lineEnd
 }
 
-// visible reports whether a record is one of the tenant, or of the appliance where that may be seen.
+// visible reports whether a record belongs to the query's tenant, or is an appliance-level record that the query may
+// see.
 func (s *search) visible(line []byte) bool {
 	if s.Tenant == "" || bytes.Contains(line, s.tenant) {
 		return true

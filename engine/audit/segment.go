@@ -37,10 +37,10 @@ func parseSegmentName(name string) (uint64, bool) {
 	return first, err == nil && first > 0
 }
 
-// segmentRef is a segment on the disk.
+// segmentRef identifies a segment file.
 type segmentRef struct {
 	path       string
-	first      uint64 // as the file name says
+	first      uint64 // first sequence number, from the file name
 	compressed bool
 	// hasCompressedCopy means that an interrupted compression left the compressed file next to the plain one.
 	hasCompressedCopy bool
@@ -48,7 +48,7 @@ type segmentRef struct {
 
 func (s segmentRef) name() string { return filepath.Base(s.path) }
 
-// listSegments returns the segments of a folder in order. Files with other names are not its business.
+// listSegments returns the segments in a directory, oldest first. It ignores other files.
 func listSegments(dir string) ([]segmentRef, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -60,7 +60,7 @@ func listSegments(dir string) ([]segmentRef, error) {
 		first, ok := parseSegmentName(name)
 		switch last := len(refs) - 1; {
 		case !ok:
-		case last >= 0 && refs[last].first == first: // ReadDir sorts by name: the plain one comes first
+		case last >= 0 && refs[last].first == first: // ReadDir sorts by name, so the uncompressed file came first
 			refs[last].hasCompressedCopy = true
 		default:
 			refs = append(refs, segmentRef{path: filepath.Join(dir, e.Name()), first: first, compressed: compressed})
@@ -73,6 +73,7 @@ func listSegments(dir string) ([]segmentRef, error) {
 type segment struct {
 	file segmentFile
 	size int64
-	// first names the file. It is 0 for a file that has its name already.
+	// first is the sequence number for naming the file when it is activated. It is 0 if the file already had its final
+	// name.
 	first uint64
 }

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// maxRetry bounds the wait between two tries to make a spare.
+// maxRetry is the maximum backoff between attempts to allocate a spare.
 const maxRetry = 30 * time.Second
 
-// maintainSpare makes the next segment ahead of time, so that no append waits for 64 MiB of zeros. When that fails it says
-// so in the status and tries again until it works.
+// maintainSpare preallocates the next segment so that no append has to wait for 64 MiB of zeros to be written. On
+// failure, it reports the error in Status and retries until it succeeds.
 func (l *Log) maintainSpare(ctx context.Context) {
 	for {
 		select {
@@ -27,7 +27,7 @@ func (l *Log) maintainSpare(ctx context.Context) {
 			if ctx.Err() == nil {
 				l.setSpare(seg, err)
 			} else if seg != nil {
-				_ = seg.file.Close() // nothing was written to it; the next start finds it by its name
+				_ = seg.file.Close() // unused; the next startup reuses the file
 			}
 			if err == nil {
 				break
@@ -41,7 +41,7 @@ func (l *Log) maintainSpare(ctx context.Context) {
 	}
 }
 
-// setSpare publishes what a try to make the spare gave.
+// setSpare publishes the result of an attempt to allocate the spare.
 func (l *Log) setSpare(seg *segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *Log) setSpare(seg *segment, err error) {
 	l.changed.Broadcast()
 }
 
-// createSpare returns the spare of an earlier run if it is whole, else a new one.
+// createSpare reuses an intact spare from a previous run, or allocates a new one.
 func (l *Log) createSpare(ctx context.Context) (*segment, error) {
 	path := filepath.Join(l.cfg.Dir, spareName)
 	seg, err := l.reuseSpare(path)
@@ -78,7 +78,8 @@ func (l *Log) createSpare(ctx context.Context) (*segment, error) {
 	return &segment{file: file, size: l.cfg.SegmentBytes}, nil
 }
 
-// reuseSpare opens an existing spare. One of another size, or one that is not all zeros, is removed.
+// reuseSpare opens an existing spare. If the file has the wrong size or is not all zeros, reuseSpare removes it and
+// returns nil.
 func (l *Log) reuseSpare(path string) (*segment, error) {
 	file, err := l.cfg.storage.open(path)
 	if err != nil {

@@ -23,58 +23,59 @@ import (
 )
 
 const (
-	// statementName is the file with what the node says about segments that are closed or removed.
+	// statementName is the file that holds the signed retention statement.
 	statementName = "audit-statement"
-	// slotBytes is the room for one statement. Two take turns, so that one is whole after a power cut, and writing one needs no
-	// space on a full disk.
+	// slotBytes is the space for one statement. Two preallocated slots are written alternately, so that one survives a
+	// power failure and a statement can be written on a full disk.
 	slotBytes = 8 << 10
 
-	// maxSequence is far above every number in a log, and far below where adding to one goes wrong.
+	// maxSequence is far above any real sequence number and far enough below the uint64 limit to rule out overflow.
 	maxSequence = 1 << 62
 
 	statementFormat    = "cryptoserve-audit"
 	statementSignature = `,"signature":"`
 )
 
-// Statement is what a node says, signed, about the part of its log that a chain cannot vouch for: what was removed by rule, and
-// how far the log had come.
+// Statement is a node's signed retention statement. It attests to two facts that the hash chain cannot: which records
+// the retention policy removed, and how far the log had advanced.
 type Statement struct {
 	Version  int       `json:"v"`
 	Format   string    `json:"statement"`
 	Node     string    `json:"node"`
-	Revision uint64    `json:"revision"` // the newest counts
+	Revision uint64    `json:"revision"` // the highest revision wins
 	Time     time.Time `json:"time"`
-	// Closed is the end of the last segment that was full.
+	// Closed is the end of the last closed segment.
 	Closed Mark `json:"closed"`
-	// Removed is the last word of what was removed by rule, or nil.
+	// Removed summarizes the records removed by the retention policy. It is nil if there are none.
 	Removed *Removal `json:"removed,omitempty"`
-	// Key is the node's public key, as DER (SubjectPublicKeyInfo).
+	// Key is the node's public key, as a DER SubjectPublicKeyInfo.
 	Key []byte `json:"key"`
 }
 
-// Mark is a place in the chain: a record, and the hash of the line that ends there. Zero is the beginning of the log.
+// Mark is a position in the hash chain: a record's sequence number and the hash of its line. The zero Mark is the start
+// of the log.
 type Mark struct {
 	Sequence uint64 `json:"sequence"`
 	Hash     Hash   `json:"hash"`
 }
 
-// Removal is the last word of all records up to a place: they were removed because a rule said so.
+// Removal attests that the retention policy removed all records up to and including Mark.
 type Removal struct {
 	Mark
-	// Missing is how many of the records were not there when the rule came to them: somebody had removed them.
+	// Missing is the number of those records that had already been removed by other means.
 	Missing uint64 `json:"missing,omitempty"`
-	// From and To are the earliest and the latest time in the records.
+	// From and To are the earliest and latest timestamps of the removed records.
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
-	At   time.Time `json:"at"`   // when the last of them were removed
-	By   string    `json:"by"`   // who removed them
-	Rule string    `json:"rule"` // why
-	// Tree is the Merkle tree over the records (RFC 6962 section 2.1): the hashes of its complete subtrees, the largest first. The
-	// leaves are the hashes of the records' lines. It is absent when records were missing.
+	At   time.Time `json:"at"`   // time of the most recent removal
+	By   string    `json:"by"`   // the actor that removed the records
+	Rule string    `json:"rule"` // the retention setting that applied
+	// Tree holds the roots of the complete subtrees of the Merkle tree (RFC 6962 section 2.1) over the removed records,
+	// largest first. The leaves are the line hashes. Tree is empty if any records were missing.
 	Tree []Hash `json:"tree,omitempty"`
 }
 
-// Hash is a SHA-256 that is written in lower-case hex.
+// Hash is a SHA-256 hash that is marshaled as lowercase hex.
 type Hash [HashBytes]byte
 
 // MarshalText implements encoding.TextMarshaler.
@@ -97,13 +98,13 @@ func (s *Statement) firstPos() chainPos {
 	return chainPos{next: s.Removed.Sequence + 1, prev: s.Removed.Hash}
 }
 
-// Fingerprint is the SHA-256 of the key that signed, as the cluster's list of members has it.
+// Fingerprint returns the hex SHA-256 of the signing key, as shown in the cluster's member list.
 func (s *Statement) Fingerprint() string {
 	sum := sha256.Sum256(s.Key)
 	return hex.EncodeToString(sum[:])
 }
 
-// text says what the statement says, some lines long.
+// text formats the statement for a verification report.
 func (s *Statement) text() string {
 	if s == nil {
 		return ""
@@ -120,7 +121,8 @@ func (s *Statement) text() string {
 	return b.String()
 }
 
-// sign returns the statement as it stands in the file. The signature is ECDSA (FIPS 186-5) over the SHA-256 of what stands before it.
+// sign returns the signed encoding of the statement. The signature is ECDSA (FIPS 186-5) over the SHA-256 of all bytes
+// that precede the signature member.
 func (s *Statement) sign(key crypto.Signer) ([]byte, error) {
 	var err error
 	if s.Key, err = x509.MarshalPKIXPublicKey(key.Public()); err != nil {
@@ -144,7 +146,7 @@ func (s *Statement) sign(key crypto.Signer) ([]byte, error) {
 	return b, nil
 }
 
-// parseStatement reads what sign wrote.
+// parseStatement parses the output of sign and verifies the signature with the embedded key.
 func parseStatement(b []byte) (*Statement, error) {
 	i := bytes.LastIndex(b, []byte(statementSignature))
 	if i < 0 {
@@ -178,15 +180,16 @@ func parseStatement(b []byte) (*Statement, error) {
 	return s, nil
 }
 
-// foreignKeyError says that a statement was signed by another key than the node's.
+// foreignKeyError means that a statement was signed by a key other than the node's.
 type foreignKeyError struct{ fingerprint string }
 
 func (e foreignKeyError) Error() string {
 	return "it is signed by the key with SHA-256 " + e.fingerprint
 }
 
-// readStatement returns the newest statement in a file that was signed by a key, or by any when that is nil; nil when there is no file.
-// When no statement in it is good the error says why, and a statement of another key is always a foreignKeyError.
+// readStatement returns the latest statement in a file that is signed by key, or by any key if key is nil. It returns
+// nil if the file does not exist, and a damagedError if the file holds only invalid statements. If any slot is signed
+// by a different key, it returns a foreignKeyError along with the result.
 func readStatement(path string, key []byte) (*Statement, error) {
 	b, err := os.ReadFile(path) // #nosec G304 -- in the configured folder
 	if errors.Is(err, fs.ErrNotExist) {
@@ -222,7 +225,7 @@ func readStatement(path string, key []byte) (*Statement, error) {
 	return newest, nil
 }
 
-// statementPaths returns where the node's statement is kept.
+// statementPaths returns the paths of all copies of the node's statement.
 func (l *Log) statementPaths() []string {
 	list := []string{filepath.Join(l.cfg.Dir, statementName)}
 	if l.cfg.StatementCopy != "" {
@@ -231,7 +234,8 @@ func (l *Log) statementPaths() []string {
 	return list
 }
 
-// latestStatement returns the newest statement in the name of this node, whatever key signed it, or nil when there is none.
+// latestStatement returns the latest statement that names this node, regardless of the signing key, or nil if there is
+// none.
 func (l *Log) latestStatement() (*Statement, error) {
 	var newest *Statement
 	var errs []error
@@ -248,7 +252,7 @@ func (l *Log) latestStatement() (*Statement, error) {
 	return nil, errors.Join(errs...)
 }
 
-// Removed returns the last word of the records that a rule removed, or nil.
+// Removed returns the summary of the records removed by the retention policy, or nil if there are none.
 func (l *Log) Removed() *Removal {
 	if s, err := l.latestStatement(); err == nil && s != nil {
 		return s.Removed
@@ -256,7 +260,7 @@ func (l *Log) Removed() *Removal {
 	return nil
 }
 
-// writeStatement puts a signed statement in the place of the one before the last, durably.
+// writeStatement durably writes a signed statement over the older of the two slots.
 func writeStatement(path string, revision uint64, signed []byte) error {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600) // #nosec G304 -- as above
 	if err != nil {
@@ -264,7 +268,7 @@ func writeStatement(path string, revision uint64, signed []byte) error {
 	}
 	info, err := f.Stat()
 	if err == nil && info.Size() < 2*slotBytes {
-		// Both slots get their room at the first time.
+		// Allocate both slots on first use.
 		if _, err = f.WriteAt(bytes.Repeat([]byte{'\n'}, 2*slotBytes), 0); err == nil {
 			err = errors.Join(f.Sync(), atomicfile.SyncDir(filepath.Dir(path)))
 		}

@@ -12,16 +12,16 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// storage is the file system as the log needs it. Tests put failing ones in its place.
+// storage abstracts the file system so that tests can inject failures.
 type storage interface {
-	// open opens an existing segment for reading and writing, and makes sure that what is read from it comes from the
-	// disk and that writing to it needs no new space.
+	// open opens an existing segment for reading and writing. It ensures that reads reflect the disk rather than the
+	// page cache, and that writes need no new space.
 	open(path string) (segmentFile, error)
-	// create makes a file of size zero bytes that are really on the disk. It leaves nothing behind when it fails.
+	// create creates a file of the given size, filled with zeros and synced. It removes the file on failure.
 	create(ctx context.Context, path string, size int64) (segmentFile, error)
 	// rename renames a file and makes the new name durable.
 	rename(from, to string) error
-	// close lets go of what the storage holds beside its files.
+	// close releases the storage's own resources. It does not close segment files.
 	close() error
 }
 
@@ -29,20 +29,20 @@ type storage interface {
 type segmentFile interface {
 	io.ReaderAt
 	io.WriterAt
-	// datasync returns when all that was written is on the disk. After an error nothing is known about it any more.
+	// datasync makes all previous writes durable. After an error, the state of those writes is unknown.
 	datasync() error
 	size() (int64, error)
 	Close() error
 }
 
-// disk is the real storage. It keeps the log's folder open: a segment must be able to begin when the process has no
-// descriptor left for anything else.
+// disk implements storage on the file system. It keeps the log directory open so that a new segment can be activated
+// even if the process has run out of file descriptors.
 type disk struct {
 	mu  sync.Mutex
 	dir *os.File
 }
 
-// diskFile is a file of the real storage.
+// diskFile implements segmentFile with an os.File.
 type diskFile struct{ *os.File }
 
 func (f diskFile) datasync() error { return datasync(f.File) }
@@ -66,13 +66,13 @@ func (d *disk) open(path string) (segmentFile, error) {
 	return diskFile{f}, nil
 }
 
-// prepareExisting gets a file of an earlier run ready for use.
+// prepareExisting allocates and syncs a file from a previous run and evicts it from the page cache.
 func prepareExisting(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	// A copy or a restored backup may be sparse: its zeros have no space yet.
+	// A copied or restored file may be sparse.
 	if err := allocate(f, info.Size()); err != nil {
 		return err
 	}
@@ -96,10 +96,10 @@ func (d *disk) create(ctx context.Context, path string, size int64) (segmentFile
 	return diskFile{f}, nil
 }
 
-// fill writes size zeros and syncs them. Real zeros, not a hole and not unwritten extents: a later sync then has no
-// metadata to write.
+// fill writes size zeros and syncs them. Writing real zeros, rather than leaving a hole or unwritten extents, means
+// that later syncs have no metadata to flush.
 func fill(ctx context.Context, f *os.File, size int64) error {
-	// Asked first, so that a full disk says so before its last bytes are taken from others.
+	// Allocate first, so that a full disk fails early instead of having its last free space consumed.
 	if err := allocate(f, size); err != nil {
 		return err
 	}
@@ -149,13 +149,13 @@ func (d *disk) close() error {
 	return err
 }
 
-// makeDir makes the folder, and its name durable.
+// makeDir creates the log directory and makes its directory entry durable.
 func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	if atomicfile.CheckWritable(filepath.Dir(dir)) != nil {
-		return nil // a mount point in a read-only directory: its name was not created here
+		return nil // dir is a mount point in a read-only parent, so it already existed
 	}
 	return atomicfile.SyncDir(filepath.Dir(dir))
 }

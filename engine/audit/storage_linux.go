@@ -18,8 +18,8 @@ func datasync(f *os.File) error {
 	}
 }
 
-// allocate reserves space for the first size bytes without changing what the file holds. A file system that cannot
-// reserve shows a lack of space when the zeros are written.
+// allocate reserves space for the first size bytes without changing the file's contents. On a file system without
+// fallocate, a lack of space is detected only when the zeros are written.
 func allocate(f *os.File, size int64) error {
 	if size == 0 {
 		return nil
@@ -36,8 +36,8 @@ func allocate(f *os.File, size int64) error {
 	}
 }
 
-// dropCache makes the next read come from the disk. After a failed sync the kernel may keep pages in memory, marked
-// clean, that never reached the disk: a restart must not take them for the truth.
+// dropCache evicts a file from the page cache. After a failed sync, the kernel may keep pages marked clean that never
+// reached the disk, and a restarted node must not trust them.
 func dropCache(f *os.File) error {
 	err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // #nosec G115 -- as above
 	if atomicfile.Unsupported(err) {
@@ -46,7 +46,7 @@ func dropCache(f *os.File) error {
 	return os.NewSyscallError("fadvise", err)
 }
 
-// Space returns the size of a folder's file system, and what of it this process may still take, in bytes.
+// Space returns the available and total bytes of the file system that contains dir.
 func Space(dir string) (free, total int64, err error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
@@ -55,7 +55,7 @@ func Space(dir string) (free, total int64, err error) {
 	return int64(s.Bavail) * s.Bsize, int64(s.Blocks) * s.Bsize, nil // #nosec G115 -- sizes of disks
 }
 
-// threadTime returns the processor time that this thread has taken.
+// threadTime returns the CPU time used by the calling thread.
 func threadTime() time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_THREAD, &u); err != nil {

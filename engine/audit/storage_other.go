@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// On other systems, where developers work, the portable calls do: they are slower and promise no less.
+// Portable fallbacks for development on other operating systems. They are slower but no less durable.
 
 func datasync(f *os.File) error { return f.Sync() }
 
@@ -16,8 +16,8 @@ func allocate(*os.File, int64) error { return nil }
 
 func dropCache(*os.File) error { return nil }
 
-// Space does not know.
+// Space always returns errors.ErrUnsupported on this platform.
 func Space(string) (free, total int64, err error) { return 0, 0, errors.ErrUnsupported }
 
-// threadTime is the whole time there, which is more.
+// threadTime approximates thread CPU time with wall-clock time, which overestimates it.
 func threadTime() time.Duration { return time.Duration(time.Now().UnixNano()) }

@@ -10,31 +10,32 @@ import (
 	"time"
 )
 
-// UsageQuery says which sums are wanted.
+// UsageQuery selects usage totals.
 type UsageQuery struct {
-	Tenant string `json:"tenant,omitempty"` // empty means all
-	// Whole adds up the subjects of a tenant: the rows name none.
+	Tenant string `json:"tenant,omitempty"` // empty means all tenants
+	// Whole sums over all subjects of each tenant and leaves Subject empty in the rows.
 	Whole bool     `json:"whole,omitempty"`
-	Month string   `json:"month,omitempty"` // 2026-12; empty means all
-	After UsageKey `json:"after"`           // only what follows it
+	Month string   `json:"month,omitempty"` // such as 2026-12; empty means all months
+	After UsageKey `json:"after"`           // return only keys that sort after this one
 	Limit int      `json:"limit"`
 }
 
-// UsageRow is a row of an answer.
+// UsageRow is one row of a usage report.
 type UsageRow struct {
 	UsageKey
 	UsageCounts
 }
 
-// Usage are the sums of one log, in their order: the first that are wanted.
+// Usage is one page of a log's usage totals, sorted by key.
 type Usage struct {
 	Rows []UsageRow `json:"rows"`
-	// Since is when the records begin that were counted. Before is false when these are all that there ever were.
+	// Since is the time of the oldest counted record. Before reports that there were older records that were not
+	// counted.
 	Since  time.Time `json:"since,omitzero"`
 	Before bool      `json:"before,omitempty"`
 }
 
-// Usage returns what the records of the log add up to. The sums of closed segments stand in their indexes. It takes its turn as a search does.
+// Usage returns the log's usage totals, reading those of closed segments from their indexes. It occupies a search slot.
 func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 	end := searchDeadline(ctx)
 	done, err := l.acquireSearch(ctx, end)
@@ -61,7 +62,7 @@ func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 			continue
 		}
 		part, began, err := l.indexes.totals(ref)
-		if errors.Is(err, fs.ErrNotExist) { // removed meanwhile, and so is all before it
+		if errors.Is(err, fs.ErrNotExist) { // removed concurrently, along with all older segments
 			out.Before = true
 			break
 		}
@@ -77,7 +78,7 @@ func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 	return out, nil
 }
 
-// monthSpan returns the beginning of a month and that of the next.
+// monthSpan returns the start of the given month and the start of the next.
 func monthSpan(month string) (from, to time.Time, err error) {
 	if month == "" {
 		return from, to, nil
@@ -86,7 +87,7 @@ func monthSpan(month string) (from, to time.Time, err error) {
 	return from, from.AddDate(0, 1, 0), err
 }
 
-// usagePage accumulates the first totals that match a query. It holds few times as many as that.
+// usagePage accumulates the first q.Limit totals that match a query, using memory proportional to that limit.
 type usagePage struct {
 	usageTotals
 
@@ -103,7 +104,7 @@ func (w *usagePage) add(part usageTotals) {
 		}
 	}
 	if len(w.usageTotals) > 4*w.q.Limit {
-		// What comes after the first ones now does so at the end, too.
+		// A key that is past the limit now can never move back within it.
 		for _, work := range w.order()[w.q.Limit:] {
 			delete(w.usageTotals, work)
 		}
@@ -124,7 +125,7 @@ func (w *usagePage) rows() []UsageRow {
 	return rows
 }
 
-// totals returns what the records of a segment add up to, and when it began. Without an index that is right they are counted.
+// totals returns a segment's usage totals and the time of its first record. Without a valid index, it scans the segment.
 func (x *indexCache) totals(ref segmentRef) (usageTotals, time.Time, error) {
 	if open := x.active.Load(); open != nil && open.ref.first == ref.first {
 		if all, began, end := open.totals(); all != nil {
@@ -144,10 +145,10 @@ func (x *indexCache) totals(ref segmentRef) (usageTotals, time.Time, error) {
 	return all, began, err
 }
 
-// tallySegment adds up the records of a segment from a place on, and returns the time of the first of them.
+// tallySegment adds the records from the given offset onward to all, and returns the time of the first one.
 func tallySegment(ref segmentRef, from int64, all usageTotals) (began time.Time, err error) {
 	file, size, err := ref.open()
-	if errors.Is(err, fs.ErrNotExist) && !ref.compressed { // packed meanwhile
+	if errors.Is(err, fs.ErrNotExist) && !ref.compressed { // compressed concurrently
 		ref.path, ref.compressed = ref.path+compressedSuffix, true
 		file, size, err = ref.open()
 	}

@@ -8,27 +8,27 @@ import (
 	"slices"
 )
 
-// UsageKey is what somebody had the appliance do in a month, by one operation.
+// UsageKey identifies one subject's use of one operation in one month.
 type UsageKey struct {
-	Month   string `json:"month"` // 2026-12, in UTC
+	Month   string `json:"month"` // such as 2026-12, in UTC
 	Tenant  string `json:"tenant"`
 	Subject string `json:"subject"`
 	Action  string `json:"action"`
 }
 
-// Compare gives the order in which work is listed.
+// Compare orders keys by month, tenant, subject and action.
 func (w UsageKey) Compare(o UsageKey) int {
 	return cmp.Or(cmp.Compare(w.Month, o.Month), cmp.Compare(w.Tenant, o.Tenant), cmp.Compare(w.Subject, o.Subject), cmp.Compare(w.Action, o.Action))
 }
 
-// UsageCounts is how much work it was.
+// UsageCounts holds the request counts for a UsageKey.
 type UsageCounts struct {
-	Calls   uint64 `json:"calls"`           // that succeeded; a batch is one
-	Items   uint64 `json:"items,omitempty"` // of batches that succeeded, also items that failed alone
+	Calls   uint64 `json:"calls"`           // successful requests; a batch counts once
+	Items   uint64 `json:"items,omitempty"` // items in successful batches, including items that failed
 	Refused uint64 `json:"refused,omitempty"`
 }
 
-// Plus returns the sum of both.
+// Plus returns the sum of a and o.
 func (a UsageCounts) Plus(o UsageCounts) UsageCounts {
 	return UsageCounts{a.Calls + o.Calls, a.Items + o.Items, a.Refused + o.Refused}
 }
@@ -36,7 +36,7 @@ func (a UsageCounts) Plus(o UsageCounts) UsageCounts {
 // usageTotals are the operation counts of a set of records.
 type usageTotals map[UsageKey]UsageCounts
 
-// dataActionPrefix is how the operations begin that are counted: those with data.
+// dataActionPrefix selects the actions that count as usage: the data operations.
 const dataActionPrefix = "crypto."
 
 // add counts a record.
@@ -49,7 +49,7 @@ func (s usageTotals) add(l *line) {
 	case Success.String():
 		one = UsageCounts{Calls: 1, Items: uint64(l.items)} // #nosec G115 -- counted up from 0
 	case Started.String():
-		return // its end is counted
+		return // the matching outcome record is counted instead
 	default:
 		one.Refused = 1
 	}
@@ -57,7 +57,8 @@ func (s usageTotals) add(l *line) {
 	s[w] = s[w].Plus(one)
 }
 
-// encode returns the sums in their order. A text that begins as the one before it says so, and has only its end.
+// encode serializes the totals in key order. Each string is stored as the length of the prefix it shares with the
+// previous row, followed by the remainder.
 func (s usageTotals) encode() []byte {
 	b := appendCount(nil, len(s))
 	var last [4]string
@@ -78,7 +79,7 @@ func (s usageTotals) encode() []byte {
 	return b
 }
 
-// decodeUsageTotals reads what encode wrote.
+// decodeUsageTotals is the inverse of usageTotals.encode.
 func decodeUsageTotals(b []byte) (usageTotals, error) {
 	r := fieldReader{b: b}
 	n := r.count(len(b))

@@ -12,45 +12,46 @@ import (
 	"strings"
 )
 
-// Finding is one place where a log is not what was written.
+// Finding is an integrity violation in a log.
 type Finding struct {
-	File     string // name of the segment
+	File     string // segment file name
 	Offset   int64  // in bytes
-	Sequence uint64 // of the record that is due at this place
-	Problem  string // in words
+	Sequence uint64 // expected sequence number at this position
+	Problem  string // human-readable description
 }
 
 func (f Finding) String() string {
 	return fmt.Sprintf("%s: offset %d (sequence %d): %s", f.File, f.Offset, f.Sequence, f.Problem)
 }
 
-// Report is what Verify found in a folder.
+// Report is the result of Verify.
 type Report struct {
 	Dir      string
 	Node     string // empty when no header could be read
 	Segments int
-	Packed   int // of the segments
+	Packed   int // number of compressed segments
 	Records  uint64
-	Items    uint64 // of all records that stand for a batch
-	// First and Last are sequence numbers, 0 when there is no record. LastHash is the hash of the last line: whoever kept
-	// a receipt or a checkpoint compares it.
+	Items    uint64 // total items in batch records
+	// First and Last are sequence numbers, or 0 if there are no records. LastHash is the hash of the last line, for
+	// comparison with a saved receipt or checkpoint.
 	First, Last uint64
 	LastHash    [HashBytes]byte
-	// Unfinished is the length in bytes of an unfinished write at the end, which is no finding: a node that writes now, or
-	// was cut off while it wrote, leaves one. Nothing in it was answered for. It begins at UnfinishedAt in UnfinishedFile.
+	// Unfinished is the length in bytes of an incomplete write at the end of the log, starting at offset UnfinishedAt
+	// in UnfinishedFile. It is not a finding: a running node or an interrupted write causes it, and none of its records
+	// was acknowledged as durable.
 	Unfinished     int64
 	UnfinishedFile string
 	UnfinishedAt   int64
-	// Statement is what the node says, signed, about its log, or nil. Whoever trusts it compares its key with the list of the
-	// cluster's members.
+	// Statement is the node's signed retention statement, or nil. Before trusting it, compare its key with the
+	// cluster's member list.
 	Statement *Statement
 	Findings  []Finding
 }
 
-// OK reports whether nothing was found.
+// OK reports whether there are no findings.
 func (r Report) OK() bool { return len(r.Findings) == 0 }
 
-// limits says what the report cannot show.
+// limits explains which kinds of tampering the report cannot detect.
 func (r Report) limits() string {
 	from := "the first record"
 	if r.Statement != nil && r.Statement.Closed.Sequence > 0 {
@@ -60,7 +61,7 @@ func (r Report) limits() string {
 		"record on by somebody who can write its files: compare the last sequence and hash with receipts kept elsewhere."
 }
 
-// String returns the report as text for an operator, some lines long.
+// String formats the report for an operator.
 func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "audit log of node %s in %s\n", r.Node, r.Dir)
@@ -87,11 +88,11 @@ func (r Report) String() string {
 	return b.String() + r.limits() + "\n"
 }
 
-// Verify walks all segments of one node's log in order, packed or not. It may run while the node writes. Its error says that the
-// log could not be read; what is wrong with a log that could be read is in the report.
+// Verify checks all segments of a node's log in order, including compressed ones. It is safe to call while the node is
+// writing. It returns an error only if the log cannot be read; integrity violations are returned in the report.
 func Verify(dir string) (Report, error) {
 	r := Report{Dir: dir}
-	// The statement is read before the list: it then says nothing that the list does not have yet.
+	// Read the statement before listing the segments, so that it cannot refer to segments newer than the list.
 	if err := r.readStatement(); err != nil {
 		return r, fmt.Errorf("audit: verify: %w", err)
 	}
@@ -116,8 +117,8 @@ func Verify(dir string) (Report, error) {
 	return r, nil
 }
 
-// checkRemoved finds segments that are there although the statement says that they were removed, and that were therefore not read. A
-// node removes one at a time.
+// checkRemoved reports segments that exist although the statement lists them as removed, and that were therefore not
+// verified. One such segment is tolerated, because its removal may be in progress.
 func (r *Report) checkRemoved(refs []segmentRef) {
 	var there []segmentRef
 	for _, ref := range refs {
@@ -131,8 +132,8 @@ func (r *Report) checkRemoved(refs []segmentRef) {
 	}
 }
 
-// CheckKey adds a finding unless the statement is there and signed by the key with this SHA-256, in hex. Without a statement of the right
-// key the report cannot tell what a rule removed from what somebody did.
+// CheckKey adds a finding unless the log has a statement signed by the key with the given hex SHA-256 fingerprint.
+// Without one, removal by the retention policy cannot be distinguished from tampering.
 func (r *Report) CheckKey(fingerprint string) {
 	switch {
 	case r.Statement == nil:
@@ -146,7 +147,7 @@ func (r *Report) addFinding(file string, sequence uint64, problem string) {
 	r.Findings = append(r.Findings, Finding{File: file, Sequence: sequence, Problem: problem})
 }
 
-// readStatement reads what the node says about its log.
+// readStatement loads the retention statement into the report. A corrupt statement is a finding, not an error.
 func (r *Report) readStatement() (err error) {
 	r.Statement, err = readStatement(filepath.Join(r.Dir, statementName), nil)
 	if errors.As(err, new(damagedError)) {
@@ -159,14 +160,14 @@ func (r *Report) readStatement() (err error) {
 	return err
 }
 
-// next walks one segment from a place of the chain and returns the place after it.
+// next verifies one segment, tolerating concurrent compression or removal, and returns the chain position after it.
 func (r *Report) next(ref segmentRef, at chainPos, newest bool) (chainPos, error) {
 	if ref.first < r.Statement.firstPos().next {
-		return at, nil // its removal has not ended
+		return at, nil // removal is in progress
 	}
 	after, err := r.segment(ref, at, newest)
 	if errors.Is(err, fs.ErrNotExist) {
-		// The node has packed or removed it meanwhile.
+		// The segment was compressed or removed concurrently.
 		ref.path, ref.compressed = ref.path+compressedSuffix, true
 		if after, err = r.segment(ref, at, newest); errors.Is(err, fs.ErrNotExist) {
 			if err := r.readStatement(); err != nil {
@@ -190,7 +191,7 @@ func (r *Report) next(ref segmentRef, at chainPos, newest bool) (chainPos, error
 	return after, err
 }
 
-// segment walks one segment from a place of the chain and returns the place after it.
+// segment verifies one segment starting at the chain position at, and returns the position after it.
 func (r *Report) segment(ref segmentRef, at chainPos, newest bool) (_ chainPos, err error) {
 	f, size, err := ref.open()
 	if err != nil {
@@ -240,7 +241,7 @@ type sanitizingWriter struct {
 func (p *sanitizingWriter) Write(b []byte) (int, error) {
 	b = bytes.Clone(b)
 	for i, c := range b {
-		if c < ' ' && c != '\n' || c == 0x7f || p.last == 0xc2 && c < 0xa0 { // U+0080 to U+009F begin with 0xC2
+		if c < ' ' && c != '\n' || c == 0x7f || p.last == 0xc2 && c < 0xa0 { // U+0080 to U+009F are encoded as 0xC2 followed by a byte below 0xA0
 			b[i] = '?'
 		}
 		p.last = c
@@ -248,7 +249,7 @@ func (p *sanitizingWriter) Write(b []byte) (int, error) {
 	return p.to.Write(b)
 }
 
-// Print writes all lines of a log, packed or not, in order. It does not judge them.
+// Print writes all lines of a log to w in order, decompressing segments as needed. It does not verify them.
 func Print(w io.Writer, dir string) error {
 	refs, err := listSegments(dir)
 	if err != nil {
@@ -256,7 +257,7 @@ func Print(w io.Writer, dir string) error {
 	}
 	for _, ref := range refs {
 		f, size, err := ref.openCurrent()
-		if errors.Is(err, fs.ErrNotExist) { // removed meanwhile
+		if errors.Is(err, fs.ErrNotExist) { // removed concurrently
 			continue
 		}
 		if err == nil {
@@ -275,7 +276,7 @@ func Print(w io.Writer, dir string) error {
 	return nil
 }
 
-// CorruptError says that a log is not what was written and that its node therefore does not go on with it.
+// CorruptError means that a log failed verification, so the node will not append to it.
 type CorruptError struct {
 	Dir string
 	Finding

@@ -10,25 +10,27 @@ import (
 )
 
 const (
-	// groupCommitDelay is how long a writer lets records come together before it writes them. A relaxed one always does: a write
-	// each would cost more processor time than all the rest. A strict one does it when it has seen that many come.
+	// groupCommitDelay is how long the writer collects records before writing them. In Relaxed mode it always waits,
+	// because one write per record would dominate CPU time. In Strict mode it waits only after it has seen concurrent
+	// callers.
 	groupCommitDelay = time.Millisecond
-	// relaxedSyncInterval is how long a relaxed writer lets written records wait for a sync. With the gathering before and the sync
-	// itself after it they are on the disk within 50 ms, unless the disk takes longer for one sync.
+	// relaxedSyncInterval is how long written records may wait for a sync in Relaxed mode. Including groupCommitDelay
+	// and the sync itself, records are durable within 50 ms unless the disk is slow.
 	relaxedSyncInterval = 25 * time.Millisecond
-	// maxSpareBuffer is how large a batch's buffer is kept for the next one.
+	// maxSpareBuffer is the size of the largest batch buffer that is reused.
 	maxSpareBuffer = 1 << 20
 )
 
 // writeLoop is the only goroutine that writes to segments.
 func (l *Log) writeLoop() {
-	var dirty time.Time // when the oldest record was written that is not synced; zero when there is none
+	var dirty time.Time // write time of the oldest unsynced record; zero if none
 	var last uint64
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		b, closing := l.dequeue()
-		// Under load there is always a batch, so time alone decides. The descriptor of a closed segment cannot be synced.
+		// Under load the queue is never empty, so sync based on elapsed time. Also sync before switching segments,
+		// because a closed file cannot be synced.
 		if !dirty.IsZero() && (time.Since(dirty) >= relaxedSyncInterval || b == nil && closing || b != nil && b.seg != l.writing) {
 			dirty = time.Time{}
 			if err := l.sync(last); err != nil {
@@ -52,7 +54,7 @@ func (l *Log) writeLoop() {
 				dirty = time.Now()
 			}
 			l.finish(b, err)
-			l.gather(timer) // under load the next records are there then, and none of them has to wake the writer
+			l.gather(timer) // under load, this fills the queue and avoids waking the writer
 			continue
 		case closing:
 			return
@@ -73,16 +75,16 @@ func (l *Log) writeLoop() {
 	}
 }
 
-// inFlight returns how many records were under way at once around a batch: those in it and those that came while it was
-// written. It must be asked before the batch's callers are let go.
+// inFlight estimates the number of concurrent callers as the records in b plus those that arrived while b was written.
+// It must be called before b's appenders are released.
 func (l *Log) inFlight(b *batch) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.seq - b.synced
 }
 
-// awaitGroup lets the next group come together: as many records as there were callers, who are likely to come again soon. They
-// then share one sync instead of two, which leaves the processor to them. A caller that is alone never waits.
+// awaitGroup waits briefly for as many records as there were concurrent callers, since those callers are likely to
+// append again soon. They then share one sync instead of two, which saves CPU time. A single caller never waits.
 func (l *Log) awaitGroup(callers uint64, timer *time.Timer) {
 	l.mu.Lock()
 	waiting := l.seq - l.durable
@@ -108,7 +110,7 @@ func (l *Log) awaitGroup(callers uint64, timer *time.Timer) {
 	l.want = 0
 	l.mu.Unlock()
 	select {
-	case <-l.full: // it came too late
+	case <-l.full: // discard a late signal
 	default:
 	}
 }
@@ -121,7 +123,7 @@ func (l *Log) gather(timer *time.Timer) {
 	}
 }
 
-// dequeue removes the first batch from the queue: from now on nobody adds to it.
+// dequeue removes the first batch from the queue, after which no more lines are added to it.
 func (l *Log) dequeue() (b *batch, closing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,8 +137,8 @@ func (l *Log) dequeue() (b *batch, closing bool) {
 	return b, l.closing
 }
 
-// writeBatch writes a batch. All batches before it are synced if it opens a new segment. After a failure nothing is written any
-// more: a descriptor that failed once may tell anything the second time.
+// writeBatch writes a batch. If the batch starts a new segment, all earlier batches must already be synced. Nothing is
+// written after a failure, because further results from a failed file descriptor cannot be trusted.
 func (l *Log) writeBatch(b *batch) error {
 	if err := l.failed(); err != nil {
 		return err
@@ -152,7 +154,7 @@ func (l *Log) writeBatch(b *batch) error {
 	return nil
 }
 
-// activateSegment gives the spare its name as the next segment.
+// activateSegment renames the spare to become the next segment and closes the previous one.
 func (l *Log) activateSegment(seg *segment) error {
 	path := filepath.Join(l.cfg.Dir, segmentName(seg.first))
 	if err := l.cfg.storage.rename(filepath.Join(l.cfg.Dir, spareName), path); err != nil {
@@ -167,7 +169,7 @@ func (l *Log) activateSegment(seg *segment) error {
 	return nil
 }
 
-// sync makes durable all that was written, up to the sequence number last.
+// sync makes all written records durable, up to the sequence number last.
 func (l *Log) sync(last uint64) error {
 	if err := l.failed(); err != nil {
 		return err
@@ -182,7 +184,7 @@ func (l *Log) sync(last uint64) error {
 	return nil
 }
 
-// finish lets the batch's appenders go.
+// finish releases the batch's appenders and recycles its buffer.
 func (l *Log) finish(b *batch, err error) {
 	if err != nil {
 		l.latch(err)
@@ -207,7 +209,7 @@ func (l *Log) failed() error {
 	return l.failure
 }
 
-// latch refuses everything from now on.
+// latch records a fatal error, after which all appends fail.
 func (l *Log) latch(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,12 +10,12 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A packed segment holds the lines of a segment, without the zeros behind them, as one Zstandard frame (RFC 8878) that says how
-// long they are and has a checksum: "zstd -dc" shows them.
+// A compressed segment holds the lines of a segment, without the trailing zeros, as one Zstandard frame (RFC 8878) with
+// a content size and a checksum. It can be read with "zstd -dc".
 
 const (
-	compressWindow = 1 << 20 // how far back a packed segment refers: most of the memory that packing and reading take
-	// readWindow bounds the memory for segments that somebody packed by hand.
+	compressWindow = 1 << 20 // accounts for most of the memory used to compress or read
+	// readWindow limits the memory used to read segments that were compressed manually.
 	readWindow = 64 << 20
 )
 
@@ -25,7 +25,7 @@ type segmentReader interface {
 	io.Closer
 }
 
-// open opens the segment for reading and returns its size, unpacked.
+// open opens the segment for reading and returns its uncompressed size.
 func (s segmentRef) open() (segmentReader, int64, error) {
 	f, err := os.Open(s.path)
 	if err != nil {
@@ -55,12 +55,12 @@ func (s *segmentRef) openCurrent() (segmentReader, int64, error) {
 	return file, size, err
 }
 
-// damagedError says that a packed segment cannot be unpacked.
+// damagedError marks corrupt contents of a compressed segment, index or statement, as opposed to an I/O error.
 type damagedError struct{ error }
 
 func (e damagedError) Unwrap() error { return e.error }
 
-// damaged tells an error of unpacking from one of reading the file.
+// damaged wraps err in a damagedError unless it is nil or an I/O error.
 func damaged(err error) error {
 	if err == nil || errors.As(err, new(*fs.PathError)) {
 		return err
@@ -68,14 +68,14 @@ func damaged(err error) error {
 	return damagedError{err}
 }
 
-// zstdReader presents a compressed segment as a plain one. Reading on is cheap, and so is reading again what lies at
-// most the longest line back; for anything before that unpacking begins anew.
+// zstdReader provides random access to a compressed segment. Reading forward is cheap, as is rereading the last maxLine
+// bytes. Reading any earlier offset restarts decompression from the beginning.
 type zstdReader struct {
 	file    *os.File
 	decoder *zstd.Decoder
 	size    int64
-	at      int64  // the decoder's place
-	recent  []byte // what it gave before that
+	at      int64  // uncompressed offset of the decoder
+	recent  []byte // the decompressed bytes just before at
 }
 
 // uncompressedSize returns the content size in the header of a compressed segment.
@@ -107,7 +107,7 @@ func newZstdReader(f *os.File) (*zstdReader, error) {
 	return &zstdReader{file: f, decoder: d, size: size}, nil
 }
 
-// ReadAt is for one reader at a time.
+// ReadAt implements io.ReaderAt, except that it is not safe for concurrent use.
 func (u *zstdReader) ReadAt(b []byte, off int64) (int, error) {
 	if off < u.at-int64(len(u.recent)) {
 		if _, err := u.file.Seek(0, io.SeekStart); err != nil {
@@ -132,7 +132,7 @@ func (u *zstdReader) ReadAt(b []byte, off int64) (int, error) {
 	return known + n, damaged(err)
 }
 
-// remember keeps what was read last: as much as the longest line.
+// remember retains the last maxLine decompressed bytes.
 func (u *zstdReader) remember(b []byte) {
 	b = b[max(0, len(b)-maxLine):]
 	if drop := len(u.recent) + len(b) - maxLine; drop > 0 {
@@ -141,7 +141,7 @@ func (u *zstdReader) remember(b []byte) {
 	u.recent = append(u.recent, b...)
 }
 
-// verifyEnd reads what is left and reports whether the whole file is as it was written.
+// verifyEnd decompresses the rest of the file and verifies its checksum and size.
 func (u *zstdReader) verifyEnd() error {
 	n, err := io.Copy(io.Discard, u.decoder)
 	u.at, u.recent = u.at+n, u.recent[:0]
@@ -168,10 +168,10 @@ func compress(w io.Writer, from io.ReaderAt, size int64) error {
 	return errors.Join(err, e.Close())
 }
 
-// compressLevel is the fastest level: higher ones take two to five times as long and save nothing.
+// compressLevel is the fastest level. Higher levels take two to five times as long and save no space.
 const compressLevel = zstd.SpeedFastest
 
-// contentEnd returns the end of the last byte that is not zero.
+// contentEnd returns the offset just past the last nonzero byte.
 func contentEnd(f io.ReaderAt, size int64) (int64, error) {
 	b := make([]byte, len(zeros))
 	for size > 0 {

@@ -12,20 +12,21 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// MaxBytes is the size up to which a signed checkpoint is read. It has room for 30 cosignatures of the largest kind; the format asks for 16.
+// MaxBytes is the maximum size of a signed checkpoint. It has room for 30 cosignatures of the largest type; the
+// specification requires 16.
 const MaxBytes = 128 << 10
 
-// Checkpoint is the head of a log's tree.
+// Checkpoint is the size and root hash of a log's Merkle tree.
 type Checkpoint struct {
-	Origin string // which log: cryptoserve/CLUSTER/NODE
+	Origin string // identifies the log: cryptoserve/CLUSTER/NODE
 	tlog.Tree
 }
 
-// text returns what is signed.
+// text returns the note text that is signed.
 func (c Checkpoint) text() string { return fmt.Sprintf("%s\n%d\n%s\n", c.Origin, c.N, c.Hash) }
 
-// Parse reads a checkpoint without checking any signature: what it says may be anybody's word. It takes extension lines, which other logs
-// may have, and passes over them.
+// Parse parses a checkpoint without verifying any signature, so the result is untrusted. Extension lines, which other
+// logs may use, are accepted and ignored.
 func Parse(signed []byte) (Checkpoint, error) {
 	text, err := textOf(signed)
 	if err != nil {
@@ -34,7 +35,7 @@ func Parse(signed []byte) (Checkpoint, error) {
 	return parseText(text)
 }
 
-// textOf returns the part of a checkpoint that is signed.
+// textOf returns the signed text of a checkpoint, without the signature lines.
 func textOf(signed []byte) (string, error) {
 	if len(signed) > MaxBytes {
 		return "", fmt.Errorf("a checkpoint of %d bytes; it has %d at most", len(signed), MaxBytes)
@@ -65,13 +66,13 @@ func parseText(text string) (Checkpoint, error) {
 	return c, nil
 }
 
-// decode64 reads base64 that is written in the one way that the formats allow.
+// decode64 decodes base64 and reports whether the encoding was canonical.
 func decode64(s string) ([]byte, bool) {
 	b, err := base64.StdEncoding.DecodeString(s)
 	return b, err == nil && base64.StdEncoding.EncodeToString(b) == s
 }
 
-// parseHash reads the base64 of a hash.
+// parseHash parses a base64-encoded hash.
 func parseHash(s string) (tlog.Hash, error) {
 	b, ok := decode64(s)
 	if !ok || len(b) != tlog.HashSize {
@@ -80,7 +81,7 @@ func parseHash(s string) (tlog.Hash, error) {
 	return tlog.Hash(b), nil
 }
 
-// parseNumber reads a decimal number that is written in the one way that the formats allow.
+// parseNumber parses a canonical non-negative decimal number.
 func parseNumber(s string) (int64, error) {
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < 0 || strconv.FormatInt(n, 10) != s {
@@ -89,8 +90,8 @@ func parseNumber(s string) (int64, error) {
 	return n, nil
 }
 
-// Open reads a checkpoint that one of the keys signed in the name of its log. A signature that claims to be of one of the keys and is not
-// makes it invalid; signatures of other keys count for nothing.
+// Open parses a checkpoint and verifies that it is signed by one of keys whose name matches its origin. An invalid
+// signature from any of keys is an error. Signatures from other keys are ignored.
 func Open(signed []byte, keys ...note.Verifier) (Checkpoint, error) {
 	c, by, err := open(signed, keys)
 	if err != nil {
@@ -99,13 +100,13 @@ func Open(signed []byte, keys ...note.Verifier) (Checkpoint, error) {
 	return c, c.signedBy(keys, by)
 }
 
-// signerID is a key as a signature line names it.
+// signerID is the key name and key ID in a signature line.
 type signerID struct {
 	name string
 	id   uint32
 }
 
-// open returns a checkpoint and whose signatures on it are good, of those keys.
+// open parses a checkpoint and returns the subset of keys that have valid signatures on it.
 func open(signed []byte, keys []note.Verifier) (Checkpoint, map[signerID]bool, error) {
 	c, err := Parse(signed)
 	if err != nil {
@@ -125,7 +126,8 @@ func open(signed []byte, keys []note.Verifier) (Checkpoint, map[signerID]bool, e
 	return c, by, nil
 }
 
-// signedBy returns nil if one of the keys signed that has the name of the log: no log speaks for another.
+// signedBy returns nil if c was signed by one of keys whose name equals its origin, so that one log's key cannot sign
+// for another log.
 func (c Checkpoint) signedBy(keys []note.Verifier, by map[signerID]bool) error {
 	for _, k := range keys {
 		if k.Name() == c.Origin && by[signerID{k.Name(), k.KeyHash()}] {
@@ -135,7 +137,7 @@ func (c Checkpoint) signedBy(keys []note.Verifier, by map[signerID]bool) error {
 	return &UnsignedError{Origin: c.Origin}
 }
 
-// UnsignedError says that no known key of its log signed a checkpoint.
+// UnsignedError means that a checkpoint is not signed by any known key of its log.
 type UnsignedError struct{ Origin string }
 
 func (e *UnsignedError) Error() string {

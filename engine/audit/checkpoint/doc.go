@@ -1,10 +1,10 @@
-// Package checkpoint has what a node's audit log shows to outsiders, in the formats of C2SP, so that tools that nobody here wrote can
-// check it: signed tree heads, cosignatures of witnesses, policies that say whose signatures count, and proofs that a record is in the log.
+// Package checkpoint implements the C2SP formats that let third-party tools verify a node's audit log: signed
+// checkpoints, witness cosignatures, trust policies and inclusion proofs.
 //
 // # Checkpoint
 //
-// A checkpoint (c2sp.org/tlog-checkpoint) is a signed note (c2sp.org/signed-note) about the Merkle tree over the log (RFC 6962). We
-// write no extension lines:
+// A checkpoint (c2sp.org/tlog-checkpoint) is a signed note (c2sp.org/signed-note) that commits to the log's Merkle tree
+// (RFC 6962). This package writes no extension lines:
 //
 //	cryptoserve/CLUSTER/NODE
 //	SIZE
@@ -14,12 +14,14 @@
 //	— cryptoserve/CLUSTER/NODE SIGNATURE
 //	— WITNESS COSIGNATURE
 //
-// The log signs twice: with an Ed25519 key in the node's memory (type 0x01), which the witnesses of others know, and with an ECDSA P-256 key
-// that never leaves the token (type 0x02). A cosignature (c2sp.org/tlog-cosignature, type 0x04, of others also 0x06) says that the witness saw
-// this tree grow out of all that it had seen before. More cosignatures are appended as they come: each is a line.
+// The log signs with two keys: an in-memory Ed25519 key (type 0x01), which third-party witnesses support, and an ECDSA
+// P-256 key that never leaves the HSM (type 0x02). A cosignature (c2sp.org/tlog-cosignature; type 0x04, or 0x06 from
+// third-party witnesses) attests that the tree is consistent with every earlier tree that the witness has seen. Each
+// cosignature is appended as one line.
 //
 // # Policy and proof
 //
-// A policy (c2sp.org/tlog-policy) lists logs, witnesses and how many of them must have cosigned. A proof (c2sp.org/tlog-proof) leads from
-// one record to a checkpoint. With both files and the record anybody can check off line that the record was logged.
+// A policy (c2sp.org/tlog-policy) lists the trusted logs and witnesses and the quorum of cosignatures required. A proof
+// (c2sp.org/tlog-proof) links one record to a checkpoint. With both files and the record, anyone can verify offline
+// that the record was logged.
 package checkpoint

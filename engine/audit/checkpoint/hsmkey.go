@@ -7,8 +7,8 @@ import (
 	"golang.org/x/mod/sumdb/note"
 )
 
-// HSMKey returns the key in its node's token among those of a log, the one of type 0x02, and the SHA-256 of its SubjectPublicKeyInfo, by
-// which the cluster knows the node.
+// HSMKey returns the verifier for a log's HSM-protected key (type 0x02) and the SHA-256 of its SubjectPublicKeyInfo,
+// which identifies the node in the cluster.
 func HSMKey(keys []string) (v note.Verifier, node [sha256.Size]byte, err error) {
 	for _, key := range keys {
 		_, _, material, err := splitKey(key)

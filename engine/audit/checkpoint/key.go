@@ -15,7 +15,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 )
 
-// The types of signatures (c2sp.org/signed-note, section "Signature types").
+// Signature types (c2sp.org/signed-note, section "Signature types").
 const (
 	typeEd25519            = 0x01
 	typeECDSA              = 0x02
@@ -23,7 +23,8 @@ const (
 	typeMLDSA44Cosignature = 0x06
 )
 
-// NewVerifier returns what checks the signatures of a log or the cosignatures of a witness, from a verifier key: NAME+ID+BASE64.
+// NewVerifier returns a verifier for log signatures or witness cosignatures from a verifier key of the form
+// NAME+ID+BASE64.
 func NewVerifier(key string) (note.Verifier, error) {
 	name, id, material, err := splitKey(key)
 	if err != nil {
@@ -38,14 +39,15 @@ func NewVerifier(key string) (note.Verifier, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the verifier key of %q is not valid: %w", name, err)
 	}
-	// The library computes the id of a witness's key anew, so a typing error would only show as signatures that are never found.
+	// The library recomputes the ID of a witness key, so without this check a typo would surface only as missing
+	// signatures.
 	if fmt.Sprintf("%08x", v.KeyHash()) != id {
 		return nil, fmt.Errorf("the id of the verifier key of %q does not fit its key: copy the whole key again", name)
 	}
 	return v, nil
 }
 
-// NewWitnessVerifier is NewVerifier for keys of witnesses only.
+// NewWitnessVerifier is like NewVerifier but accepts only witness keys.
 func NewWitnessVerifier(key string) (note.Verifier, error) {
 	v, err := NewVerifier(key)
 	if err != nil {
@@ -57,7 +59,7 @@ func NewWitnessVerifier(key string) (note.Verifier, error) {
 	return v, nil
 }
 
-// splitKey takes a verifier key apart. The material begins with the type.
+// splitKey splits a verifier key into its parts. The first byte of material is the signature type.
 func splitKey(key string) (name, id string, material []byte, err error) {
 	name, rest, _ := strings.Cut(key, "+")
 	id, encoded, ok := strings.Cut(rest, "+")
@@ -68,14 +70,14 @@ func splitKey(key string) (name, id string, material []byte, err error) {
 	return name, id, material, nil
 }
 
-// validName reports whether a name can stand in a signature line.
+// validName reports whether name is allowed in a signature line.
 func validName(name string) bool {
 	return name != "" && utf8.ValidString(name) && !strings.ContainsFunc(name, func(r rune) bool {
 		return unicode.IsSpace(r) || unicode.IsControl(r) || r == '+'
 	})
 }
 
-// keyID is the id of all keys but those of type 0x02.
+// keyID computes the key ID for every signature type except 0x02.
 func keyID(name string, kind byte, public []byte) uint32 {
 	sum := sha256.Sum256(append(append([]byte(name+"\n"), kind), public...))
 	return binary.BigEndian.Uint32(sum[:])
@@ -85,17 +87,17 @@ func vkey(name string, id uint32, kind byte, public []byte) string {
 	return fmt.Sprintf("%s+%08x+%s", name, id, base64.StdEncoding.EncodeToString(append([]byte{kind}, public...)))
 }
 
-// secretPrefix is what a private key begins with, in the form that golang.org/x/mod/sumdb/note has for them.
+// secretPrefix is the prefix of a private key in the format of golang.org/x/mod/sumdb/note.
 const secretPrefix = "PRIVATE+KEY+"
 
-// Cosigner makes the cosignatures of a witness: Ed25519 with a time, type 0x04. Goroutines may share it.
+// Cosigner creates timestamped Ed25519 witness cosignatures (type 0x04). It is safe for concurrent use.
 type Cosigner struct {
 	signer *formats.Signer
 	key    string
 	secret string
 }
 
-// NewCosigner returns the cosigner with a name, such as witness.example/w1.
+// NewCosigner returns a cosigner with the given name, such as witness.example/w1.
 func NewCosigner(name string, key ed25519.PrivateKey) (*Cosigner, error) {
 	if !validName(name) {
 		return nil, fmt.Errorf("the name %q of the witness has spaces or a plus, or is empty", name)
@@ -113,13 +115,13 @@ func NewCosigner(name string, key ed25519.PrivateKey) (*Cosigner, error) {
 	return &Cosigner{signer: signer, key: vkey(name, id, typeEd25519Cosignature, public), secret: secret}, nil
 }
 
-// ReadCosigner returns the cosigner that a Secret stands for.
+// ReadCosigner parses a private key in the format returned by Cosigner.Secret.
 func ReadCosigner(secret string) (*Cosigner, error) {
 	damaged := errors.New("this is no private key of a witness, or it was damaged")
 	key, ok := strings.CutPrefix(secret, secretPrefix)
 	name, id, material, err := splitKey(key)
 	if !ok || err != nil || material[0] != typeEd25519Cosignature || len(material) != 1+ed25519.SeedSize {
-		return nil, damaged // and not err, which has the key
+		return nil, damaged // do not return err, which contains the key
 	}
 	c, err := NewCosigner(name, ed25519.NewKeyFromSeed(material[1:]))
 	if err != nil || fmt.Sprintf("%08x", c.signer.KeyHash()) != id {
@@ -131,16 +133,16 @@ func ReadCosigner(secret string) (*Cosigner, error) {
 // Key returns the verifier key.
 func (c *Cosigner) Key() string { return c.key }
 
-// String returns the verifier key too, so that no format verb shows the private one.
+// String returns the verifier key, so that formatting a Cosigner does not reveal the private key.
 func (c *Cosigner) String() string { return c.key }
 
 // Name returns the name of the witness.
 func (c *Cosigner) Name() string { return c.signer.Name() }
 
-// Secret returns the private key with its name, as one line to keep in a file.
+// Secret returns the name and private key as a single line for storage in a file.
 func (c *Cosigner) Secret() string { return c.secret }
 
-// Cosign returns the signature line for a checkpoint. Whether the checkpoint deserves it is for the caller to know.
+// Cosign returns the cosignature line for a checkpoint. The caller must have verified the checkpoint.
 func (c *Cosigner) Cosign(signed []byte) ([]byte, error) {
 	text, err := textOf(signed)
 	if err != nil {
@@ -153,7 +155,8 @@ func (c *Cosigner) Cosign(signed []byte) ([]byte, error) {
 	return cosigned[len(text)+1:], nil
 }
 
-// Cosignature returns the line of a witness from its answer to a checkpoint, and passes over what others signed there.
+// Cosignature extracts and verifies the witness's cosignature line from its response to a checkpoint. Other signatures
+// in the response are ignored.
 func Cosignature(signed, response []byte, witness note.Verifier) ([]byte, error) {
 	text, err := textOf(signed)
 	if err != nil {

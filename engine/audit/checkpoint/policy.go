@@ -11,29 +11,29 @@ import (
 	"golang.org/x/mod/sumdb/note"
 )
 
-// maxPolicyBytes bounds what is read as a policy: thousands of logs and witnesses.
+// maxPolicyBytes limits the size of a policy. It allows thousands of logs and witnesses.
 const maxPolicyBytes = 1 << 20
 
-// noQuorum is the quorum that asks for no witness.
+// noQuorum is the quorum name that requires no cosignatures.
 const noQuorum = "none"
 
-// Policy says which checkpoints count: those that one of its logs signed and enough of its witnesses cosigned. It does not change, and
-// goroutines may share it.
+// Policy is a trust policy. It accepts checkpoints that are signed by one of its logs and cosigned by a quorum of its
+// witnesses. It is immutable and safe for concurrent use.
 type Policy struct {
-	keys    []note.Verifier // of all logs and witnesses
+	keys    []note.Verifier // keys of all logs and witnesses
 	logs    []note.Verifier
 	parties map[string]party
 	quorum  string
 }
 
-// party is a witness, which has a key, or a group that needs some of its members.
+// party is either a witness, identified by key, or a group that requires cosignatures from need of its members.
 type party struct {
 	key     note.Verifier
 	need    int
 	members []string
 }
 
-// ParsePolicy reads a policy file (c2sp.org/tlog-policy).
+// ParsePolicy parses a policy file (c2sp.org/tlog-policy).
 func ParsePolicy(file []byte) (*Policy, error) {
 	if len(file) > maxPolicyBytes {
 		return nil, fmt.Errorf("a policy of %d bytes; it has %d at most", len(file), maxPolicyBytes)
@@ -52,12 +52,12 @@ func ParsePolicy(file []byte) (*Policy, error) {
 	return &r.Policy, nil
 }
 
-// policyReader has what must not come twice in a file.
+// policyReader holds the parser state needed to detect duplicates in a policy file.
 type policyReader struct {
 	Policy
-	listed map[string]bool   // the keys
-	public map[string]bool   // by kind of party and public key
-	member map[string]string // the group that each name is a member of
+	listed map[string]bool   // verifier keys seen
+	public map[string]bool   // public keys seen, prefixed with "log" or "witness"
+	member map[string]string // maps each name to the group that contains it
 }
 
 func (r *policyReader) line(line string) error {
@@ -66,7 +66,7 @@ func (r *policyReader) line(line string) error {
 			return fmt.Errorf("it has the control character 0x%02x: save it as plain text with newlines only", c)
 		}
 	}
-	// Only spaces and tabs separate, so that a policy means the same whatever a program knows of Unicode.
+	// Only spaces and tabs are separators, so that a policy's meaning does not depend on the parser's Unicode version.
 	fields := strings.FieldsFunc(line, func(c rune) bool { return c == ' ' || c == '\t' })
 	if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
 		return nil
@@ -101,7 +101,7 @@ func (r *policyReader) witness(args []string) error {
 	return r.define(args[0], party{key: v})
 }
 
-// key reads the key of a log or a witness, and looks at its address.
+// key parses the verifier key of a log or witness and validates its optional URL.
 func (r *policyReader) key(kind, key string, address []string) (note.Verifier, error) {
 	read := NewVerifier
 	if kind == "witness" {
@@ -111,7 +111,7 @@ func (r *policyReader) key(kind, key string, address []string) (note.Verifier, e
 	if err != nil {
 		return nil, err
 	}
-	if !r.listed[key] { // one may be that of a log and of a witness
+	if !r.listed[key] { // the same key may be listed for both a log and a witness
 		r.listed[key] = true
 		r.keys = append(r.keys, v)
 	}
@@ -177,7 +177,7 @@ func (r *policyReader) setQuorum(name string) error {
 	return nil
 }
 
-// Check returns a checkpoint if it satisfies the policy. Otherwise the error says which signatures are missing.
+// Check verifies a signed checkpoint against the policy and returns it. The error lists any missing signatures.
 func (p *Policy) Check(signed []byte) (Checkpoint, error) {
 	c, by, err := open(signed, p.keys)
 	if err != nil {
@@ -195,7 +195,8 @@ func (p *Policy) Check(signed []byte) (Checkpoint, error) {
 	return c, nil
 }
 
-// missing says what a witness or a group lacks; empty when it cosigned. A name is a member of one group at most, so this ends.
+// missing describes the cosignatures that a witness or group lacks, or returns "" if it is satisfied. The recursion is
+// bounded because a name belongs to at most one group.
 func (p *Policy) missing(name string, by map[signerID]bool) string {
 	party := p.parties[name]
 	if party.key != nil {
@@ -216,27 +217,27 @@ func (p *Policy) missing(name string, by map[signerID]bool) string {
 	return ""
 }
 
-// Node is what a policy has to know of a node.
+// Node holds the keys that a policy lists for a cluster node.
 type Node struct {
-	// Log has the keys that may sign for the node's log, and one is enough. With that of the token alone, a stolen copy of the key in memory
-	// is worth nothing; other programs may know only that one.
+	// Log holds the verifier keys of the node's log; a signature from any one is sufficient. Listing only the HSM key
+	// makes a stolen in-memory key useless, but third-party tools may support only the in-memory key.
 	Log []string
-	// Witness is the key that the node cosigns with.
+	// Witness is the verifier key for the node's cosignatures.
 	Witness string
 }
 
-// publicKey returns what a verifier key has beside its name.
+// publicKey returns the part of a verifier key after its last plus sign, which excludes the name and ID.
 func publicKey(key string) string { return key[strings.LastIndexByte(key, '+')+1:] }
 
-// ExternalWitness is a witness that somebody else runs. URL may be empty.
+// ExternalWitness is a witness outside the cluster. URL may be empty.
 type ExternalWitness struct{ Key, URL string }
 
-// ClusterPolicy returns the policy file for a cluster: more than half of its nodes must have cosigned, so that no smaller part of them can
-// show a log that the others have not seen, and one of the outside witnesses, if there are any. A node cosigns its own log, too: it is then as
-// with Raft, where a cluster works while more than half of it does.
+// ClusterPolicy returns the policy file for a cluster. It requires cosignatures from a majority of the nodes, so that a
+// minority cannot present a log that the others have not seen, and from one external witness, if there are any. A node
+// also cosigns its own log, so the policy tolerates the same failures as Raft.
 //
-// former are the keys of logs that do not grow any more, so that proofs from their time still hold. A public key stands for one log in the format,
-// so those that stand for another one are left out; the first log that a key is named for has it, of nodes before others.
+// former lists the keys of closed logs, so that their proofs remain valid. The format allows each public key for only
+// one log, so duplicates are omitted: the first occurrence wins, and the keys in nodes take precedence.
 func ClusterPolicy(nodes []Node, outside []ExternalWitness, former ...string) ([]byte, error) {
 	var b strings.Builder
 	listed := map[string]bool{}
@@ -263,7 +264,7 @@ func ClusterPolicy(nodes []Node, outside []ExternalWitness, former ...string) ([
 		}
 	}
 	var members []string
-	// Its own word is all that a single node could add.
+	// A single node's own cosignature adds nothing.
 	if len(nodes) > 1 {
 		for i, n := range nodes {
 			members = append(members, fmt.Sprintf("node-%d", i+1))

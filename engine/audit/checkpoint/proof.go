@@ -12,19 +12,20 @@ import (
 
 const proofHeader = "c2sp.org/tlog-proof@v1"
 
-// maxProofBytes bounds what is read as a proof: a checkpoint, 64 hashes, and the longest line of an audit log in base64.
+// maxProofBytes limits the size of a proof. It has room for a checkpoint, 64 hashes and the longest audit line in
+// base64.
 const maxProofBytes = 1 << 20
 
-// Proof shows that a record is in a log: a file that ends in .tlog-proof (c2sp.org/tlog-proof).
+// Proof is an inclusion proof for a record, stored as a .tlog-proof file (c2sp.org/tlog-proof).
 type Proof struct {
-	Index      int64 // the number of the record's leaf, from 0 on
+	Index      int64 // zero-based index of the record's leaf
 	Hashes     tlog.RecordProof
-	Checkpoint []byte // signed
-	// Extra is what the one who made the proof wanted to add, such as the record itself. Nothing vouches for it.
+	Checkpoint []byte // the signed checkpoint
+	// Extra is optional data added by the proof's creator, such as the record itself. It is not authenticated.
 	Extra []byte
 }
 
-// Prove returns the proof for the leaf with an index in the tree of a signed checkpoint.
+// Prove returns the inclusion proof for the leaf at index in the tree of a signed checkpoint.
 func Prove(signed []byte, index int64, tree tlog.HashReader) (*Proof, error) {
 	c, err := Parse(signed)
 	if err != nil {
@@ -40,8 +41,8 @@ func Prove(signed []byte, index int64, tree tlog.HashReader) (*Proof, error) {
 	return &Proof{Index: index, Hashes: hashes, Checkpoint: signed}, nil
 }
 
-// Check returns the checkpoint of the proof if that satisfies the policy and has the leaf at the index. A leaf of an audit log is the 32
-// bytes of the hash of the record's line.
+// Check verifies that the proof's checkpoint satisfies the policy and includes leaf at p.Index, and returns the
+// checkpoint. In an audit log, a leaf is the 32-byte hash of a record's line.
 func (p *Proof) Check(leaf []byte, policy *Policy) (Checkpoint, error) {
 	c, err := policy.Check(p.Checkpoint)
 	if err != nil {
@@ -53,7 +54,7 @@ func (p *Proof) Check(leaf []byte, policy *Policy) (Checkpoint, error) {
 	return c, nil
 }
 
-// Marshal returns the proof as a file.
+// Marshal encodes the proof in the tlog-proof file format.
 func (p *Proof) Marshal() []byte {
 	var b bytes.Buffer
 	b.WriteString(proofHeader + "\n")
@@ -69,7 +70,7 @@ func (p *Proof) Marshal() []byte {
 	return b.Bytes()
 }
 
-// ParseProof reads a proof and checks nothing in it but its form.
+// ParseProof parses a proof without verifying it.
 func ParseProof(file []byte) (*Proof, error) {
 	if len(file) > maxProofBytes {
 		return nil, fmt.Errorf("a proof of %d bytes; it has %d at most", len(file), maxProofBytes)

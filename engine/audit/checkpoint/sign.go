@@ -17,7 +17,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// Signer signs the tree heads of one log with both of its keys. Goroutines may share it; it signs one at a time.
+// Signer signs a log's checkpoints with both of its keys. It is safe for concurrent use; calls are serialized.
 type Signer struct {
 	origin    string
 	memory    note.Signer
@@ -27,8 +27,8 @@ type Signer struct {
 	lock      chan struct{}
 }
 
-// NewSigner returns the signer of the log with an origin: memory is an Ed25519 key, token an ECDSA key on P-256 that signs a SHA-256 into
-// ASN.1, such as one in a PKCS#11 token.
+// NewSigner returns a signer for the log with the given origin. memory is an Ed25519 key. hsmKey is an ECDSA P-256 key,
+// typically in an HSM, that signs a SHA-256 digest and returns an ASN.1 signature.
 func NewSigner(origin string, memory ed25519.PrivateKey, hsmKey crypto.Signer) (*Signer, error) {
 	if !validName(origin) {
 		return nil, fmt.Errorf("the origin %q has spaces or a plus, or is empty; name cluster and node without them", origin)
@@ -44,7 +44,7 @@ func NewSigner(origin string, memory ed25519.PrivateKey, hsmKey crypto.Signer) (
 	if err != nil {
 		return nil, fmt.Errorf("public key in the token: %w", err)
 	}
-	// The id of an ECDSA key is made from the key alone, as signed-note says: section "Signature types".
+	// The ID of an ECDSA key is derived from the key alone (c2sp.org/signed-note, section "Signature types").
 	sum := sha256.Sum256(der)
 	id := binary.BigEndian.Uint32(sum[:])
 	publicInMemory := memory.Public().(ed25519.PublicKey)
@@ -70,14 +70,14 @@ func NewSigner(origin string, memory ed25519.PrivateKey, hsmKey crypto.Signer) (
 	return s, nil
 }
 
-// Origin is the name of the log.
+// Origin returns the name of the log.
 func (s *Signer) Origin() string { return s.origin }
 
-// Keys returns the verifier keys: that of the key in memory, then that of the key in the token.
+// Keys returns the verifier keys: first the in-memory key, then the HSM key.
 func (s *Signer) Keys() []string { return append([]string(nil), s.keys...) }
 
-// Sign returns the signed checkpoint of a tree, with a line of each key. When the token fails there is no checkpoint. A call to a token
-// cannot be cancelled: when the context ends first, Sign returns, and the next waits until the token has answered.
+// Sign returns a checkpoint of tree signed with both keys. It fails if the HSM fails. An HSM call cannot be canceled,
+// so if ctx is canceled, Sign returns immediately and the next call waits for the HSM to respond.
 func (s *Signer) Sign(ctx context.Context, tree tlog.Tree) ([]byte, error) {
 	select {
 	case s.lock <- struct{}{}:
@@ -108,14 +108,15 @@ func (s *Signer) sign(tree tlog.Tree) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sign a checkpoint: %w", err)
 	}
-	// Whoever knows both keys refuses the whole checkpoint when one line is wrong.
+	// Verify before publishing, because a verifier that knows both keys rejects the checkpoint if either signature is
+	// invalid.
 	if _, err := Open(signed, s.verifiers...); err != nil {
 		return nil, fmt.Errorf("sign a checkpoint: the token gave a wrong signature: %w", err)
 	}
 	return signed, nil
 }
 
-// hsmSigner makes note signatures of type 0x02 with a key that is elsewhere.
+// hsmSigner creates type 0x02 note signatures with a crypto.Signer.
 type hsmSigner struct {
 	origin string
 	id     uint32

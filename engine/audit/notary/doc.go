@@ -1,6 +1,8 @@
-// Package notary makes a node's audit log provable to others. Each second in which the log has grown it signs the head of the tree over it, has
-// the other nodes and outside witnesses cosign it, and tells the cluster. For the other nodes it is a witness itself: a log that was cut, changed,
-// forked or put back to an older copy gets no cosignature any more, and its node and all others say so.
+// Package notary makes a node's audit log externally verifiable. Once per second, if the log has grown, it signs a
+// checkpoint of the log's Merkle tree, collects cosignatures from the other nodes and from external witnesses, and
+// records the checkpoint in the cluster. It also acts as a witness for the other nodes. A log that was truncated,
+// modified, forked or rolled back receives no more cosignatures, and both its own node and the others report the
+// problem.
 //
-// What it shows to outsiders has the formats of C2SP: signed checkpoints, tiles (c2sp.org/tlog-tiles) and proofs.
+// Checkpoints, tiles (c2sp.org/tlog-tiles) and proofs use the C2SP formats.
 package notary

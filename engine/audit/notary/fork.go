@@ -22,9 +22,9 @@ func isForkError(err error) bool {
 	return ok && rejection.Status == http.StatusUnprocessableEntity
 }
 
-// verifyForkClaim verifies a witness's claim that the log was changed. A refusal is not signed, so one witness that is
-// damaged, or whoever answers in its place, could otherwise raise the alarm: an outside witness has to show a
-// checkpoint that the log signed and that does not fit.
+// verifyForkClaim verifies a witness's claim that the log has forked. Rejections are not signed, so a faulty witness or
+// an attacker impersonating it could otherwise raise a false alarm. An external witness must therefore present a
+// conflicting checkpoint that the log signed.
 func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, claim error) (bool, error) {
 	if w.Latest == nil {
 		return true, claim
@@ -39,7 +39,7 @@ func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, clai
 	return true, claim
 }
 
-// checkConsistent returns nil if the log signed a checkpoint that contradicts its newest one.
+// checkConsistent returns nil if signed is a checkpoint, signed by this log, that contradicts the current checkpoint s.
 func (n *Notary) checkConsistent(signed []byte, s *Signed) error {
 	var keys []note.Verifier
 	for _, name := range s.Keys {

@@ -22,79 +22,82 @@ import (
 )
 
 const (
-	// signInterval is the time between two checkpoints of a log that grows, and witnessRetryInterval that between two tries to have one cosigned by a witness that did
-	// not answer, while the log does not grow.
+	// signInterval is the time between checkpoints of a growing log. witnessRetryInterval is the time between attempts
+	// to have an idle log's checkpoint cosigned by a witness that did not respond.
 	signInterval         = time.Second
 	witnessRetryInterval = 10 * time.Second
-	// witnessTimeout bounds the wait for witnesses: one that is away holds up no checkpoint.
+	// witnessTimeout bounds the wait for witnesses, so that an unreachable witness does not block checkpoints.
 	witnessTimeout = time.Second
 )
 
-// Config is what a notary needs.
+// Config configures a Notary.
 type Config struct {
 	Log *audit.Log
-	Dir string // for its own files; it is made if it does not exist
-	// Cluster and Node give the log its name.
+	Dir string // state directory; created if it does not exist
+	// Cluster and Node form the log's origin.
 	Cluster, Node string
-	// HSMKey signs checkpoints; it is an ECDSA key on P-256. Memory does, too, and Cosigner signs those of others.
+	// HSMKey (ECDSA P-256) and MemoryKey both sign this log's checkpoints. Cosigner is the key with which this node
+	// cosigns as a witness.
 	HSMKey              crypto.Signer
 	MemoryKey, Cosigner ed25519.PrivateKey
-	// Keys returns the verifier keys of another node's log, by its origin; none when it is not known.
+	// Keys returns the verifier keys of the log with the given origin, or nil if the log is unknown.
 	Keys func(origin string) []string
-	// Witnesses are those of the other nodes and of others, as they are now.
+	// Witnesses returns the current witnesses: the other nodes and any external witnesses.
 	Witnesses func() []Witness
-	// Record tells the cluster of a checkpoint.
+	// Record stores a checkpoint in the replicated state.
 	Record func(context.Context, *Signed) error
 	Logger *slog.Logger
 }
 
-// Witness is who cosigns the node's checkpoints.
+// Witness is a party that cosigns this node's checkpoints.
 type Witness struct {
 	Key  string // verifier key
 	Post witness.Post
-	// Latest shows the checkpoint behind a claim that the log was changed. It is nil for nodes of the cluster, whose word is enough.
+	// Latest fetches the witness's latest checkpoint, to verify a claim that the log has forked. It is nil for cluster
+	// nodes, whose claims are trusted.
 	Latest witness.Latest
 }
 
-// Signed is a checkpoint of the node's log.
+// Signed is a signed checkpoint of this node's log.
 type Signed struct {
 	tree.Head
 
 	Origin  string
-	Keys    []string // that sign for the log
-	Witness string   // the key with which the node cosigns
+	Keys    []string // the log's verifier keys
+	Witness string   // verifier key of this node's cosigner
 	Text    []byte   // the checkpoint with all signatures
 	At      time.Time
 }
 
-// Notary signs a log. Run is for one goroutine, everything else for all.
+// Notary signs a log's checkpoints. Run must be called from a single goroutine; the other methods are safe for
+// concurrent use.
 type Notary struct {
 	Config
 
 	tree          *tree.Tree
 	witness       *witness.Witness
 	cosigner      *checkpoint.Cosigner
-	signer        *checkpoint.Signer // of the tree that grows
-	first         uint64             // which one that is
+	signer        *checkpoint.Signer // signer for the current tree
+	first         uint64             // first sequence number of the current tree
 	feeders       map[string]*witness.Feeder
 	missing       int             // witnesses that did not cosign the newest checkpoint
-	resubmittedAt time.Time       // when the newest checkpoint was last shown again
-	disputing     map[string]bool // keys of witnesses that know another past of the log, and have not cosigned since
+	resubmittedAt time.Time       // when the newest checkpoint was last resubmitted
+	disputing     map[string]bool // keys of witnesses that reported a fork and have not cosigned since
 
 	newest        atomic.Pointer[Signed]
-	disputed      atomic.Bool               // some are against the log
-	noQuorumSince atomic.Pointer[time.Time] // since when more than half of the nodes do not cosign; nil while they do
+	disputed      atomic.Bool               // disputing is not empty
+	noQuorumSince atomic.Pointer[time.Time] // when a majority of nodes stopped cosigning; nil otherwise
 
-	recorded        bool        // the cluster has the newest checkpoint
-	clusterRejected atomic.Bool // it knows another past
+	recorded        bool        // the newest checkpoint is in the replicated state
+	clusterRejected atomic.Bool // the replicated state has a conflicting checkpoint
 
 	mu      sync.Mutex
 	changed chan struct{}       // closed when there is a new checkpoint
-	alarms  map[string]string   // by the log's origin
-	reasons map[string][]string // of the trouble with each witness that were logged since it began
+	alarms  map[string]string   // keyed by log origin
+	reasons map[string][]string // errors logged per witness since its last success
 }
 
-// Open returns the notary of a log.
+// Open returns a Notary for the configured log.
 func Open(c Config) (*Notary, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -117,13 +120,13 @@ func Open(c Config) (*Notary, error) {
 	return n, nil
 }
 
-// Close ends the notary after Run has returned.
+// Close releases the notary's resources. It must be called after Run has returned.
 func (n *Notary) Close() error {
 	n.witness.Close()
 	return n.tree.Close()
 }
 
-// keysOf returns the keys of a log, also of the node's own.
+// keysOf returns the verifiers for any known log, including this node's own.
 func (n *Notary) keysOf(origin string) (keys []note.Verifier) {
 	names := n.Keys(origin)
 	if s := n.newest.Load(); s != nil && s.Origin == origin {
@@ -146,10 +149,10 @@ func (n *Notary) alarm(a witness.Alarm) {
 	n.alarms[a.Origin] = a.String()
 }
 
-// Forked reports whether the node's own log does not go on from what others know of it.
+// Forked reports whether this node's log conflicts with a checkpoint known to a witness or to the cluster.
 func (n *Notary) Forked() bool { return n.disputed.Load() || n.clusterRejected.Load() }
 
-// Uncosigned returns for how long too few nodes have cosigned the log.
+// Uncosigned returns how long the log has lacked cosignatures from a majority of the nodes, or 0 if it has them.
 func (n *Notary) Uncosigned() time.Duration {
 	if since := n.noQuorumSince.Load(); since != nil {
 		return time.Since(*since)
@@ -157,7 +160,7 @@ func (n *Notary) Uncosigned() time.Duration {
 	return 0
 }
 
-// ForkedLogs returns what this node knows of audit logs that do not go on from where it cosigned them, in words.
+// ForkedLogs describes each audit log that conflicts with a checkpoint that this node cosigned.
 func (n *Notary) ForkedLogs() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

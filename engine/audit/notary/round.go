@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Run signs the log until ctx ends.
+// Run signs checkpoints until ctx is canceled.
 func (n *Notary) Run(ctx context.Context) {
 	tick := time.NewTicker(signInterval)
 	defer tick.Stop()
@@ -32,7 +32,8 @@ func (n *Notary) Run(ctx context.Context) {
 	}
 }
 
-// round signs the log if it has grown since the last time. An empty log is signed, too: the others learn by it who else cosigns.
+// round signs a checkpoint if the log has grown. An empty log is signed too, because the other nodes learn this node's
+// witness key from its checkpoint.
 func (n *Notary) round(ctx context.Context) error {
 	head, err := n.tree.Grow(ctx)
 	if err != nil {
@@ -52,7 +53,7 @@ func (n *Notary) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if before == nil || before.Origin != s.Origin { // the others have to know the keys first
+	if before == nil || before.Origin != s.Origin { // peers need the log's keys before they can cosign
 		if err := n.Record(ctx, s); err != nil && !errors.Is(err, fault.Conflict) {
 			return err
 		}
@@ -60,8 +61,8 @@ func (n *Notary) round(ctx context.Context) error {
 	n.cosign(ctx, s)
 	n.publish(s)
 	err = n.Record(ctx, s)
-	n.recorded = err == nil && len(n.Keys(s.Origin)) > 0    // while nodes with an older program are in the cluster it learns nothing
-	n.clusterRejected.Store(errors.Is(err, fault.Conflict)) // the cluster knows another past of this log
+	n.recorded = err == nil && len(n.Keys(s.Origin)) > 0    // nothing is recorded while older releases are in the cluster
+	n.clusterRejected.Store(errors.Is(err, fault.Conflict)) // the cluster has a conflicting checkpoint for this log
 	n.report("the cluster", err)
 	return nil
 }
@@ -70,7 +71,8 @@ func (n *Notary) sign(ctx context.Context, head tree.Head) (*Signed, error) {
 	if n.signer == nil || n.first != head.First {
 		origin, memory := checkpoint.OriginFrom(n.Cluster, n.Node, head.First), n.MemoryKey
 		if head.First > 1 {
-			// In a policy a key stands for one log. The former log keeps its own, so that proofs that somebody has still hold.
+			// A policy maps each key to a single log, so derive a new key. The previous log keeps its key, and existing
+			// proofs remain valid.
 			seed, err := hkdf.Key(sha256.New, memory.Seed(), nil, "cryptoserve/1/audit-log/"+origin, ed25519.SeedSize)
 			if err != nil {
 				return nil, err
@@ -87,7 +89,7 @@ func (n *Notary) sign(ctx context.Context, head tree.Head) (*Signed, error) {
 	return &Signed{Head: head, Origin: n.signer.Origin(), Keys: n.signer.Keys(), Witness: n.cosigner.Key(), Text: text, At: time.Now()}, err
 }
 
-// publish makes a checkpoint the one that others get.
+// publish makes s the checkpoint that is served, and wakes any goroutines waiting for it.
 func (n *Notary) publish(s *Signed) {
 	n.newest.Store(s)
 	n.mu.Lock()
@@ -96,8 +98,8 @@ func (n *Notary) publish(s *Signed) {
 	n.changed = make(chan struct{})
 }
 
-// cosign adds the cosignatures of all witnesses that answer in time. The node is a witness itself: it remembers what it signed, whatever becomes
-// of the log.
+// cosign appends the cosignatures of all witnesses that respond in time. The node also acts as its own witness, so it
+// remembers what it signed even if the log is altered.
 func (n *Notary) cosign(ctx context.Context, s *Signed) {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
@@ -136,7 +138,7 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 		n.noQuorumSince.Store(new(time.Now()))
 	}
 	n.missing = 0
-	still := map[string]bool{} // a witness that does not answer any more has not changed its mind
+	still := map[string]bool{} // a dispute stands while its witness is unreachable
 	for i, w := range all {
 		if lines[i] != nil {
 			continue
@@ -151,8 +153,8 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 	s.Text = slices.Concat(append([][]byte{s.Text}, lines...)...)
 }
 
-// resubmit shows the checkpoint of a log that does not grow to outside witnesses again. Anybody can show them an older one, and they have to know
-// that the log still is where it was.
+// resubmit sends an idle log's checkpoint to the external witnesses again. Anyone can replay an older checkpoint to
+// them, so they need regular confirmation that the log was not rolled back.
 func (n *Notary) resubmit(ctx context.Context, s *Signed) {
 	n.resubmittedAt = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
@@ -165,7 +167,7 @@ func (n *Notary) resubmit(ctx context.Context, s *Signed) {
 		}
 		f, err := n.feeder(w)
 		if err != nil {
-			continue // told when the log was signed
+			continue // already logged by cosign
 		}
 		wait.Go(func() {
 			if _, err := f.Feed(ctx, s.Text, n.tree); err != nil {
@@ -175,11 +177,11 @@ func (n *Notary) resubmit(ctx context.Context, s *Signed) {
 	}
 	wait.Wait()
 	if rejected.Load() {
-		n.missing, n.resubmittedAt = n.missing+1, time.Time{} // so the next round asks everybody, and says what is wrong
+		n.missing, n.resubmittedAt = n.missing+1, time.Time{} // the next round retries all witnesses and logs the error
 	}
 }
 
-// feeder returns what shows checkpoints to a witness. Run is the only one that asks.
+// feeder returns the Feeder for a witness. It must be called only from Run.
 func (n *Notary) feeder(w Witness) (*witness.Feeder, error) {
 	if f := n.feeders[w.Key]; f != nil {
 		return f, nil
@@ -194,8 +196,8 @@ func (n *Notary) feeder(w Witness) (*witness.Feeder, error) {
 // maxLoggedReasons bounds the distinct reasons that are logged for one ongoing problem.
 const maxLoggedReasons = 10
 
-// report logs a trouble when it begins, and when it has a reason that it did not have since then: on a full disk several take turns, each second.
-// One with an empty name is about the log itself.
+// report logs each distinct error once per outage of the named witness; on a full disk, several errors alternate every
+// second. An empty name refers to the log itself.
 func (n *Notary) report(name string, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
@@ -213,6 +215,6 @@ func (n *Notary) report(name string, err error) {
 	if !isNew {
 		return
 	}
-	name, _, _ = strings.Cut(name, "+") // a key looks like a secret
+	name, _, _ = strings.Cut(name, "+") // log only the name, since a key looks like a secret
 	n.Logger.Warn("the audit log has no new cosigned checkpoint yet; it is tried again", "witness", name, "error", err)
 }

@@ -14,11 +14,11 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Newest returns the newest checkpoint; nil before the first.
+// Newest returns the latest checkpoint, or nil if none has been signed.
 func (n *Notary) Newest() *Signed { return n.newest.Load() }
 
-// HandleAddCheckpoint cosigns a checkpoint of another node, if it goes on from what this node cosigned before: the body of an add-checkpoint request, and the
-// status and body of its answer.
+// HandleAddCheckpoint cosigns another node's checkpoint if it is consistent with the last one that this node cosigned.
+// It takes the body of an add-checkpoint request and returns the status and body of the response.
 func (n *Notary) HandleAddCheckpoint(ctx context.Context, body []byte) (status int, response []byte, err error) {
 	return n.witness.HandleAddCheckpoint(ctx, body)
 }
@@ -28,8 +28,8 @@ var (
 	errNoTile  = fault.New(fault.NotFound, "audit.tile", "the log of this node has no such part")
 )
 
-// Prove returns the proof that a record is in the log, as a file of c2sp.org/tlog-proof with the receipt in its extra line. It waits for the next
-// checkpoint when the record is newer than the last one.
+// Prove returns the inclusion proof for a record as a c2sp.org/tlog-proof file, with the receipt in its extra line. If
+// the latest checkpoint does not cover the record yet, Prove waits for one that does.
 func (n *Notary) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	s, err := n.awaitCheckpoint(ctx, of.Sequence)
 	if err != nil {
@@ -50,11 +50,12 @@ func (n *Notary) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	proof.Extra = []byte(of.String()) // who checks it needs nothing else
+	proof.Extra = []byte(of.String()) // makes the proof self-contained
 	return proof.Marshal(), nil
 }
 
-// awaitCheckpoint returns the first checkpoint that has a record, or the newest when there is no such record yet.
+// awaitCheckpoint waits for a checkpoint that covers the given record. If the record does not exist, it returns the
+// latest checkpoint.
 func (n *Notary) awaitCheckpoint(ctx context.Context, sequence uint64) (*Signed, error) {
 	for {
 		n.mu.Lock()
@@ -72,7 +73,7 @@ func (n *Notary) awaitCheckpoint(ctx context.Context, sequence uint64) (*Signed,
 	}
 }
 
-// File returns a file of the log as c2sp.org/tlog-tiles has it: checkpoint, tile/L/N, tile/L/N.p/W, or tile/entries/N.
+// File returns a file of the log by its c2sp.org/tlog-tiles path: checkpoint, tile/L/N, tile/L/N.p/W or tile/entries/N.
 func (n *Notary) File(path string) ([]byte, error) {
 	s := n.newest.Load()
 	if s == nil {
@@ -85,7 +86,7 @@ func (n *Notary) File(path string) ([]byte, error) {
 	if err != nil {
 		return nil, errNoTile
 	}
-	if t.N > s.N { // what follows would overflow
+	if t.N > s.N { // prevents overflow below
 		return nil, errNoTile
 	}
 	if end := t.N<<checkpoint.TileHeight + int64(t.W); end > s.N>>(checkpoint.TileHeight*max(t.L, 0)) {
@@ -103,7 +104,8 @@ func (n *Notary) File(path string) ([]byte, error) {
 	return data, err
 }
 
-// parseTile reads the path of a tile. The module has the same paths, with the height of the tiles and "data" for the entries.
+// parseTile parses a C2SP tile path by converting it to the form that package tlog uses, which includes the tile height
+// and has "data" in place of "entries".
 func parseTile(path string) (tlog.Tile, error) {
 	rest, ok := strings.CutPrefix(path, "tile/")
 	if entries, is := strings.CutPrefix(rest, "entries/"); is {

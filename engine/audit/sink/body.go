@@ -5,15 +5,15 @@ import (
 	"net/http"
 )
 
-// Body is how a batch looks to a collector that takes it by HTTPS. The zero value is Lines.
+// Body is the request body format for an HTTPS collector. The zero value is Lines.
 type Body uint8
 
-// The bodies.
+// Supported body formats.
 const (
-	Lines         Body = iota // a record a line
-	Elasticsearch             // its bulk API, also that of OpenSearch
-	Splunk                    // its HTTP Event Collector
-	Loki                      // its push API
+	Lines         Body = iota // one record per line
+	Elasticsearch             // Elasticsearch or OpenSearch bulk API
+	Splunk                    // Splunk HTTP Event Collector
+	Loki                      // Loki push API
 )
 
 const (
@@ -21,13 +21,14 @@ const (
 	mediaTypeNDJSON = "application/x-ndjson"
 )
 
-// bodies has a row for each Body.
+// bodies describes each Body.
 var bodies = [...]struct {
 	name, mediaType string
-	// add adds a whole batch to b.
+	// add appends the encoded batch to b.
 	add func(b []byte, e *encoder, records []record) []byte
-	// taken returns how many records of a batch, from the first on, the collector has by its answer, whose status was 2xx. If nil, that is all of
-	// them. What is no answer of such a collector comes from something else, such as the sign-in page of a proxy.
+	// taken returns how many leading records of a batch the collector accepted, given the body of a 2xx response. If
+	// nil, all records count as accepted. It fails on an unexpected body, which may come from something else, such as a
+	// proxy's login page.
 	taken func(response []byte, records int) (int, error)
 }{
 	Lines:         {"lines", mediaTypeNDJSON, addLines, nil},
@@ -36,7 +37,7 @@ var bodies = [...]struct {
 	Loki:          {"loki", mediaTypeJSON, addStream, acceptedByLoki},
 }
 
-// ParseBody returns the body of a name; an empty one is Lines.
+// ParseBody returns the Body with the given name. The empty name means Lines.
 func ParseBody(name string) (Body, error) {
 	names := make([]string, 0, len(bodies))
 	for body := range bodies {
@@ -55,8 +56,8 @@ func addLines(b []byte, e *encoder, records []record) []byte {
 	return b
 }
 
-// isRejection reports whether a status says that a collector does not want what it got. All others are about the collector or its settings: they are
-// the same for each record, and end some day.
+// isRejection reports whether an HTTP status means that the collector rejected the content of a request. Other errors
+// concern the collector or its configuration, so they affect all records equally and are temporary.
 func isRejection(status int) bool {
 	return status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge || status == http.StatusUnprocessableEntity
 }

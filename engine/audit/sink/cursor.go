@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// cursor is the last record that a collector has, as it is stored.
+// cursor is the persisted position of the last record delivered to a collector.
 type cursor struct {
 	Version int        `json:"v"`
 	Sink    string     `json:"sink"`
@@ -22,7 +22,7 @@ type cursor struct {
 
 const cursorVersion = 1
 
-// readCursor reads the cursor of a sink. One that was never stored is the beginning of the log.
+// readCursor reads a sink's cursor. If the file does not exist, it returns the start of the log.
 func readCursor(path, sink, node string) (cursor, error) {
 	c := cursor{cursorVersion, sink, node, audit.Mark{}}
 	b, err := os.ReadFile(path) // #nosec G304 -- in the node's own folder
@@ -42,7 +42,7 @@ func readCursor(path, sink, node string) (cursor, error) {
 	return stored, nil
 }
 
-// parseCursor takes exactly what append writes.
+// parseCursor accepts only the exact encoding produced by cursor.text.
 func parseCursor(b []byte) (cursor, error) {
 	var c cursor
 	d := json.NewDecoder(bytes.NewReader(b))
@@ -57,6 +57,6 @@ func parseCursor(b []byte) (cursor, error) {
 }
 
 func (c cursor) text() []byte {
-	b, _ := json.Marshal(c) // its fields always can be
+	b, _ := json.Marshal(c) // cannot fail for these field types
 	return append(b, '\n')
 }

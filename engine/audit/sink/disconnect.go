@@ -5,33 +5,35 @@ import (
 	"errors"
 )
 
-// maxDisconnects is how many consecutive connections may close while records are unacknowledged. A collector that
-// acknowledges nothing may do that for a single record, and does not say for which; from then on the sink looks for it.
+// maxDisconnects is how many consecutive connections may close with unacknowledged records before the sink starts
+// bisecting. A collector without acknowledgments may drop the connection because of a single record, without
+// identifying it.
 const maxDisconnects = 5
 
 var errDisconnected = rejectedError{"the collector ended the connection"}
 
-// noteDisconnect notes that a connection to a collector has ended that acknowledges nothing.
+// noteDisconnect counts a closed connection to a collector that does not acknowledge records.
 func (s *Sink) noteDisconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sent <= s.cursor.Taken.Sequence {
-		return // nothing had been sent that could be why
+		return // no pending record could have caused it
 	}
 	if s.disconnects++; s.disconnects >= maxDisconnects {
 		s.bisecting, s.suspect = true, s.sent
 	}
 }
 
-// sendRecords gives records to the collector and returns how many of them it has. While the sink is careful these are the ones behind which the
-// connection lives on, and a collector that ends it refuses them: so they become fewer until the one is found that it refuses alone.
+// sendRecords sends records and returns how many the collector accepted. While the sink is bisecting, records count as
+// accepted only if the connection stays open afterward, and a disconnect counts as a rejection. The batch then shrinks
+// until the offending record is isolated.
 func (s *Sink) sendRecords(ctx context.Context, to collector, records []record) (int, error) {
 	n, err := to.send(ctx, records)
 	if !s.bisecting {
 		return n, err
 	}
 	if err == nil {
-		pause(ctx, s.Target.ackDelay()) // ctx ends with the connection
+		pause(ctx, s.Target.ackDelay()) // ctx is canceled when the connection closes
 	}
 	switch cause := context.Cause(ctx); {
 	case cause != nil && !errors.Is(cause, errClosedByCollector):

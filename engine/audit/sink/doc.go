@@ -1,28 +1,31 @@
-// Package sink sends the audit records of a node to collectors: programs of others that keep, search and watch logs.
+// Package sink forwards a node's audit records to external log collectors.
 //
-// # Queue
+// # Delivery
 //
-// The audit log is the queue. A Sink reads it in order and keeps one thing only, the last record that its collector has: the cursor, in a
-// small file. Each record is sent at least once. After a failure, a restart or the loss of the cursor some are sent again, and their numbers
-// show it: NODE/SEQUENCE names one record for good.
+// The audit log itself is the queue. A Sink reads it in order, and its only persistent state is the cursor, a small
+// file that identifies the last delivered record. Delivery is at least once: after a failure, a restart or the loss of
+// the cursor, some records are sent again. Collectors can detect duplicates by NODE/SEQUENCE, which permanently
+// identifies a record.
 //
-// A Sink never holds up the log. While a collector is away the log's keeper leaves the records where they are, see Sink.Needs; what had to
-// go all the same is counted and told, see Status.
+// A Sink never blocks the log. While a collector is unavailable, the retention worker keeps the undelivered records
+// (see Sink.Needs). Records that have to be removed anyway are counted and reported (see Status).
 //
-// # Ways
+// # Targets
 //
-//	RELP    acknowledges each record, https://github.com/rsyslog/librelp/blob/master/doc/relp.md
-//	HTTPS   takes a batch with a status of 2xx, and with an answer such as collectors of its Body give
-//	File    has them when they are synced
-//	Syslog  acknowledges nothing (RFC 5425, RFC 6587): a record counts as taken when the connection lives on for 30 s behind it, and
-//	        after a break all others are sent again
+// A record counts as delivered under these conditions:
+//
+//	RELP    the collector acknowledged it, https://github.com/rsyslog/librelp/blob/master/doc/relp.md
+//	HTTPS   the collector returned a 2xx status and the response expected for the Body format
+//	File    the file was synced
+//	Syslog  the connection stayed open for another 30 s, since the protocol has no acknowledgments
+//	        (RFC 5425, RFC 6587); after a disconnect, all later records are sent again
 //
 // # Cursor
 //
-// A line of JSON, replaced as a whole:
+// The cursor is one line of JSON and is replaced atomically:
 //
-//	{"v":1,"sink":NAME,"node":NODE,"taken":SEQUENCE,"hash":HASH}
+//	{"v":1,"sink":NAME,"node":NODE,"taken":{"sequence":SEQUENCE,"hash":HASH}}
 //
-// HASH is that of the record: if the log has another one under this number, it is an older copy that went on, and is sent from its
-// beginning.
+// HASH is the record's hash. If the log has a different record with that sequence number, the log was rolled back and
+// is sent again from the beginning.
 package sink

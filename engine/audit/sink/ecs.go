@@ -4,7 +4,8 @@ import (
 	"net/netip"
 )
 
-// appendECS writes a record in the Elastic Common Schema. What the schema has no field for is under cryptoserve, by its name in the log.
+// appendECS appends a record in the Elastic Common Schema. Fields without an ECS equivalent are placed under
+// "cryptoserve" with their native names.
 func appendECS(b []byte, l *line) []byte {
 	a := eventTypeOf(string(l.text(memberAction)))
 	b = append(append(b, `{"@timestamp":`...), l.value[memberTime]...)
@@ -53,7 +54,7 @@ func appendECS(b []byte, l *line) []byte {
 	return append(b, "}}"...)
 }
 
-// add writes a member, if the record has it, behind what begins it.
+// add appends start followed by the member's value, if the record has that member.
 func (l *line) add(b []byte, start string, member int) []byte {
 	if v := l.value[member]; v != nil {
 		b = append(append(b, start...), v...)
@@ -61,7 +62,7 @@ func (l *line) add(b []byte, start string, member int) []byte {
 	return b
 }
 
-// addAndClose does the same and closes the object that start opens.
+// addAndClose is like add, but also closes the object that start opens.
 func (l *line) addAndClose(b []byte, start string, member int) []byte {
 	if l.value[member] == nil {
 		return b
@@ -69,12 +70,12 @@ func (l *line) addAndClose(b []byte, start string, member int) []byte {
 	return append(l.add(b, start, member), '}')
 }
 
-// appendID writes NODE/SEQUENCE, which names a record for good.
+// appendID appends NODE/SEQUENCE, which permanently identifies a record.
 func appendID(b []byte, l *line) []byte {
 	return append(append(append(b, l.text(memberNode)...), '/'), l.value[memberSequence]...)
 }
 
-// outcome says how an operation ended in the words of the schema. One that has started has no outcome yet.
+// outcome returns the ECS event.outcome of a record. It is "unknown" for a started operation.
 func outcome(l *line) string {
 	switch string(l.text(memberResult)) {
 	case "success":
@@ -86,19 +87,20 @@ func outcome(l *line) string {
 	}
 }
 
-// isAddress reports whether a text is an address that collectors take for one: they refuse a whole record with anything else in its place.
+// isAddress reports whether text is an IP address without a zone. Collectors reject an entire record that has anything
+// else in an IP field.
 func isAddress(text []byte) bool {
 	a, err := netip.ParseAddr(string(text))
 	return err == nil && a.Zone() == ""
 }
 
-// itemNames are the names of what stands in an item of a batch.
+// itemNames are the JSON keys for the elements of a batch item.
 var itemNames = []string{`"in":`, `"out":`, `"code":`, `"cause":`, `"key_id":`}
 
-// appendItems writes the items of a batch as objects: collectors refuse lists that mix numbers and text.
+// appendItems appends the items of a batch as objects, because collectors reject arrays that mix numbers and strings.
 func appendItems(b, items []byte) []byte {
 	b = append(b, '[')
-	for i := 1; i < len(items) && items[i] != ']'; i++ { // behind the bracket, then behind each comma
+	for i := 1; i < len(items) && items[i] != ']'; i++ { // start after the opening bracket
 		if items[i] == ',' {
 			b = append(b, ',')
 			continue
@@ -107,7 +109,7 @@ func appendItems(b, items []byte) []byte {
 		for n := 0; items[i] != ']' && n < len(itemNames); n++ {
 			end := endOfValue(items, i+1)
 			if end <= i+1 || end == len(items) {
-				return append(b, "}]"...) // no log has that
+				return append(b, "}]"...) // unreachable for a valid log line
 			}
 			if value := items[i+1 : end]; len(value) > len(`""`) || value[0] != '"' {
 				if n > 0 {

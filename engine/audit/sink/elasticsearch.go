@@ -11,11 +11,11 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// idHashBytes is how much of a record's hash stands in the id of its document.
+// idHashBytes is the length of the record hash prefix in a document ID.
 const idHashBytes = 8
 
-// addBulk writes a line with the id of the document before each record, so that one that comes again is there already. The id is
-// NODE-SEQUENCE-HASH: after an older copy of the log was put back, there are other records under the same numbers.
+// addBulk precedes each record with a create action that sets the document ID, so that resent records are deduplicated.
+// The ID is NODE-SEQUENCE-HASH; it includes the hash because a rolled-back log reuses sequence numbers.
 func addBulk(b []byte, e *encoder, records []record) []byte {
 	for i := range records {
 		r := &records[i]
@@ -23,7 +23,7 @@ func addBulk(b []byte, e *encoder, records []record) []byte {
 		b = append(strconv.AppendUint(b, r.sequence, 10), '-')
 		hash := hashOf(r.line)
 		b = hex.AppendEncode(b, hash[:idHashBytes])
-		switch { // the record itself may come, or have come
+		switch { // use a distinct ID, since the real record may also be delivered
 		case r.rejected != "":
 			b = append(b, "-refused"...)
 		case r.tampered != "":
@@ -53,7 +53,7 @@ func acceptedByBulk(response []byte, records int) (int, error) {
 	}
 	for i := range min(len(bulk.Items), records) {
 		c := &bulk.Items[i].Create
-		if c.Status/100 == 2 || c.Status == http.StatusConflict { // it has that one
+		if c.Status/100 == 2 || c.Status == http.StatusConflict { // a conflict means that the record is already stored
 			continue
 		}
 		body := fmt.Sprintf("the collector answered %d %.60q %.200q to record %d of a batch", c.Status, c.Error.Type, redact.Text(c.Error.Reason), i+1)
@@ -62,7 +62,7 @@ func acceptedByBulk(response []byte, records int) (int, error) {
 		}
 		return i, errors.New(body)
 	}
-	if len(bulk.Items) != records { // nobody knows which it left out
+	if len(bulk.Items) != records { // it is unknown which records were omitted
 		return 0, rejectedError{fmt.Sprintf("the collector answered for %d records and got %d", len(bulk.Items), records)}
 	}
 	return records, nil

@@ -14,20 +14,20 @@ type eventType struct {
 	activity       int // activity_id of the class
 }
 
-// class is a class of events in the Open Cybersecurity Schema Framework.
+// class is an event class in the Open Cybersecurity Schema Framework (OCSF).
 type class int
 
-// The classes.
+// OCSF class UIDs.
 const (
 	authentication   class = 3002
 	entityManagement class = 3004
 	apiActivity      class = 6003
 )
 
-// otherActivity is the activity of what a class has no number for. It needs a name, too.
+// otherActivity is the OCSF activity ID "Other", which also requires an activity_name.
 const otherActivity = 99
 
-// eventTypes translates the events of the action table.
+// eventTypes maps each rbac.Event to its ECS and OCSF classification.
 var eventTypes = map[rbac.Event]eventType{
 	rbac.EventLogon:      {"authentication", "start", authentication, 1},
 	rbac.EventLogoff:     {"authentication", "end", authentication, 2},

@@ -11,11 +11,11 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// File is a file that an agent on the machine reads: a record a line. Each batch is synced. When the file was moved away, as logrotate does, the
-// next batch begins a new one.
+// File is a Target that appends one record per line to a file for a local log agent. Each batch is synced. If the file
+// is moved, as by logrotate, the next batch creates a new file.
 type File struct{ Path string }
 
-// fileMode lets the group of the file read it, so that an agent needs no right of root.
+// fileMode makes the file group-readable, so that the log agent does not need to run as root.
 const fileMode = 0o640
 
 func (t *File) open(_ context.Context, o options) (collector, error) {
@@ -29,9 +29,9 @@ func (t *File) open(_ context.Context, o options) (collector, error) {
 		return nil, atomicfile.Explain(err)
 	}
 	if isNew {
-		err = f.Chmod(fileMode) // whatever the umask of the service
+		err = f.Chmod(fileMode) // override the service's umask
 		if atomicfile.Unsupported(err) || errors.Is(err, fs.ErrPermission) {
-			err = nil // on such a share, the mount options set the mode
+			err = nil // on some shares, the mount options determine the mode
 		}
 	}
 	c := &fileCollector{File: t, file: f, encoder: encoder{format: o.format, node: o.node}}
@@ -50,7 +50,7 @@ type fileCollector struct {
 	text    []byte
 }
 
-// endLine ends a line that a power cut or a full disk has cut off: its record comes again as a whole.
+// endLine terminates a line that was truncated by a power failure or a full disk. The record is then sent again in full.
 func (c *fileCollector) endLine() error {
 	info, err := c.file.Stat()
 	if err != nil || info.Size() == 0 {
@@ -74,7 +74,7 @@ func (c *fileCollector) send(_ context.Context, records []record) (int, error) {
 		c.text = append(c.encoder.append(c.text, &records[i]), '\n')
 	}
 	if _, err := c.file.Write(c.text); err != nil {
-		return 0, errors.Join(err, c.file.Truncate(size)) // a full disk takes a part of a line
+		return 0, errors.Join(err, c.file.Truncate(size)) // a full disk may leave a partial line
 	}
 	if err := c.file.Sync(); err != nil {
 		return 0, err
@@ -82,10 +82,10 @@ func (c *fileCollector) send(_ context.Context, records []record) (int, error) {
 	return len(records), nil
 }
 
-// errMoved has the file opened again.
+// errMoved causes the file to be reopened.
 var errMoved = fmt.Errorf("the file was moved away: %w", errClosedByCollector)
 
-// follow returns the size of the file, if the path still leads to it.
+// follow returns the size of the open file, or errMoved if the path no longer refers to it.
 func (c *fileCollector) follow() (int64, error) {
 	own, err := c.file.Stat()
 	if err != nil {
@@ -100,4 +100,4 @@ func (c *fileCollector) follow() (int64, error) {
 
 func (c *fileCollector) ended() <-chan struct{} { return nil }
 
-func (c *fileCollector) close() { _ = c.file.Close() } // what counts as sent is synced
+func (c *fileCollector) close() { _ = c.file.Close() } // delivered records are already synced

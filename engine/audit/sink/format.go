@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// Format is how a record looks to a collector. The zero value is Native.
+// Format is the schema in which records are forwarded. The zero value is Native.
 type Format uint8
 
-// The formats.
+// Supported formats.
 const (
-	Native Format = iota // the line of the log, by which the collector can check the chain
+	Native Format = iota // the unmodified log line, so the collector can verify the hash chain
 	ECS                  // Elastic Common Schema 8.11
 	OCSF                 // Open Cybersecurity Schema Framework 1.6
 )
 
 var formatNames = [...]string{"native", "ecs", "ocsf"}
 
-// ParseFormat returns the format of a name; an empty one is Native.
+// ParseFormat returns the Format with the given name. The empty name means Native.
 func ParseFormat(name string) (Format, error) {
 	for f, known := range formatNames {
 		if name == known || name == "" {
@@ -31,16 +31,16 @@ func ParseFormat(name string) (Format, error) {
 	return Native, fmt.Errorf("%q is none of %q", name, formatNames)
 }
 
-// encoder writes records in a format. One goroutine uses it.
+// encoder encodes records in a Format. It is not safe for concurrent use.
 type encoder struct {
 	format  Format
-	node    string    // whose log it is
-	started time.Time // when the program started
+	node    string    // the node that owns the log
+	started time.Time // when the sink was created
 	line    line
-	text    []byte // of the record at hand, where it stands in a text
+	text    []byte // scratch buffer for a record that is embedded in a JSON string
 }
 
-// append adds a record to b, without a newline.
+// append appends the encoded record to b, without a newline.
 func (e *encoder) append(b []byte, r *record) []byte {
 	if r.tampered+r.rejected != "" {
 		return e.appendError(b, r)
@@ -54,7 +54,7 @@ func (e *encoder) append(b []byte, r *record) []byte {
 	return appendRecord(b, e.format, &e.line)
 }
 
-// appendRecord adds a record in a format of others.
+// appendRecord appends a record in ECS or OCSF format.
 func appendRecord(b []byte, f Format, l *line) []byte {
 	if f == OCSF {
 		return appendOCSF(b, l)
@@ -62,8 +62,9 @@ func appendRecord(b []byte, f Format, l *line) []byte {
 	return appendECS(b, l)
 }
 
-// appendError writes what a collector gets in place of a record, in every format: the line itself if somebody changed the log, since a collector is
-// where that must be seen, and a stand-in for a record that it refuses.
+// appendError appends the event that replaces a record, which is the same in every format. For a tampered record, the
+// event contains the original line so that the tampering is visible at the collector. For a rejected record, it is a
+// placeholder. Collectors may match on the "changed: " and "refused: " prefixes of the reason.
 func (e *encoder) appendError(b []byte, r *record) []byte {
 	b = append(b, `{"@timestamp":"`...)
 	b = timeOf(r.line).UTC().AppendFormat(b, time.RFC3339Nano)
@@ -82,8 +83,8 @@ func (e *encoder) appendError(b []byte, r *record) []byte {
 	return append(b, `}}`...)
 }
 
-// appendText writes a text of JSON.
+// appendText appends text as a JSON string.
 func appendText(b []byte, text string) []byte {
-	quoted, _ := json.Marshal(text) // a string always can be
+	quoted, _ := json.Marshal(text) // cannot fail for a string
 	return append(b, quoted...)
 }

@@ -19,28 +19,29 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// HTTPS is a collector that takes batches of records by POST. A batch that comes again unchanged has the same header Idempotency-Key,
-// NODE/FIRST-LAST-HASH.
+// HTTPS is a Target that sends batches of records in POST requests. A batch that is resent unchanged has the same
+// Idempotency-Key header, NODE/FIRST-LAST-HASH.
 type HTTPS struct {
 	URL  string
 	Body Body
-	// TLS returns what connections are made with; nil is the default. It and the next two are called anew after each failure, so that files
-	// can be exchanged while a node runs.
+	// TLS returns the client TLS configuration. If nil, the default is used. TLS, Token and Key are called again after
+	// each failure, so their files can be replaced while the node is running.
 	TLS func() (*tls.Config, error)
-	// Token returns what stands in the header Authorization behind Scheme; nil is no such header.
+	// Token returns the credential that follows Scheme in the Authorization header. If nil, the header is omitted.
 	Token  func() (secret.Bytes, error)
 	Scheme string
-	// Key returns the key of an HMAC-SHA-256 over the body, in the header Audit-Signature as sha256=HEX; nil is no such header.
+	// Key returns the key for an HMAC-SHA-256 of the body, which is sent as sha256=HEX in the Audit-Signature header.
+	// If nil, the header is omitted.
 	Key func() (secret.Bytes, error)
 }
 
-// maxHTTPResponse bounds a collector's response. A bulk API says something of each record.
+// maxHTTPResponse limits the size of a collector's response. A bulk API returns a result for every record.
 const maxHTTPResponse = 4 << 20
 
 const (
-	// maxReason is how much of an error's text is looked through for secrets, before its first 200 characters are logged.
+	// maxReason is how much of an error response is scanned for secrets before its first 200 characters are logged.
 	maxReason = 4 << 10
-	// maxFailure is the longest error of HTTP that is logged: some quote an answer.
+	// maxFailure is the length of the longest HTTP client error that is logged, since some errors quote the response.
 	maxFailure = 512
 )
 
@@ -90,10 +91,10 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	request.Header.Set("Content-Type", kind.mediaType)
 	request.Header.Set("User-Agent", "cryptoserve")
 	last := &records[len(records)-1]
-	hash := hashOf(last.line) // after an older copy of the log was put back, there are other records under the same numbers
+	hash := hashOf(last.line) // include the hash, because a rolled-back log reuses sequence numbers
 	name := fmt.Sprintf("%s/%d-%d-%x", c.encoder.node, records[0].sequence, last.sequence, hash[:idHashBytes])
 	if records[0].rejected != "" {
-		name += "/refused" // a stand-in, which comes alone, is not the batch that was refused
+		name += "/refused" // a placeholder is sent alone and must not reuse the rejected batch's key
 	}
 	request.Header.Set("Idempotency-Key", name)
 	if c.token.Len() > 0 {
@@ -110,17 +111,17 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxHTTPResponse))
 	_ = response.Body.Close()
-	if token := c.token.Reveal(); len(token) > 0 { // it may have sent back what it was sent
+	if token := c.token.Reveal(); len(token) > 0 { // the response may echo the request
 		body = bytes.ReplaceAll(body, token, []byte("[token withheld]"))
 	}
 	switch status := response.StatusCode; {
-	case status/100 == 2 && kind.taken == nil: // whatever became of the answer
+	case status/100 == 2 && kind.taken == nil: // the response body is irrelevant
 		return len(records), nil
 	case err != nil:
 		return 0, c.failure(err)
 	case status/100 == 2:
 		return kind.taken(body, len(records))
-	case status/100 == 3: // to follow would take the token to another host
+	case status/100 == 3: // following a redirect could leak the token to another host
 		return 0, fmt.Errorf("the collector redirects (%d): set its url to where it leads", status)
 	case isRejection(status):
 		return 0, rejectedError{fmt.Sprintf("the collector answered %d%s", status, reason(body))}
@@ -129,7 +130,7 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	}
 }
 
-// reason returns what a collector gave as one, fit for a log.
+// reason formats a collector's error response for logging, redacted and truncated.
 func reason(body []byte) string {
 	text := strings.TrimSpace(string(body[:min(len(body), maxReason)]))
 	if text == "" {
@@ -138,7 +139,7 @@ func reason(body []byte) string {
 	return fmt.Sprintf(": %.200q", redact.Text(text))
 }
 
-func (c *httpsCollector) ended() <-chan struct{} { return nil } // the next request opens another connection
+func (c *httpsCollector) ended() <-chan struct{} { return nil } // the next request opens a new connection
 
 func (c *httpsCollector) close() {
 	c.client.CloseIdleConnections()
@@ -152,7 +153,7 @@ func (c *httpsCollector) zeroize() {
 
 var errBadResponse = errors.New("the collector's answer cannot be read")
 
-// failure returns an error of the client without what may hold a token: the address, which the client puts into it, and an answer that it quotes.
+// failure removes the parts of an HTTP client error that may contain a credential: the URL and any quoted response.
 func (c *httpsCollector) failure(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err

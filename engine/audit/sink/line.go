@@ -6,17 +6,18 @@ import (
 	"time"
 )
 
-// record is a record as the log has it: a line without its newline.
+// record is a log line, without its newline, that is waiting to be forwarded.
 type record struct {
 	sequence uint64
 	line     []byte
-	// tampered says how somebody is known to have changed the log here; empty when the line goes on from the one before and has its own hash.
+	// tampered describes the detected tampering. It is empty if the line matches its hash and chains to the previous
+	// line.
 	tampered string
-	// rejected is what the collector answered to the record again and again: it gets a stand-in.
+	// rejected is the collector's response if it rejected the record repeatedly. A placeholder is then sent instead.
 	rejected string
 }
 
-// The members of a line that some format has a place for, in the order of the line.
+// The JSON members that the output formats map to fields, in the order in which they appear in a line.
 const (
 	memberSequence = iota
 	memberPrevious
@@ -46,21 +47,22 @@ var memberNames = [members]string{
 	"result", "code", "cause", "latency_us", "hash",
 }
 
-// line is a line taken apart. Values stand as they do there: text with its quotes and escapes, which every format of ours takes over, so that
-// no text can become anything else.
+// line is a log line split into its members. Values are raw JSON, including quotes and escapes. Every format copies
+// them verbatim, which rules out injection.
 type line struct {
 	value [members][]byte // nil when absent
-	// others are the members that no format knows, such as those of later versions, each as `"name":value`.
+	// others holds the remaining members, such as those added by later versions, each as `"name":value`.
 	others [][]byte
 }
 
 var errLine = errors.New("a record does not have the form of this log: run 'cryptoserved audit verify' on its folder")
 
-// parse takes a line apart. It relies on the form that package audit writes: no spaces, and members in a fixed order.
+// parse splits a line into members. It relies on the canonical encoding of package audit: no whitespace and a fixed
+// member order.
 func (l *line) parse(b []byte) error {
 	l.value, l.others = [members][]byte{}, l.others[:0]
 	next := 0
-	for i := 1; i < len(b); i++ { // behind the brace, then behind each comma
+	for i := 1; i < len(b); i++ { // i is just past the opening brace or a comma
 		name := endOfText(b, i)
 		if name < 0 || name == len(b) || b[name] != ':' {
 			return errLine
@@ -88,7 +90,7 @@ func (l *line) parse(b []byte) error {
 	return nil
 }
 
-// text returns what stands between the quotes of a member; empty when it is absent.
+// text returns a string member without its quotes, or nil if it is absent.
 func (l *line) text(member int) []byte {
 	if v := l.value[member]; len(v) >= 2 {
 		return v[1 : len(v)-1]
@@ -96,7 +98,7 @@ func (l *line) text(member int) []byte {
 	return nil
 }
 
-// timeOf returns when a record was written; now if it does not say so.
+// timeOf returns a record's timestamp, or the current time if it cannot be parsed.
 func timeOf(text []byte) time.Time {
 	var l line
 	if l.parse(text) == nil {
@@ -107,7 +109,7 @@ func timeOf(text []byte) time.Time {
 	return time.Now()
 }
 
-// endOfText returns the place behind the text whose first quote is at i, or -1.
+// endOfText returns the offset just past the JSON string that starts at i, or -1.
 func endOfText(b []byte, i int) int {
 	if i >= len(b) || b[i] != '"' {
 		return -1
@@ -128,7 +130,8 @@ func endOfText(b []byte, i int) int {
 	}
 }
 
-// endOfValue returns the place behind the text, number or list at i, or -1. What is around it may be a list, too.
+// endOfValue returns the offset just past the string, number or array that starts at i, or -1. The value may be an
+// object member or an array element.
 func endOfValue(b []byte, i int) int {
 	if i < len(b) && b[i] == '"' {
 		return endOfText(b, i)

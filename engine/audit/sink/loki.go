@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// addStream writes a batch as a part of one stream. Loki refuses what is an hour older than the newest record of a stream, as it comes when all
-// records are sent again. So each start of the program has a stream of its own, by the label started.
+// addStream appends a batch as entries of one Loki stream. Loki rejects entries that are more than an hour older than
+// the newest entry in a stream, which would happen when the whole log is resent. Each process start therefore uses a
+// new stream, distinguished by the "started" label.
 func addStream(b []byte, e *encoder, records []record) []byte {
 	b = append(append(b, `{"streams":[{"stream":{"service_name":"cryptoserve","node":"`...), e.node...)
 	b = append(e.started.UTC().AppendFormat(append(b, `","started":"`...), time.RFC3339), `"},"values":[`...)

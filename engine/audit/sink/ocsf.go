@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	// categoryUnit is what the number of a class has for each category, and typeUnit that of a type for each class.
+	// In OCSF, category_uid is class_uid / categoryUnit, and type_uid is class_uid * typeUnit + activity_id.
 	categoryUnit = 1000
 	typeUnit     = 100
 )
 
-// appendOCSF writes a record in the Open Cybersecurity Schema Framework. What its class has no attribute for is under unmapped, by its name in
-// the log.
+// appendOCSF appends a record in the Open Cybersecurity Schema Framework. Fields without an equivalent in the event
+// class are placed under "unmapped" with their native names.
 func appendOCSF(b []byte, l *line) []byte {
 	a := eventTypeOf(string(l.text(memberAction)))
 	number := func(name string, n int64) { b = strconv.AppendInt(append(b, name...), n, 10) }
-	at, _ := time.Parse(time.RFC3339Nano, string(l.text(memberTime))) // no log has another form
+	at, _ := time.Parse(time.RFC3339Nano, string(l.text(memberTime))) // the log writes only this format
 	number(`{"time":`, at.UnixMilli())
 	number(`,"category_uid":`, int64(a.class/categoryUnit))
 	number(`,"class_uid":`, int64(a.class))
@@ -72,7 +72,8 @@ func appendOCSF(b []byte, l *line) []byte {
 	return append(b, "}}"...)
 }
 
-// ocsfStatus returns severity and status. One that has started has no status of the schema.
+// ocsfStatus returns the severity and status attributes. OCSF has no status for a started operation, so it is reported
+// as Other (99).
 func ocsfStatus(l *line) string {
 	switch string(l.text(memberResult)) {
 	case "success":
@@ -86,7 +87,7 @@ func ocsfStatus(l *line) string {
 	}
 }
 
-// appendActor writes who did it, and from where.
+// appendActor appends the actor and src_endpoint attributes.
 func appendActor(b []byte, l *line) []byte {
 	switch kind := string(l.text(memberKind)); {
 	case kind == "application" && l.value[memberSubject] != nil:
@@ -113,12 +114,12 @@ func appendUser(b []byte, l *line) []byte {
 	return l.addAndClose(b, `{"uid":`, memberSubject)
 }
 
-// entities has the kinds of what is changed that the schema has numbers for.
+// entities maps the resource kinds that have an OCSF entity type ID to their type attributes.
 var entities = map[string]string{
 	"user": `"type_id":2,"type":"User"`, "tenant": `"type_id":4,"type":"Organization"`, "policy": `"type_id":5,"type":"Policy"`,
 }
 
-// appendEntity writes what was changed. Context and key have their place elsewhere, too.
+// appendEntity appends the entity that was changed. The caller also writes the context and key ID under "unmapped".
 func appendEntity(b []byte, l *line) []byte {
 	group, _, _ := strings.Cut(string(l.text(memberAction)), ".")
 	kind := entities[group]
@@ -138,7 +139,7 @@ func appendEntity(b []byte, l *line) []byte {
 	}
 }
 
-// appendResources writes what a call was about.
+// appendResources appends the context, key and resource that an API call used.
 func appendResources(b []byte, l *line) []byte {
 	start := `,"resources":[{"type":"`
 	for _, r := range []struct {

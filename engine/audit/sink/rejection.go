@@ -2,7 +2,7 @@ package sink
 
 import "context"
 
-// maxRejections is how often a collector may reject a record, with backoff, before it gets a placeholder.
+// maxRejections is how many times a collector may reject a record, with backoff, before a placeholder is sent.
 const maxRejections = 5
 
 // rejection tracks a collector's responses to one record that was sent alone.
@@ -10,7 +10,7 @@ type rejection struct {
 	sequence uint64
 	times    int
 	response string
-	// placeholderSent: the collector took the stand-in. So it is the record that it does not want, and not everything.
+	// placeholderSent reports that the collector accepted the placeholder, which shows that it rejects only this record.
 	placeholderSent bool
 }
 
@@ -19,13 +19,13 @@ func (r *rejection) needsPlaceholder(sequence uint64) bool {
 	return r.sequence == sequence && r.times >= maxRejections && !r.placeholderSent
 }
 
-// sendPlaceholder sends the sequence number, hash and rejection reason instead of the next record. The record itself is
-// tried once more behind it: a collector that refused everything for a while takes both.
+// sendPlaceholder sends the sequence number, hash and rejection reason in place of the next record. The record itself
+// is then retried once more, so a collector that was temporarily rejecting everything receives both.
 func (s *Sink) sendPlaceholder(ctx context.Context, to collector) error {
 	r := s.batch[0]
 	r.rejected = s.rejection.response
 	if _, err := s.sendRecords(ctx, to, []record{r}); err != nil {
-		s.rejection.times-- // the record has its turn again
+		s.rejection.times-- // retry the record itself next
 		return err
 	}
 	s.rejection.placeholderSent, s.batchLimit = true, 1
@@ -37,7 +37,7 @@ func (s *Sink) noteRejection(r *record, response string) {
 	if s.rejection.sequence != r.sequence {
 		s.rejection = rejection{sequence: r.sequence}
 		if s.Status().Rejected.Records > 0 {
-			s.rejection.times = maxRejections - 1 // it is known to refuse some records for good
+			s.rejection.times = maxRejections - 1 // this collector is known to reject some records permanently
 		}
 	}
 	s.rejection.times++

@@ -15,24 +15,25 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// RELP is a collector that speaks the Reliable Event Logging Protocol, as rsyslog does. It acknowledges each record.
+// RELP is a Target that uses the Reliable Event Logging Protocol, as implemented by rsyslog. The collector acknowledges
+// each record.
 type RELP struct{ Stream }
 
 const (
-	// relpWindow is how many records may be unacknowledged: enough for 50,000 a second over a way of 20 ms.
+	// relpWindow is the maximum number of unacknowledged records. It allows 50,000 records/s at a 20 ms round-trip time.
 	relpWindow = 1024
-	// maxTransaction is the last transaction number; 1 follows it.
+	// maxTransaction is the highest transaction number, after which numbering wraps to 1.
 	maxTransaction = 999_999_999
 	// maxRELPResponse bounds the data of a RELP response.
 	maxRELPResponse = 64 << 10
-	// closeTimeout is how long a collector may take to say that it has closed a session.
+	// closeTimeout bounds the wait for a collector to close the session.
 	closeTimeout = time.Second
 
 	relpOffers = "relp_version=0\nrelp_software=cryptoserve\ncommands=syslog"
 	relpOK     = "200"
 )
 
-// response is what a collector said to one command.
+// response is a collector's response to one command.
 type response struct {
 	transaction int
 	code, text  string
@@ -62,7 +63,7 @@ type relpCollector struct {
 	*connection
 	encoder       encoder
 	responses     chan response
-	last, taken   int // transaction numbers: of the last command, and of the last answer
+	last, taken   int // transaction numbers of the last command and the last response
 	broken        bool
 	message, sent []byte
 }
@@ -79,8 +80,8 @@ func (c *relpCollector) frame(b []byte, command string, data []byte) []byte {
 	return append(b, '\n')
 }
 
-// send keeps the window full until each record is acknowledged. A collector that ends the session when it gets a record refuses it: rsyslog
-// does so with one that is longer than its maxDataSize.
+// send pipelines records, up to relpWindow at a time, until all are acknowledged. A closed session counts as a
+// rejection, because rsyslog closes it when a record exceeds its maxDataSize.
 func (c *relpCollector) send(ctx context.Context, records []record) (taken int, err error) {
 	defer func() {
 		c.broken = err != nil
@@ -107,7 +108,7 @@ func (c *relpCollector) send(ctx context.Context, records []record) (taken int, 
 	return taken, nil
 }
 
-// await waits for the answer to the next command. They come in the order of the commands.
+// await waits for the response to the oldest outstanding command. Responses arrive in command order.
 func (c *relpCollector) await(ctx context.Context) error {
 	var a response
 	select {
@@ -119,7 +120,7 @@ func (c *relpCollector) await(ctx context.Context) error {
 		case a = <-c.responses:
 		case <-c.done:
 			select {
-			case a = <-c.responses: // it came before the end
+			case a = <-c.responses: // received before the connection closed
 			default:
 				return c.err
 			}
@@ -138,7 +139,7 @@ func (c *relpCollector) await(ctx context.Context) error {
 	return nil
 }
 
-// close ends the session in order if the collector lets it.
+// close closes the RELP session gracefully, if possible, and then the connection.
 func (c *relpCollector) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
@@ -151,7 +152,7 @@ func (c *relpCollector) close() {
 	c.connection.close()
 }
 
-// readResponses reads frames of a collector until the connection ends.
+// readResponses reads frames from the collector until the connection closes.
 func readResponses(conn net.Conn, responses chan<- response) error {
 	r := bufio.NewReader(conn)
 	for {
@@ -161,7 +162,7 @@ func readResponses(conn net.Conn, responses chan<- response) error {
 			return errClosedByCollector
 		case err != nil:
 			return err
-		case a.transaction == 0: // a hint
+		case a.transaction == 0: // a RELP hint, which is not a response
 			continue
 		case command != "rsp":
 			return fmt.Errorf("the collector sent the command %.32q, which is no answer", command)
@@ -176,7 +177,7 @@ func readResponses(conn net.Conn, responses chan<- response) error {
 
 var errFrame = errors.New("the collector sent what is no frame of RELP: check that its port is one for RELP, and whether it wants TLS")
 
-// readFrame reads a frame. Nothing of a collector is trusted to be short.
+// readFrame reads one frame. The collector is untrusted, so the length of every field is limited.
 func readFrame(r *bufio.Reader) (a response, command string, err error) {
 	head, err := r.Peek(1)
 	if err != nil {

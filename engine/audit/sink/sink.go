@@ -14,24 +14,25 @@ import (
 )
 
 const (
-	// batchBytes is about how much of the log is sent at once.
+	// batchBytes is the approximate size of a batch.
 	batchBytes = 512 << 10
-	// batchDelay is how long records gather behind a batch: a busy log is sent in few large ones.
+	// batchDelay is the pause after each batch, so that a busy log is sent in a few large batches.
 	batchDelay = 100 * time.Millisecond
-	// defaultTimeout is how long a collector may take for a connection, a batch by HTTPS or the next acknowledgement.
+	// defaultTimeout bounds connecting, sending an HTTPS batch, and waiting for the next acknowledgment.
 	defaultTimeout = 30 * time.Second
-	// minBackoff is the time before another try. It doubles up to maxBackoff while nothing is taken.
+	// minBackoff is the initial retry delay. It doubles up to maxBackoff until the collector accepts a record.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 30 * time.Second
-	// cursorLookupTimeout bounds the search for the last record that the collector took.
+	// cursorLookupTimeout bounds the lookup of the last delivered record.
 	cursorLookupTimeout = 5 * time.Second
-	// quietAttempts are failures in a row that nobody is told of: a collector that restarts.
+	// quietAttempts is the number of consecutive failures at which a warning is logged, so that a collector restart
+	// causes none.
 	quietAttempts = 3
-	// cursorSaveInterval is the time between two writes of the cursor.
+	// cursorSaveInterval is how often the cursor is saved.
 	cursorSaveInterval = 5 * time.Second
 )
 
-// Target is a kind of collector with its address: RELP, HTTPS, Syslog or File.
+// Target is the protocol and address of a collector: RELP, HTTPS, Syslog or File.
 type Target interface {
 	open(ctx context.Context, o options) (collector, error)
 	// ackDelay is how long a connection must stay open after a record before it counts as delivered; 0 if the collector
@@ -42,86 +43,86 @@ type Target interface {
 type options struct {
 	format  Format
 	node    string
-	started time.Time // when the program started
+	started time.Time // when the sink was created
 	timeout time.Duration
 }
 
-// collector is an open way to a collector. One goroutine uses it.
+// collector is an open connection to a collector. It is not safe for concurrent use.
 type collector interface {
-	// send gives records to the collector and returns how many of them, from the first on, it has.
+	// send sends records and returns how many leading records the collector accepted.
 	send(ctx context.Context, records []record) (int, error)
-	// ended is closed when the collector has ended the connection; nil when that does not matter.
+	// ended returns a channel that is closed when the collector closes the connection, or nil if that does not apply.
 	ended() <-chan struct{}
 	close()
 }
 
-// rejectedError means that a collector rejected a batch. It may want a part of it.
+// rejectedError means that a collector rejected a batch. It may still accept some of the batch's records.
 type rejectedError struct{ response string }
 
 func (e rejectedError) Error() string { return e.response }
 
-// Config says what is sent where.
+// Config configures a Sink.
 type Config struct {
-	Name   string // of the sink
+	Name   string
 	Log    *audit.Log
-	Node   string // whose log it is
+	Node   string // the node that owns the log
 	Target Target
 	Format Format
-	// Cursor is the file that says what the collector has, and Store replaces a file as a whole.
+	// Cursor is the path of the cursor file. Store must replace a file atomically.
 	Cursor string
 	Store  func(path string, data []byte) error
-	// Logger gets what an operator should know.
+	// Logger receives operational messages.
 	Logger *slog.Logger
 
 	timeout time.Duration // zero means defaultTimeout
 }
 
-// Sink sends the records of a log to one collector.
+// Sink forwards the records of a log to one collector.
 type Sink struct {
 	Config
 	started time.Time
 
-	// Of Run.
-	reader     *audit.Reader // nil while the next record is still to be found
+	// The following fields are owned by Run.
+	reader     *audit.Reader // nil until the next read opens a reader
 	read       audit.Mark    // the last record that was read
-	batch      []record      // what was read and is not sent yet
-	batchLimit int           // how many records are sent at once; batchBytes is all of a batch, since none has as many
-	narrowed   bool          // fewer than at the last try
+	batch      []record      // records that were read but not yet sent
+	batchLimit int           // maximum records per send; batchBytes is effectively unlimited
+	narrowed   bool          // batchLimit was reduced after a rejection
 	began      time.Time     // when the batch was read
-	backlog    bool          // more waits behind it
+	backlog    bool          // more records are waiting after this batch
 	rejection  rejection
-	bisecting  bool // a record up to suspect may be why the collector ends each connection
+	bisecting  bool // searching up to suspect for a record that causes disconnects
 	suspect    uint64
 
-	// Of keep, and then of Run.
-	stored     audit.Mark // what the file of the cursor says
-	saveFailed bool       // it could not be written
+	// The following fields are owned by checkpointLoop and, after it returns, by Run.
+	stored     audit.Mark // the position in the cursor file
+	saveFailed bool       // the last save failed
 
 	mu          sync.Mutex
 	cursor      cursor
-	sent        uint64 // the last record that was sent; the cursor may be behind it
+	sent        uint64 // the last record sent; may be ahead of the cursor
 	unacked     []pendingAck
-	oldest      time.Time // when the first record was written that waits; zero while none does
-	failing     time.Time // since when the collector takes nothing
-	attempts    int       // how often since then
-	disconnects int       // connections since then that ended behind records that had not settled
+	oldest      time.Time // timestamp of the oldest unsent record; zero if none
+	failing     time.Time // when delivery started failing
+	attempts    int       // consecutive failed attempts
+	disconnects int       // consecutive disconnects with unacknowledged records
 	lost        Gap
 	rejected    Gap
 }
 
-// pendingAck is a record that counts as taken at a time.
+// pendingAck is a record that counts as delivered at the given time if the connection is still open.
 type pendingAck struct {
 	audit.Mark
 	at time.Time
 }
 
-// Gap are records that the collector will not get.
+// Gap summarizes records that the collector will never receive.
 type Gap struct {
-	Records     uint64 // how many; 0 is none
+	Records     uint64 // number of records
 	First, Last uint64 // sequence numbers
 }
 
-// add counts records behind the others.
+// add extends the gap with a later range of records.
 func (g *Gap) add(first, last uint64) {
 	if g.Records == 0 {
 		g.First = first
@@ -130,17 +131,17 @@ func (g *Gap) add(first, last uint64) {
 	g.Records += last - first + 1
 }
 
-// Status is how a sink stands.
+// Status is the delivery status of a sink.
 type Status struct {
 	Name     string
-	Waiting  uint64    // records that were not sent yet
-	Oldest   time.Time // when the first of them was written; zero while none waits
-	Failing  time.Time // since when the collector cannot be reached or takes nothing; zero while it does
-	Lost     Gap       // removed before the collector had them, since the program started
-	Rejected Gap       // refused by the collector, which has a stand-in for each, since the program started
+	Waiting  uint64    // number of unsent records
+	Oldest   time.Time // timestamp of the oldest unsent record; zero if none
+	Failing  time.Time // when delivery started failing; zero if healthy
+	Lost     Gap       // records removed before delivery, since startup
+	Rejected Gap       // records rejected and replaced by placeholders, since startup
 }
 
-// New returns a sink that sends nothing yet.
+// New returns a sink that resumes at its saved cursor. Call Run to start forwarding.
 func New(c Config) *Sink {
 	if c.timeout == 0 {
 		c.timeout = defaultTimeout
@@ -157,7 +158,7 @@ func New(c Config) *Sink {
 	return s
 }
 
-// Status returns how the sink stands.
+// Status returns the sink's delivery status.
 func (s *Sink) Status() Status {
 	durable := s.Log.Status().Durable
 	s.mu.Lock()
@@ -165,14 +166,14 @@ func (s *Sink) Status() Status {
 	return Status{Name: s.Name, Waiting: durable - min(s.sent, durable), Oldest: s.oldest, Failing: s.failing, Lost: s.lost, Rejected: s.rejected}
 }
 
-// Needs reports whether the collector may lack a record.
+// Needs reports whether a record has not been confirmed as delivered.
 func (s *Sink) Needs(sequence uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.cursor.Taken.Sequence < sequence
 }
 
-// Run sends records until ctx ends.
+// Run forwards records until ctx is canceled.
 func (s *Sink) Run(ctx context.Context) {
 	var keeping sync.WaitGroup
 	keeping.Go(func() { s.checkpointLoop(ctx) })
@@ -188,22 +189,22 @@ func (s *Sink) Run(ctx context.Context) {
 	s.saveCursor()
 }
 
-// validateCursor restarts from the beginning if the log lacks the last delivered record, which means that it was rolled
-// back.
+// validateCursor resets the cursor to the beginning if the log lacks the last delivered record, which means that the
+// log was rolled back.
 func (s *Sink) validateCursor() {
 	taken, last := s.cursor.Taken, s.Log.Status().Durable
 	known := taken.Sequence <= last
 	oldest, err := s.Log.Oldest()
-	if known && taken.Sequence > 0 && err == nil && taken.Sequence >= oldest { // else it was removed
+	if known && taken.Sequence > 0 && err == nil && taken.Sequence >= oldest { // otherwise the record was removed
 		r := s.Log.ReadFrom(taken.Sequence)
-		ctx, cancel := context.WithTimeout(context.Background(), cursorLookupTimeout) // a gap may be there, and nothing behind it yet
+		ctx, cancel := context.WithTimeout(context.Background(), cursorLookupTimeout) // Next blocks if the record is in a gap at the end of the log
 		defer cancel()
 		run, err := r.Next(ctx, 1)
-		if err == nil && run.First == taken.Sequence { // else it was removed, or reading it again fails
+		if err == nil && run.First == taken.Sequence { // otherwise the record was removed or is unreadable
 			line, _, _ := bytes.Cut(run.Text, []byte("\n"))
 			known = hashOf(line) == taken.Hash
 		}
-		_ = r.Close() // it only reads
+		_ = r.Close() // opened read-only
 	}
 	if !known {
 		s.Logger.Error("the audit log is not the one that the collector has a part of, so all of it is sent again: an older copy was put back",
@@ -212,9 +213,9 @@ func (s *Sink) validateCursor() {
 	}
 }
 
-// deliver connects to the collector and sends records until that fails or ctx ends.
+// deliver connects to the collector and sends records until an error occurs or ctx is canceled.
 func (s *Sink) deliver(ctx context.Context) error {
-	if len(s.batch) == 0 && s.Log.Status().Durable > s.sent { // so that Status knows how old they are
+	if len(s.batch) == 0 && s.Log.Status().Durable > s.sent { // read first, so that Status reports the age of the backlog
 		if err := s.readBatch(ctx); err != nil {
 			return err
 		}
@@ -238,12 +239,12 @@ func (s *Sink) deliver(ctx context.Context) error {
 	to.close()
 	if s.Target.ackDelay() > 0 {
 		s.noteDisconnect()
-		s.rewind() // what is not settled comes again
+		s.rewind() // resend the unacknowledged records
 	}
 	return err
 }
 
-// sendAll sends what the log has and gets, until it fails.
+// sendAll sends existing and new records until an error occurs.
 func (s *Sink) sendAll(ctx context.Context, to collector) error {
 	s.mu.Lock()
 	again := s.attempts > 0
@@ -269,7 +270,7 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 		if err != nil {
 			response, rejected := errors.AsType[rejectedError](err)
 			if n == 0 && (rejected || again) {
-				s.batchLimit = max(1, len(records)/2) // so that all but what it does not take gets through
+				s.batchLimit = max(1, len(records)/2) // bisect to isolate a rejected record
 				s.narrowed = rejected && len(records) > 1
 			}
 			if n == 0 && rejected && len(records) == 1 {
@@ -280,7 +281,7 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 		again, s.batchLimit = false, min(2*s.batchLimit, batchBytes)
 		if len(s.batch) == 0 {
 			rest := batchDelay
-			if s.backlog { // to catch up takes half of a processor at most
+			if s.backlog { // catching up uses at most half of one CPU
 				rest = min(rest, time.Since(s.began))
 			}
 			pause(ctx, rest)
@@ -288,7 +289,7 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 	}
 }
 
-// readBatch reads the next records, and waits for them if there are none.
+// readBatch reads the next records, blocking until at least one is available.
 func (s *Sink) readBatch(ctx context.Context) error {
 	if s.reader == nil {
 		s.reader = s.Log.ReadFrom(s.sent + 1)
@@ -304,7 +305,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 	s.batch = s.batch[:0]
 	s.began, s.backlog = time.Now(), len(run.Text) > batchBytes/2
 	if run.StartsSegment || run.First != s.read.Sequence+1 {
-		s.read = audit.Mark{} // what the record goes on from was not read
+		s.read = audit.Mark{} // the previous line's hash is unknown
 	}
 	var changed []uint64
 	for sequence, text := run.First, run.Text; len(text) > 0; sequence++ {
@@ -334,7 +335,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 	return nil
 }
 
-// noteLost counts records that are not in the log any more. The lock is held.
+// noteLost counts records that were removed before delivery. The caller must hold s.mu.
 func (s *Sink) noteLost(first, last uint64) {
 	if first = max(first, s.lost.Last+1); first > last {
 		return
@@ -343,10 +344,10 @@ func (s *Sink) noteLost(first, last uint64) {
 	s.Logger.Error("records of the audit log were removed before the collector had them", "first", first, "last", last, "records", last-first+1)
 }
 
-// rewind has the next read begin behind what the collector has.
+// rewind resets the read position to the record after the cursor.
 func (s *Sink) rewind() {
 	if s.reader != nil {
-		_ = s.reader.Close() // it only reads
+		_ = s.reader.Close() // opened read-only
 	}
 	s.reader, s.batch = nil, nil
 	s.mu.Lock()
@@ -354,7 +355,7 @@ func (s *Sink) rewind() {
 	s.read, s.sent, s.unacked = s.cursor.Taken, s.cursor.Taken.Sequence, nil
 }
 
-// noteIdle notes that nothing waits.
+// noteIdle records that no records are waiting to be sent.
 func (s *Sink) noteIdle() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -363,7 +364,8 @@ func (s *Sink) noteIdle() {
 	}
 }
 
-// noteDelivered notes that the collector has all records up to one, or will have them if nothing happens.
+// noteDelivered records that all records up to last were sent. If the target has no acknowledgments, they count as
+// delivered only after its ackDelay.
 func (s *Sink) noteDelivered(last *record) {
 	taken := audit.Mark{Sequence: last.sequence, Hash: hashOf(last.line)}
 	s.mu.Lock()
@@ -374,13 +376,13 @@ func (s *Sink) noteDelivered(last *record) {
 		s.bisecting = s.bisecting && last.sequence < s.suspect
 		s.noteWorking()
 	} else if n := len(s.unacked); n > 0 && time.Until(s.unacked[n-1].at) > wait {
-		s.unacked[n-1].Mark = taken // about 30 marks are enough
+		s.unacked[n-1].Mark = taken // coalesce, to keep about 30 pending marks
 	} else {
 		s.unacked = append(s.unacked, pendingAck{taken, time.Now().Add(wait + wait/30)})
 	}
 }
 
-// noteWorking notes that the collector takes records. The lock is held.
+// noteWorking resets the failure state. The caller must hold s.mu.
 func (s *Sink) noteWorking() {
 	if s.attempts >= quietAttempts {
 		s.Logger.Info("the collector takes audit records again", "after", time.Since(s.failing).Round(time.Second))
@@ -388,14 +390,15 @@ func (s *Sink) noteWorking() {
 	s.attempts, s.disconnects, s.failing = 0, 0, time.Time{}
 }
 
-// noteFailure notes why a connection ended, after so long, and returns the time until the next try.
+// noteFailure records that a connection failed after being open for lived, and returns the delay before the next
+// attempt.
 func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 	s.mu.Lock()
-	if lived > maxBackoff && s.oldest.IsZero() { // it was there while nothing waited
+	if lived > maxBackoff && s.oldest.IsZero() { // a long-lived idle connection was healthy
 		s.noteWorking()
 	}
 	narrowed := s.narrowed
-	if s.narrowed = false; !narrowed { // a smaller batch is not another try
+	if s.narrowed = false; !narrowed { // retrying with a smaller batch does not count as an attempt
 		s.attempts++
 	}
 	if s.failing.IsZero() && (!errors.Is(err, errClosedByCollector) || !s.oldest.IsZero()) {
@@ -410,7 +413,7 @@ func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 		s.Logger.Warn("audit records do not reach their collector; they wait in the log, and it is tried again and again", "error", err)
 	}
 	if tries >= quietAttempts {
-		s.rewind() // the log may lose what waits, and takes its space back only when nobody has it open
+		s.rewind() // close the segment so that retention can reclaim its disk space
 	}
 	return min(minBackoff<<min(tries-1, 16), maxBackoff)
 }
@@ -432,7 +435,7 @@ func (s *Sink) checkpointLoop(ctx context.Context) {
 	}
 }
 
-// ackPending counts as taken what was sent long enough ago on a connection that still lives.
+// ackPending advances the cursor past the records whose ackDelay has elapsed while the connection stayed open.
 func (s *Sink) ackPending() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -459,7 +462,7 @@ func (s *Sink) saveCursor() {
 	s.saveFailed = err != nil
 }
 
-// pause waits for a time, or until ctx ends.
+// pause sleeps for d or until ctx is canceled.
 func pause(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -469,10 +472,10 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Group are the sinks of one log.
+// Group is the set of sinks for one log.
 type Group []*Sink
 
-// Run runs them until ctx ends.
+// Run runs all sinks until ctx is canceled.
 func (g Group) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, s := range g {
@@ -481,7 +484,7 @@ func (g Group) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Status returns how each of them stands.
+// Status returns the delivery status of each sink.
 func (g Group) Status() []Status {
 	list := make([]Status, 0, len(g))
 	for _, s := range g {
@@ -490,7 +493,7 @@ func (g Group) Status() []Status {
 	return list
 }
 
-// Needed is what the keeper of the log asks: records that a collector lacks stay, unless the log would soon have no room for others.
+// Needed implements audit.RetentionConfig.Needed. It retains undelivered records unless the disk is nearly full.
 func (g Group) Needed(span audit.Span, nearlyFull bool) bool {
 	return !nearlyFull && slices.ContainsFunc(g, func(s *Sink) bool { return s.Needs(span.Last) })
 }

@@ -18,11 +18,12 @@ func setUserTimeout(_, _ string, raw syscall.RawConn) error {
 	return err
 }
 
-// quickAck sends the acknowledgement of TCP that the system would delay. The option does not last.
+// quickAck sets TCP_QUICKACK to send any delayed ACK immediately. The option is not permanent, so it must be set after
+// each read.
 func quickAck(c net.Conn) {
 	if c, ok := c.(*net.TCPConn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1) }) // it is only slower without
+			_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1) }) // failure only reduces throughput
 		}
 	}
 }

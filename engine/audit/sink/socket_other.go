@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// setUserTimeout sets TCP_USER_TIMEOUT, so that the kernel drops a connection whose data stays unacknowledged.
+// setUserTimeout does nothing, because TCP_USER_TIMEOUT is specific to Linux.
 func setUserTimeout(_, _ string, _ syscall.RawConn) error { return nil }
 
 func quickAck(net.Conn) {}

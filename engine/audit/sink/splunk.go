@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// addEvents writes an object for each record, with its time and node where Splunk looks for them.
+// addEvents appends one Splunk HEC event per record, with the record's time and node as event metadata.
 func addEvents(b []byte, e *encoder, records []record) []byte {
 	for i := range records {
 		at := timeOf(records[i].line)

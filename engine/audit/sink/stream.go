@@ -9,25 +9,25 @@ import (
 	"time"
 )
 
-// Stream is how a collector is reached by TCP.
+// Stream holds the TCP connection settings for a collector.
 type Stream struct {
 	Address string // host:port
-	// TLS returns what a new connection is made with, so that certificates can be exchanged while a node runs. If nil, records can be read on
-	// the way.
+	// TLS returns the configuration for each new connection, so certificates can be replaced while the node is running.
+	// If nil, records are sent unencrypted.
 	TLS func() (*tls.Config, error)
 }
 
-// connection is an open one. What it receives goes to the function that it was opened with.
+// connection is an open connection to a collector, with a goroutine that reads from it.
 type connection struct {
 	net.Conn
 	timeout time.Duration
-	done    chan struct{} // closed when nothing more can be received
-	err     error         // set before
+	done    chan struct{} // closed when the reading goroutine exits
+	err     error         // set before done is closed
 }
 
 var errClosedByCollector = errors.New("the collector ended the connection")
 
-// open connects. receive reads all that comes, until it fails.
+// open connects to the collector. receive must read from the connection until it fails.
 func (s *Stream) open(ctx context.Context, timeout time.Duration, receive func(net.Conn) error) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -57,7 +57,7 @@ func (s *Stream) open(ctx context.Context, timeout time.Duration, receive func(n
 	return connect(conn, timeout, receive), nil
 }
 
-// connect has what comes on a connection received.
+// connect wraps conn and starts receive in a new goroutine.
 func connect(conn net.Conn, timeout time.Duration, receive func(net.Conn) error) *connection {
 	c := &connection{Conn: conn, timeout: timeout, done: make(chan struct{})}
 	go func() {
@@ -67,11 +67,12 @@ func connect(conn net.Conn, timeout time.Duration, receive func(net.Conn) error)
 	return c
 }
 
-// quickAckConn has the system confirm at once what it receives. Collectors send each acknowledgement by itself and hold back the next until then
-// (RFC 896), which the usual delay of 40 ms would make slow.
+// quickAckConn sends a TCP ACK immediately after each read. Collectors write each acknowledgment separately, and
+// Nagle's algorithm (RFC 896) holds back the next one until then, so the usual 40 ms delayed ACK would limit throughput.
 type quickAckConn struct{ net.Conn }
 
-// ackReadDelay is how long acknowledgements gather before they are read: to wake up for each costs more than all else.
+// ackReadDelay lets acknowledgments accumulate before each read, because waking up for every one would dominate CPU
+// time.
 const ackReadDelay = time.Millisecond
 
 func (p quickAckConn) Read(b []byte) (int, error) {
@@ -81,7 +82,7 @@ func (p quickAckConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// send writes everything, or fails when ctx ends or the collector takes nothing for too long.
+// send writes all of b. It fails if ctx is canceled or the write times out.
 func (c *connection) send(ctx context.Context, b []byte) error {
 	if err := c.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
 		return err
@@ -92,11 +93,11 @@ func (c *connection) send(ctx context.Context, b []byte) error {
 	return err
 }
 
-// close ends the connection and waits for its reader.
+// close closes the connection and waits for the reading goroutine to exit.
 func (c *connection) close() {
 	_ = c.Close()
 	<-c.done
 }
 
-// ended is closed when the collector has ended the connection.
+// ended returns a channel that is closed when the collector closes the connection.
 func (c *connection) ended() <-chan struct{} { return c.done }

@@ -8,16 +8,17 @@ import (
 	"time"
 )
 
-// Syslog is a collector that takes syslog over TLS (RFC 5425) or TCP with octet counting (RFC 6587 section 3.4.1). It acknowledges nothing.
+// Syslog is a Target that sends syslog over TLS (RFC 5425) or over TCP with octet counting (RFC 6587 section 3.4.1).
+// The protocol has no acknowledgments.
 type Syslog struct {
 	Stream
 }
 
 const (
-	// syslogAckDelay is how long a connection must live on behind a record until that counts as taken.
+	// syslogAckDelay is how long a connection must stay open after a record before the record counts as delivered.
 	syslogAckDelay = 30 * time.Second
 	// tcpUserTimeout is how long sent data may remain unacknowledged before the connection is dropped. It is shorter
-	// than settled, so that nothing counts as taken that did not reach that machine.
+	// than syslogAckDelay, so a record never counts as delivered unless it reached the collector's host.
 	tcpUserTimeout = 20 * time.Second
 )
 
@@ -29,7 +30,7 @@ func (t *Syslog) open(ctx context.Context, o options) (collector, error) {
 	return &syslogCollector{connection: conn, encoder: encoder{format: o.format, node: o.node}}, nil
 }
 
-// drain waits for the end of a connection on which nothing comes that says anything.
+// drain discards all input until the connection closes.
 func drain(c net.Conn) error {
 	if _, err := io.Copy(io.Discard, c); err != nil {
 		return err

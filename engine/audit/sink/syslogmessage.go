@@ -3,25 +3,27 @@ package sink
 import "strconv"
 
 const (
-	// facilityLogAudit is the facility "log audit" of RFC 5424 section 6.2.1, as the part of a priority that it makes.
+	// facilityLogAudit is the "log audit" facility (RFC 5424 section 6.2.1), scaled for addition to a severity.
 	facilityLogAudit = 13 * 8
 
 	severityError   = 3
 	severityWarning = 4
 	severityInfo    = 6
 
-	// maxSequenceID is the largest sequenceId; 1 follows it (RFC 5424 section 7.3.1).
+	// maxSequenceID is the largest sequenceId, after which it wraps to 1 (RFC 5424 section 7.3.1).
 	maxSequenceID = 1<<31 - 1
-	// maxMessageID is the longest MSGID, and stampDigits are the digits of a fraction of a second that a TIMESTAMP may have.
+	// maxMessageID is the maximum length of MSGID. stampDigits is the maximum number of fractional digits in a
+	// TIMESTAMP.
 	maxMessageID = 32
 	stampDigits  = 6
 )
 
-// message adds a record to b as a message of syslog (RFC 5424):
+// message appends a record to b as an RFC 5424 syslog message:
 //
 //	<PRI>1 TIME NODE cryptoserve - ACTION [meta sequenceId="N"] RECORD
 //
-// The record is UTF-8 without the byte order mark that the RFC wants before it, with which no collector takes it for JSON.
+// The record is UTF-8. The byte order mark that the RFC requires is omitted, because collectors would then not
+// recognize the record as JSON.
 func (e *encoder) message(b []byte, r *record) []byte {
 	damaged := e.line.parse(r.line) != nil
 	severity := severityInfo
@@ -57,10 +59,10 @@ func (e *encoder) message(b []byte, r *record) []byte {
 	}
 }
 
-// maxField is more than any field of a header that has no limit of its own can have.
+// maxField is the length limit for header fields that have no stricter limit.
 const maxField = 255
 
-// appendField writes a field of the header, or a hyphen for one that is absent or cannot stand there.
+// appendField appends a header field, or a hyphen if the value is empty, too long or not printable ASCII.
 func appendField(b, text []byte, limit int) []byte {
 	if len(text) == 0 || len(text) > limit {
 		return append(b, '-')
@@ -73,7 +75,7 @@ func appendField(b, text []byte, limit int) []byte {
 	return append(b, text...)
 }
 
-// syslogTimestamp cuts a time of the log to the digits that syslog allows.
+// syslogTimestamp truncates a log timestamp to the precision that syslog allows.
 func syslogTimestamp(t []byte) []byte {
 	const whole = len("2006-01-02T15:04:05.")
 	if len(t) <= whole+stampDigits+1 {

@@ -12,12 +12,13 @@ const (
 	hashStart, hashEnd = `,"hash":"`, `"}`
 	previousStart      = `,"prev":"`
 	hashDigits         = 2 * audit.HashBytes
-	// maxPreviousOffset is where the hash of the line before stands at the latest: behind two numbers.
+	// maxPreviousOffset bounds the position of the prev hash in a line, where only two numbers precede it.
 	maxPreviousOffset = 160
 )
 
-// detectTampering describes how a line was tampered with, or returns "". previous is the hash of the line before, zero
-// if that is not known. It costs one SHA-256 and no more: each record passes here.
+// detectTampering describes how a line was tampered with, or returns "". previous is the hash of the previous line, or
+// zero if unknown. It runs for every record, so it is limited to one SHA-256. The descriptions are forwarded in
+// event.reason, where collectors may match on them.
 func detectTampering(line []byte, previous audit.Hash) string {
 	end := len(line) - len(hashStart) - hashDigits - len(hashEnd)
 	if end < 0 || !bytes.HasPrefix(line[end:], []byte(hashStart)) || !bytes.HasSuffix(line, []byte(hashEnd)) || audit.Hash(sha256.Sum256(line[:end])) != hashOf(line) {
@@ -33,7 +34,7 @@ func detectTampering(line []byte, previous audit.Hash) string {
 	return ""
 }
 
-// hashOf returns the hash of a line, which stands at its end. That of a damaged line is zero, or what it says.
+// hashOf returns the hash at the end of a line without verifying it, or the zero hash if it is malformed.
 func hashOf(line []byte) (hash audit.Hash) {
 	const digits, end = 2 * audit.HashBytes, len(`"}`)
 	if len(line) >= digits+end {

@@ -1,17 +1,18 @@
-// Package tree keeps the Merkle tree (RFC 6962 section 2.1) over the records of a node's audit log, from which others prove that a record is in
-// the log and that the log has only grown.
+// Package tree maintains the Merkle tree (RFC 6962 section 2.1) over a node's audit records, from which inclusion and
+// consistency proofs are built.
 //
-// The data of a leaf are the 32 bytes of the hash of the record's line, and its index counts the records from the first one on. So a proof
-// shows an outsider nothing about other records.
+// Each leaf is the 32-byte hash of a record's line, and leaves are indexed from the tree's first record. A proof
+// therefore reveals nothing about other records.
 //
 // # Files
 //
-// A folder has a folder for each tree, named by the sequence number of its first record, 20 digits. There is one, which begins with record 1,
-// unless records are missing that no rule removed: the log then has a second tree, behind the gap. In it:
+// Each tree has a subdirectory named after the 20-digit sequence number of its first record. Normally there is one
+// tree, starting at record 1. If records are missing that the retention policy did not remove, a new tree starts after
+// the gap. The subdirectory contains:
 //
-//	1, 2, ..   the hashes of all whole subtrees of 256, 65536, .. leaves, 32 bytes each; zeros where records were removed before the tree was made
-//	head       size and root up to which these files are complete, as tlog.FormatTree has it
+//	1, 2, ..  32-byte hashes of all complete subtrees of 256, 65536, .. leaves; zeros for records removed before the tree was built
+//	head      the size and root hash up to which these files are complete, in the format of tlog.FormatTree
 //
-// Level n of the C2SP tiles is file n; level 0 comes from the lines themselves. All of it can be made again from the log, and is when
-// it does not give the root in head.
+// File n is level n of the C2SP tiles; level 0 is computed from the log lines. All files can be rebuilt from the log,
+// which happens automatically if they do not yield the root hash in head.
 package tree

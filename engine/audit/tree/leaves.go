@@ -17,27 +17,27 @@ import (
 const (
 	// maxReadAhead is the number of leaves that a sequential reader prefetches.
 	maxReadAhead = 1 << 16
-	// readTimeout bounds the reading of leaves: their records are on the disk.
+	// readTimeout bounds a read of leaves, whose records should already be on disk.
 	readTimeout = 10 * time.Second
 )
 
-// leafCache reads the hashes of leaves from the lines of the log again. Goroutines share it.
+// leafCache recomputes leaf hashes from the log and caches the last range read. It is safe for concurrent use.
 type leafCache struct {
 	log *audit.Log
 
 	mu    sync.Mutex
-	from  int64 // index of the first one that is known
+	from  int64 // leaf index of known[0]
 	known []tlog.Hash
 }
 
-// get returns the hash of a leaf, zero when its record is not in the log any more. first is the sequence number of leaf 0.
+// get returns the hash of leaf n, or the zero hash if its record was removed. first is the sequence number of leaf 0.
 func (l *leafCache) get(n int64, first uint64) (tlog.Hash, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	end := l.from + int64(len(l.known))
 	if n < l.from || n >= end {
 		want, from := tileWidth, n&^(tileWidth-1)
-		if from == end && len(l.known) > 0 { // whoever read the tiles before goes on
+		if from == end && len(l.known) > 0 { // sequential access: increase the read-ahead
 			want = min(2*len(l.known), maxReadAhead)
 		}
 		known, err := l.read(first+uint64(from), want) // #nosec G115 -- an index
@@ -49,7 +49,8 @@ func (l *leafCache) get(n int64, first uint64) (tlog.Hash, error) {
 	return l.known[n-l.from], nil
 }
 
-// read returns the hashes of so many leaves and a few more. Where the log ends there are fewer, but at least those of a tile.
+// read returns the hashes of about want leaves, starting at the given record. It returns fewer near the end of the log,
+// but fails if it cannot fill one tile.
 func (l *leafCache) read(sequence uint64, want int) (known []tlog.Hash, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
@@ -83,7 +84,7 @@ func (l *leafCache) reset() {
 	l.from, l.known = 0, nil
 }
 
-// appendLeaves appends the hash of the leaf of each line.
+// appendLeaves appends the leaf hash of each line.
 func appendLeaves(hashes []tlog.Hash, lines []byte) ([]tlog.Hash, error) {
 	for line := range bytes.Lines(lines) {
 		leaf, err := audit.HashOf(line)
@@ -95,7 +96,8 @@ func appendLeaves(hashes []tlog.Hash, lines []byte) ([]tlog.Hash, error) {
 	return hashes, nil
 }
 
-// Entries returns so many leaves from an index on, as a bundle of c2sp.org/tlog-tiles: each with its length, 2 bytes, big endian.
+// Entries returns count leaves starting at index from, as a c2sp.org/tlog-tiles entry bundle: each entry is prefixed
+// with its 2-byte big-endian length.
 func (t *Tree) Entries(from int64, count int) (bundle []byte, err error) {
 	t.mu.RLock()
 	sequence := Head{tlog.Tree{N: from}, t.first}.Next()

@@ -19,7 +19,7 @@ const (
 	rowCount = 5
 )
 
-// rows are files with the hashes of whole subtrees: rows[i] those of tileWidth^(i+1) leaves.
+// rows holds the subtree hash files. rows[i] contains the hashes of the complete subtrees of tileWidth^(i+1) leaves.
 type rows [rowCount]*os.File
 
 func openRows(dir string) (r *rows, err error) {
@@ -32,7 +32,7 @@ func openRows(dir string) (r *rows, err error) {
 	return r, nil
 }
 
-// get returns a hash, zero for one that is not there.
+// get returns the nth hash in a row, or the zero hash if it is absent.
 func (r *rows) get(row int, n int64) (h tlog.Hash, err error) {
 	if _, err = r[row].ReadAt(h[:], n*tlog.HashSize); errors.Is(err, io.EOF) {
 		return tlog.Hash{}, nil

@@ -20,55 +20,57 @@ import (
 
 const (
 	headName = "head"
-	// saveInterval is the time between two heads on the disk. What came after the last one is read again at a start.
+	// saveInterval is how often the tree head is saved. At startup, records after the saved head are read again.
 	saveInterval = 10 * time.Second
-	// runBytes is how much of the log is taken in at once. While it is behind, the tree leaves the processor to the service for throttleFactor
-	// times as long as that took.
+	// runBytes is how much of the log is read at a time. While catching up, the tree sleeps throttleFactor times as
+	// long as each read took, to leave CPU time for requests.
 	runBytes       = 1 << 20
 	throttleFactor = 4
 )
 
-// ErrRemoved says that a proof needs the hashes of records that are not in the log any more.
+// ErrRemoved means that a proof needs the hashes of records that are no longer in the log.
 var ErrRemoved = errors.New("audit: the records were removed from the log before they came into its tree")
 
-// Config says which log the tree is over.
+// Config configures a Tree.
 type Config struct {
 	Log *audit.Log
-	Dir string // for the tree's own files; it is made if it does not exist
-	// Logger gets what an operator should know. If nil, nothing is logged.
+	Dir string // state directory; created if it does not exist
+	// Logger receives operational messages. If nil, nothing is logged.
 	Logger *slog.Logger
 }
 
-// Tree is the Merkle tree over a log. One goroutine calls Grow and Close; all others share the rest.
+// Tree is the Merkle tree over a log. Grow and Close must be called from a single goroutine; the other methods are safe
+// for concurrent use.
 type Tree struct {
 	Config
 
 	reader  *audit.Reader
-	saved   time.Time // when it was last tried
-	unsaved bool      // because that failed
+	saved   time.Time // time of the last save attempt
+	unsaved bool      // the last save failed
 
 	mu          sync.RWMutex
-	dir         string      // of this tree
+	dir         string      // subdirectory of the current tree
 	first       uint64      // sequence number of the first leaf
-	tiledLeaves int64       // how many leaves are in whole tiles
-	edge        []tlog.Hash // of those behind them
+	tiledLeaves int64       // number of leaves in complete tiles
+	edge        []tlog.Hash // leaf hashes after the last complete tile
 	rows        *rows
-	// removedSubtrees has the whole subtrees over records that a rule removed, by their index.
+	// removedSubtrees holds the roots of the complete subtrees over records removed by the retention policy, keyed by
+	// stored hash index.
 	removedSubtrees map[int64]tlog.Hash
 	leafCache       leafCache
 }
 
-// Head is the state of a tree at one moment.
+// Head is a snapshot of a tree's size and root hash.
 type Head struct {
 	tlog.Tree
 
-	First uint64 // sequence number of the record of the first leaf
+	First uint64 // sequence number of the first leaf
 }
 
-// Next returns the sequence number of the record that comes next.
+// Next returns the sequence number of the first record that the tree does not cover.
 func (h Head) Next() uint64 { return h.First + uint64(h.N) } // #nosec G115 -- a size
 
-// Open opens the tree of a log, or begins it.
+// Open opens or creates the tree for a log.
 func Open(c Config) (*Tree, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -87,7 +89,7 @@ func Open(c Config) (*Tree, error) {
 	return t, nil
 }
 
-// newest returns the first record of the newest tree in a folder, 1 when there is none.
+// newest returns the first sequence number of the newest tree in dir, or 1 if there is none.
 func newest(dir string) (uint64, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -102,7 +104,7 @@ func newest(dir string) (uint64, error) {
 	return first, nil
 }
 
-// begin goes over to the tree that begins with a record, as if it had no leaf yet.
+// begin switches to the tree that starts at the given record and resets its size to zero.
 func (t *Tree) begin(first uint64) error {
 	dir := filepath.Join(t.Dir, fmt.Sprintf("%020d", first))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -123,7 +125,8 @@ func (t *Tree) begin(first uint64) error {
 	return err
 }
 
-// resume goes on from the head on the disk. When the files do not give its root, as after a power cut, the tree is made again.
+// resume restores the tree from the saved head. If the files do not yield the saved root hash, as after a power
+// failure, the tree is rebuilt.
 func (t *Tree) resume() error {
 	text, err := os.ReadFile(filepath.Join(t.dir, headName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -145,7 +148,7 @@ func (t *Tree) resume() error {
 	return t.begin(t.first)
 }
 
-// replay takes in the leaves behind the last whole tile again, and compares.
+// replay rereads the leaves after the last complete tile and verifies the root hash against head.
 func (t *Tree) replay(head tlog.Tree) error {
 	want := Head{head, t.first}
 	if last := t.Log.Status().Durable; want.Next() > last+1 {
@@ -174,7 +177,7 @@ func (t *Tree) replay(head tlog.Tree) error {
 func (t *Tree) size() int64  { return t.tiledLeaves + int64(len(t.edge)) }
 func (t *Tree) next() uint64 { return t.first + uint64(t.size()) } // #nosec G115 -- a size
 
-// readRemoved reads the whole subtrees over records that a rule removed, and returns how many records that are.
+// readRemoved loads removedSubtrees from the retention statement and returns the number of removed records.
 func (t *Tree) readRemoved() int64 {
 	removal := t.Log.Removed()
 	if removal == nil || len(removal.Tree) == 0 || t.first != 1 {
@@ -191,7 +194,7 @@ func (t *Tree) readRemoved() int64 {
 	return size
 }
 
-// Grow takes in all records that are on the disk, and returns the tree over them.
+// Grow adds all durable records to the tree and returns the new head.
 func (t *Tree) Grow(ctx context.Context) (Head, error) {
 	for t.next() <= t.Log.Status().Durable {
 		began := time.Now()
@@ -210,7 +213,7 @@ func (t *Tree) Grow(ctx context.Context) (Head, error) {
 	}
 	head, err := t.Head()
 	if err == nil && time.Since(t.saved) > saveInterval {
-		// The tree is as good without: a start reads more of the log again.
+		// A failed save is not fatal; the next startup just reads more of the log.
 		unsaved := t.save(head.Tree)
 		if unsaved != nil && !t.unsaved {
 			t.Logger.Warn("the tree over the audit log cannot be saved; it is tried again", "error", unsaved)
@@ -220,7 +223,7 @@ func (t *Tree) Grow(ctx context.Context) (Head, error) {
 	return head, err
 }
 
-// Head returns the tree as Grow left it.
+// Head returns the tree's current size and root hash.
 func (t *Tree) Head() (Head, error) {
 	t.mu.RLock()
 	size, first := t.size(), t.first
@@ -229,7 +232,8 @@ func (t *Tree) Head() (Head, error) {
 	return Head{tlog.Tree{N: size, Hash: root}, first}, err
 }
 
-// grow adds the records that follow. After an error, as of a full disk, the next call goes on behind the last record that was added.
+// grow adds the next run of records. After an error, such as a full disk, the next call resumes after the last record
+// that was added.
 func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 	defer func() {
 		if err != nil {
@@ -262,7 +266,8 @@ func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 	return nil
 }
 
-// skipRemoved goes on at a record if a rule removed all before it.
+// skipRemoved advances the tree to the given record and reports true if the retention policy removed all earlier
+// records.
 func (t *Tree) skipRemoved(first uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -274,7 +279,7 @@ func (t *Tree) skipRemoved(first uint64) bool {
 	return true
 }
 
-// complete writes down the subtrees that end with the last tile. The lock is held.
+// complete stores the hashes of the subtrees that the last tile completes. The caller must hold t.mu.
 func (t *Tree) complete() error {
 	end := t.tiledLeaves + tileWidth
 	for row := range t.rows {
@@ -294,10 +299,10 @@ func (t *Tree) complete() error {
 	return nil
 }
 
-// ReadHashes returns hashes by their stored hash indexes, as [tlog.HashReader] has it: proofs are made of them.
+// ReadHashes implements [tlog.HashReader].
 func (t *Tree) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
 	hashes, err := t.readHashes(indexes)
-	if errors.Is(err, ErrRemoved) { // a rule may have removed them after they came into the tree
+	if errors.Is(err, ErrRemoved) { // retention may have removed the records after they were added
 		t.mu.Lock()
 		t.readRemoved()
 		t.mu.Unlock()
@@ -320,7 +325,8 @@ func (t *Tree) readHashes(indexes []int64) ([]tlog.Hash, error) {
 	return hashes, nil
 }
 
-// hash returns the hash of a whole subtree: the n-th of its height. The lock is held, at least for reading.
+// hash returns the hash of the nth complete subtree of the given height. The caller must hold t.mu for reading or
+// writing.
 func (t *Tree) hash(height int, n int64) (tlog.Hash, error) {
 	if h, ok := t.removedSubtrees[tlog.StoredHashIndex(height, n)]; ok {
 		return h, nil
@@ -336,7 +342,7 @@ func (t *Tree) hash(height int, n int64) (tlog.Hash, error) {
 	return t.join(height, n)
 }
 
-// join makes the hash of a subtree from those of its halves.
+// join computes the hash of a subtree from its two children.
 func (t *Tree) join(height int, n int64) (tlog.Hash, error) {
 	left, err := t.hash(height-1, 2*n)
 	if err != nil {
@@ -358,7 +364,7 @@ func (t *Tree) leaf(n int64) (h tlog.Hash, err error) {
 	return h, nil
 }
 
-// save writes down up to where the files are complete.
+// save syncs the hash files and records head as the point up to which they are complete.
 func (t *Tree) save(head tlog.Tree) error {
 	t.saved = time.Now()
 	if err := t.rows.sync(); err != nil {
@@ -367,7 +373,7 @@ func (t *Tree) save(head tlog.Tree) error {
 	return atomicfile.Replace(filepath.Join(t.dir, headName), tlog.FormatTree(head))
 }
 
-// Close saves the tree.
+// Close saves the tree and closes its files.
 func (t *Tree) Close() error {
 	head, err := t.Head()
 	if err == nil {

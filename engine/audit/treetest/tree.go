@@ -1,4 +1,4 @@
-// Package treetest has Merkle trees in memory, for tests that need the log behind a checkpoint.
+// Package treetest provides in-memory Merkle trees for tests that need the log behind a checkpoint.
 package treetest
 
 import (
@@ -14,7 +14,7 @@ type Tree struct {
 	hashes []tlog.Hash
 }
 
-// Leaf is what Grow puts at an index: like in an audit log, the hash of a line.
+// Leaf returns the leaf that Grow adds at an index. As in an audit log, it is the hash of a line.
 func Leaf(index int64) []byte {
 	sum := sha256.Sum256(fmt.Appendf(nil, "line %d", index))
 	return sum[:]
@@ -30,7 +30,7 @@ func (t *Tree) Add(leaf []byte) {
 	t.size++
 }
 
-// Grow appends leaves up to a size and returns the head of the tree.
+// Grow appends leaves until the tree has the given size, and returns its head.
 func (t *Tree) Grow(size int64) tlog.Tree {
 	for t.size < size {
 		t.Add(Leaf(t.size))
@@ -38,7 +38,7 @@ func (t *Tree) Grow(size int64) tlog.Tree {
 	return t.Head()
 }
 
-// Head returns size and root hash.
+// Head returns the tree's size and root hash.
 func (t *Tree) Head() tlog.Tree {
 	root, err := tlog.TreeHash(t.size, t)
 	if err != nil {

@@ -14,30 +14,36 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// confirmDelay is after how long a checkpoint that does not fit counts when the log shows it once more. No request is on its way for so long.
+// confirmDelay is how long after the first conflicting checkpoint a repeat of it confirms the conflict. It exceeds the
+// time that any request spends in flight.
 const confirmDelay = 5 * time.Second
 
-// maxEvidence is how many folders with evidence there are at most, so that nobody can fill the disk with them. The first ones stay.
+// maxEvidence limits the number of evidence directories, so that an attacker cannot fill the disk. The oldest ones are
+// kept.
 const maxEvidence = 1000
 
-// Alarm says that a log signed two checkpoints that do not fit together.
+// Alarm reports that a log signed two inconsistent checkpoints.
 //
-// Any validly signed checkpoint may come late: a request that hung in a network, or one that somebody repeats. Such a one is smaller than what
-// the witness cosigned, and the log itself has gone on; its next checkpoint extends what was cosigned. A log that was rolled back or forked goes
-// on from the other state. So one checkpoint that does not fit makes the witness attentive, and the alarm is raised when another one follows that
-// does not fit either: the next one, if it is not smaller, or with Config.Patience one that comes after that time, in which the log has not shown
-// that it still is where the witness knew it. Two different trees of the same size need no second look. An alarm is raised once, until the log
-// grows from what was cosigned, or the witness is restarted.
+// A validly signed checkpoint may arrive late because it was delayed or replayed. Such a checkpoint is smaller than the
+// cosigned one, but the log's next checkpoint extends the cosigned one again. A log that was rolled back or forked
+// keeps sending conflicting checkpoints. A single conflict therefore raises no alarm, unless it is a different tree of
+// the same size.
+//
+// The alarm is raised by a second conflicting checkpoint. Without Config.GracePeriod, that is the next checkpoint,
+// provided that it is not smaller than the first. With a grace period, it is a checkpoint that arrives after the period
+// has passed without a consistent one. An alarm is not repeated until the log extends the cosigned checkpoint or the
+// witness restarts.
 type Alarm struct {
 	Origin string
-	// Cosigned is the size of the newest checkpoint that the witness cosigned, Shown of what the log showed.
+	// Cosigned is the size of the latest cosigned checkpoint. Shown is the size of the conflicting checkpoint.
 	Cosigned, Shown int64
-	// Evidence is the folder with both signed checkpoints, empty when they could not be kept, with the reason in Err.
+	// Evidence is the directory that holds both signed checkpoints. If they could not be saved, it is empty and Err is
+	// set.
 	Evidence string
 	Err      error
 }
 
-// String says it in one line.
+// String returns a one-line description of the alarm.
 func (a Alarm) String() string {
 	what := fmt.Sprintf("the log %q was forked: its %d records are not those that it had when it showed %d", a.Origin, a.Shown, a.Cosigned)
 	if a.Shown < a.Cosigned {
@@ -49,11 +55,11 @@ func (a Alarm) String() string {
 	return what + "; evidence: " + a.Evidence
 }
 
-// logState is what a witness tracks about a log besides the cosigned checkpoint.
+// logState tracks the conflicts seen for one log. Its mutex serializes requests for that log.
 type logState struct {
 	sync.Mutex
-	conflicting *tlog.Tree // the last checkpoint, if it did not fit
-	since       time.Time  // none has fitted
+	conflicting *tlog.Tree // the last checkpoint, if it conflicted
+	since       time.Time  // when the current series of conflicts began
 	alarmed     bool       // an alarm was raised
 }
 
@@ -66,13 +72,13 @@ func (w *Witness) stateOf(origin string) *logState {
 	return w.logs[origin]
 }
 
-// contradicts reports whether an alarm is due about a tree that was refused.
+// contradicts records a rejected tree and reports whether it should raise an alarm.
 func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *RejectionError, patience time.Duration) bool {
 	switch {
 	case cosigned.N == 0 || shown == cosigned:
 		return false
 	case shown.N > cosigned.N && rejection.Status != http.StatusUnprocessableEntity:
-		return false // it only does not know yet what to prove
+		return false // the log has not learned the witness's size yet
 	}
 	before := l.conflicting
 	l.conflicting = &shown
@@ -81,9 +87,9 @@ func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *RejectionEr
 	}
 	sure := shown.N == cosigned.N
 	if before != nil && shown != *before {
-		// What strangers repeat may have any order.
+		// Replayed checkpoints may arrive in any order.
 		sure = sure || patience == 0 && shown.N >= before.N || patience > 0 && time.Since(l.since) >= patience
-	} else if before != nil { // a log that does not grow any more shows the same again
+	} else if before != nil { // an idle log resends the same checkpoint
 		sure = sure || patience == 0 && time.Since(l.since) >= confirmDelay
 	}
 	if !sure || l.alarmed {
@@ -93,7 +99,7 @@ func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *RejectionEr
 	return true
 }
 
-// raise keeps both checkpoints and tells the user.
+// raise saves both checkpoints as evidence and calls Config.Alarm.
 func (w *Witness) raise(latest tlog.Tree, cosigned []byte, r *request) {
 	a := Alarm{Origin: r.shown.Origin, Cosigned: latest.N, Shown: r.shown.N}
 	a.Evidence, a.Err = w.saveEvidence(cosigned, r.signed)

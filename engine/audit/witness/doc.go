@@ -1,14 +1,15 @@
-// Package witness cosigns the checkpoints of audit logs, each only if it extends the newest that it cosigned before: the protocol
-// c2sp.org/tlog-witness, from both sides. So a node cannot cut its log, write it anew, or show one log here and another there, without
-// somebody else knowing.
+// Package witness implements the client and server sides of the c2sp.org/tlog-witness protocol. A witness cosigns a
+// checkpoint only if it extends the last one that the witness cosigned for that log. A node therefore cannot truncate
+// or rewrite its log, or present different logs to different parties, without detection.
 //
 // # Files
 //
-// A witness has a folder. For each log there is a file, SHA-256 OF THE ORIGIN.checkpoint, which has the newest checkpoint that the witness
-// cosigned, with the signatures of log and witness: a note that other programs can check. It is replaced as a whole and is on the disk before
-// a cosignature leaves. One without a good signature was damaged: its log gets no cosignature until somebody has looked at it. Whoever takes
-// the file away has the witness begin anew with that log, which is also the way to go on after a log was put back on purpose.
+// A witness stores its state in a directory, with one file per log named <SHA-256 of the origin>.checkpoint. The file
+// holds the latest cosigned checkpoint with the signatures of the log and the witness, as a signed note that other
+// tools can verify. It is replaced atomically and is durable before the cosignature is returned. If the file has no
+// valid signature, it is considered corrupt, and the log receives no cosignatures until an operator intervenes.
+// Removing the file resets the witness's state for that log, which is also how to resume after an intentional rollback.
 //
-// A folder evidence-TIME-NUMBER has two signed checkpoints that do not fit together: what the witness had cosigned, and what the log showed
-// later. They prove by themselves that the log's keys signed both.
+// Each evidence-TIME-NUMBER directory holds two inconsistent signed checkpoints: the one that the witness cosigned and
+// the one that the log presented later. They are self-contained proof that the log's keys signed both.
 package witness

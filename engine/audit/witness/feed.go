@@ -16,20 +16,21 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
-// AddPath stands behind the URL of a witness.
+// AddPath is the path of the add-checkpoint endpoint, relative to a witness's URL.
 const AddPath = "/add-checkpoint"
 
 const (
 	// maxResponseBytes bounds a witness's response, which is a few signature lines or a short reason.
 	maxResponseBytes = 64 << 10
-	// maxAttempts bounds how often a witness can name another size for one checkpoint. Two are usual: the first and the right one.
+	// maxAttempts limits the requests for one checkpoint. Two are usually enough: one to learn the witness's size and
+	// one with the matching proof.
 	maxAttempts = 4
 )
 
-// Post sends the body of an add-checkpoint request to a witness and returns status and body of the answer.
+// Post sends the body of an add-checkpoint request to a witness and returns the status and body of the response.
 type Post func(ctx context.Context, body []byte) (status int, response []byte, err error)
 
-// PostTo returns a Post to the witness at a URL, its submission prefix.
+// PostTo returns a Post for the witness with the given submission prefix URL.
 func PostTo(client *http.Client, url string) Post {
 	return func(ctx context.Context, body []byte) (int, []byte, error) {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(url, "/")+AddPath, bytes.NewReader(body))
@@ -47,10 +48,11 @@ func PostTo(client *http.Client, url string) Post {
 	}
 }
 
-// Latest returns the newest checkpoint of a log that a witness cosigned, as the witness has it.
+// Latest fetches the latest checkpoint that a witness has cosigned for a log.
 type Latest func(ctx context.Context, origin string) ([]byte, error)
 
-// LatestFrom returns a Latest of the witness at a URL that Witness.Handler serves. Other witnesses may offer nothing of the kind.
+// LatestFrom returns a Latest for a witness served by Witness.Handler at the given URL. Other witness implementations
+// may not offer this endpoint.
 func LatestFrom(client *http.Client, url string) Latest {
 	return func(ctx context.Context, origin string) ([]byte, error) {
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/"+originHash(origin)+"/checkpoint", nil)
@@ -69,17 +71,17 @@ func LatestFrom(client *http.Client, url string) Latest {
 	}
 }
 
-// Feeder gets cosignatures of one witness for the checkpoints of one log. Goroutines may share it; it asks for one at a time, so that they
-// reach the witness in order.
+// Feeder obtains cosignatures from one witness for one log. It is safe for concurrent use; requests are serialized so
+// that they reach the witness in order.
 type Feeder struct {
 	witness note.Verifier
 	post    Post
 
 	lock chan struct{}
-	size int64 // of the newest checkpoint that the witness cosigned, as far as known
+	size int64 // last known size of the witness's latest cosigned checkpoint
 }
 
-// NewFeeder returns the feeder for the witness with a verifier key.
+// NewFeeder returns a Feeder for the witness with the given verifier key.
 func NewFeeder(key string, post Post) (*Feeder, error) {
 	v, err := checkpoint.NewWitnessVerifier(key)
 	if err != nil {
@@ -88,8 +90,8 @@ func NewFeeder(key string, post Post) (*Feeder, error) {
 	return &Feeder{witness: v, post: post, lock: make(chan struct{}, 1)}, nil
 }
 
-// AheadError says that the witness knows more records of the log than the log has: records were lost, as when an old copy of the disk was put
-// back, or somebody else signs with the log's key.
+// AheadError means that a witness has cosigned more records than the log contains. Either records were lost, as after a
+// disk rollback, or another party is signing with the log's key.
 type AheadError struct {
 	Origin, Witness string
 	Known, Have     int64
@@ -99,8 +101,9 @@ func (e *AheadError) Error() string {
 	return fmt.Sprintf("the witness %q knows %d records of the log %q, which has %d: the log was rolled back, or it exists twice", e.Witness, e.Known, e.Origin, e.Have)
 }
 
-// Feed shows a signed checkpoint to the witness and returns the line with its cosignature, which was verified: append it to the checkpoint. The
-// tree has at least the records of the checkpoint. An AheadError is about the log; a Refusal says what else the witness answered.
+// Feed submits a signed checkpoint to the witness and returns the verified cosignature line, to be appended to the
+// checkpoint. tree must cover at least the checkpoint's records. Feed returns an AheadError if the witness is ahead of
+// the log, and a RejectionError if the witness rejects the checkpoint for another reason.
 func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) ([]byte, error) {
 	c, err := checkpoint.Parse(signed)
 	if err != nil {
@@ -113,7 +116,7 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 		return nil, ctx.Err()
 	}
 	r := request{signed: signed}
-	if f.size <= c.N { // else the witness has to see the checkpoint all the same, and says which size it knows
+	if f.size <= c.N { // otherwise submit anyway, and the witness responds with its size
 		r.old = f.size
 	}
 	for range maxAttempts {

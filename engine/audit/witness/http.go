@@ -10,8 +10,9 @@ import (
 	"net/http"
 )
 
-// HandleAddCheckpoint takes the body of an add-checkpoint request and returns status and body of the answer, as HTTP has them. It is for callers that reach
-// the witness in another way, such as between nodes. An error is a fault of the witness, which the answer does not tell.
+// HandleAddCheckpoint processes the body of an add-checkpoint request and returns the HTTP status and response body. It
+// supports transports other than HTTP, such as peer RPC. A non-nil error is an internal failure, whose details are not
+// included in the response.
 func (w *Witness) HandleAddCheckpoint(ctx context.Context, body []byte) (status int, response []byte, err error) {
 	line, err := w.Add(ctx, body)
 	if err == nil {
@@ -27,8 +28,8 @@ func (w *Witness) HandleAddCheckpoint(ctx context.Context, body []byte) (status 
 	return rejection.Status, []byte(rejection.Reason + "\n"), nil
 }
 
-// Handler serves the protocol: POST /add-checkpoint, and GET /ORIGIN-HASH/checkpoint for those who watch the log by themselves. Faults of the
-// witness go to failed.
+// Handler serves POST /add-checkpoint and, for monitors, GET /ORIGIN-HASH/checkpoint. Internal errors are passed to
+// failed.
 func (w *Witness) Handler(failed func(error)) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+AddPath, func(rw http.ResponseWriter, r *http.Request) {
@@ -38,7 +39,7 @@ func (w *Witness) Handler(failed func(error)) http.Handler {
 			return
 		}
 		if err != nil {
-			return // the caller is gone
+			return // the client disconnected
 		}
 		status, response, err := w.HandleAddCheckpoint(r.Context(), body)
 		if err != nil && r.Context().Err() == nil {
@@ -50,7 +51,7 @@ func (w *Witness) Handler(failed func(error)) http.Handler {
 		}
 		rw.Header().Set("Content-Type", kind)
 		rw.WriteHeader(status)
-		_, _ = rw.Write(response) // a caller who is gone asks again
+		_, _ = rw.Write(response) // a disconnected client retries
 	})
 	mux.HandleFunc("GET /{origin}/checkpoint", func(rw http.ResponseWriter, r *http.Request) {
 		name := r.PathValue("origin")

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// maxProof is how many hashes a proof between two trees has at most.
+	// maxProof is the maximum number of hashes in a consistency proof.
 	maxProof = 63
-	// MaxRequestBytes is the size up to which a request is read.
+	// MaxRequestBytes is the maximum size of an add-checkpoint request.
 	MaxRequestBytes = checkpoint.MaxBytes + 4<<10
 )
 
@@ -31,7 +31,7 @@ type request struct {
 	old    int64
 	proof  tlog.TreeProof
 	signed []byte
-	shown  checkpoint.Checkpoint // what signed says
+	shown  checkpoint.Checkpoint // parsed from signed
 }
 
 func (r *request) marshal() []byte {
@@ -77,7 +77,8 @@ func parseRequest(body []byte) (*request, error) {
 // emptyTree is the root hash of a tree without leaves (RFC 6962 section 2.1).
 var emptyTree = tlog.Hash(sha256.Sum256(nil))
 
-// check returns nil if the checkpoint extends the newest one that the witness cosigned, of size 0 if there is none.
+// check returns nil if the request's checkpoint extends latest, the last cosigned tree. latest has size 0 if nothing
+// has been cosigned.
 func (r *request) check(latest tlog.Tree) *RejectionError {
 	switch size := r.shown.N; {
 	case size == 0 && r.shown.Hash != emptyTree:

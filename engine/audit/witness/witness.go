@@ -22,29 +22,30 @@ import (
 	"cryptoserve/engine/sys/filelock"
 )
 
-// Config is what a witness needs.
+// Config configures a Witness.
 type Config struct {
-	// Dir is the folder of the witness, which no other program may use. It is made when it is not there.
+	// Dir is the state directory, which must not be shared with another process. It is created if it does not exist.
 	Dir      string
 	Cosigner *checkpoint.Cosigner
-	// Keys returns the keys of a log, and none for a log that the witness does not know. The signature of one of them is enough. It is asked
-	// each time, so logs and keys may change.
+	// Keys returns the verifiers for a log, or nil if the log is unknown. A signature from any one of them is
+	// sufficient. Keys is called for every request, so the set of logs and keys may change.
 	Keys func(origin string) []note.Verifier
-	// Alarm is told when a log was rolled back or forked. It is called before the answer to the log, so it must not wait for long.
+	// Alarm is called when a log was rolled back or forked. It runs before the response is sent, so it must not block
+	// for long.
 	Alarm func(Alarm)
-	// Recovered, if there is one, is told when the log of an alarm grows from what was cosigned after all.
+	// Recovered, if not nil, is called when a log that raised an alarm extends the cosigned checkpoint again.
 	Recovered func(origin string)
-	// GracePeriod is how long a log has to show again that it goes on from what was cosigned, before it counts as rolled back. A witness that
-	// anybody can reach needs it, since checkpoints are public and can be repeated: PublicGracePeriod. Zero is for one that only nodes of the
-	// cluster can reach.
+	// GracePeriod is how long a log has to present a consistent checkpoint after a conflicting one before it is
+	// considered rolled back. Checkpoints are public and can be replayed, so a publicly reachable witness should use
+	// PublicGracePeriod. Zero is suitable if only cluster nodes can reach the witness.
 	GracePeriod time.Duration
 }
 
-// PublicGracePeriod is the Patience of a witness that anybody can reach. Our nodes show it their newest checkpoint every ten seconds, also of a log
-// that does not grow.
+// PublicGracePeriod is the Config.GracePeriod for a publicly reachable witness. Nodes resubmit their latest checkpoint
+// every 10 seconds, even if the log is idle.
 const PublicGracePeriod = 35 * time.Second
 
-// Witness cosigns checkpoints. Goroutines may share it.
+// Witness cosigns checkpoints. It is safe for concurrent use.
 type Witness struct {
 	Config
 	lock *filelock.Lock
@@ -53,7 +54,7 @@ type Witness struct {
 	logs map[string]*logState
 }
 
-// Open returns the witness of a folder.
+// Open locks the state directory and returns a Witness.
 func Open(c Config) (*Witness, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("folder of the witness: %w", err)
@@ -65,10 +66,11 @@ func Open(c Config) (*Witness, error) {
 	return &Witness{Config: c, lock: lock, logs: map[string]*logState{}}, nil
 }
 
-// Close lets another program have the folder.
+// Close releases the lock on the state directory.
 func (w *Witness) Close() { _ = w.lock.Close() }
 
-// lockDir keeps other witnesses out of a directory: two of them could cosign inconsistent checkpoints.
+// lockDir takes an exclusive lock on the directory, because two witnesses sharing it could cosign inconsistent
+// checkpoints.
 func lockDir(dir string) (*filelock.Lock, error) {
 	lock, err := filelock.Try(filepath.Join(dir, "lock"))
 	switch {
@@ -80,10 +82,10 @@ func lockDir(dir string) (*filelock.Lock, error) {
 	return lock, err
 }
 
-// RejectionError is an answer of the protocol that has no cosignature.
+// RejectionError is a protocol response that declines to cosign a checkpoint.
 type RejectionError struct {
-	Status int // of HTTP
-	// Size is that of the newest checkpoint that the witness cosigned. It goes with the status 409.
+	Status int // HTTP status code
+	// Size is the size of the latest cosigned checkpoint. It is set only with status 409.
 	Size   int64
 	Reason string
 }
@@ -94,9 +96,10 @@ func reject(status int, format string, args ...any) *RejectionError {
 	return &RejectionError{Status: status, Reason: fmt.Sprintf(format, args...)}
 }
 
-// Add takes the body of an add-checkpoint request and returns the line with the cosignature, which is on the disk by then. A Refusal says why
-// there is none; any other error is a fault of the witness, such as a full disk. A request whose context has ended while it waited for another
-// one is passed over: nobody waits for it, and what it says is old.
+// Add processes the body of an add-checkpoint request and returns the cosignature line once the checkpoint is durable.
+// It returns a RejectionError if it declines to cosign; any other error is an internal failure, such as a full disk. A
+// request whose context is canceled while it waits for another request is dropped, because it is stale and its caller
+// has gone.
 func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	r, err := parseRequest(body)
 	if err != nil {
@@ -132,7 +135,7 @@ func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	log.conflicting = nil
 	next := slices.Concat(r.signed, line)
 	if r.shown.Tree == latest && w.signatures(r.shown.Origin, next) <= w.signatures(r.shown.Origin, cosigned) {
-		return line, nil // anybody can repeat a checkpoint, and writing takes the log's turn
+		return line, nil // skip the write: anyone can replay a checkpoint, and writing holds the log's lock
 	}
 	if err := atomicfile.Replace(filepath.Join(w.Dir, originHash(r.shown.Origin)+checkpointSuffix), next); err != nil {
 		return nil, fmt.Errorf("the witness cannot keep what it cosigns: %w", err)
@@ -146,7 +149,7 @@ func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	return line, nil
 }
 
-// signatures returns how many of the keys that count now signed a checkpoint.
+// signatures returns the number of valid signatures on a checkpoint from currently trusted keys.
 func (w *Witness) signatures(origin string, signed []byte) int {
 	n, err := w.open(origin, signed)
 	if err != nil {
@@ -155,7 +158,7 @@ func (w *Witness) signatures(origin string, signed []byte) int {
 	return len(n.Sigs)
 }
 
-// open checks the signatures of the log and of this witness.
+// open verifies the signatures of the log and of this witness.
 func (w *Witness) open(origin string, signed []byte) (*note.Note, error) {
 	own, err := checkpoint.NewVerifier(w.Cosigner.Key())
 	if err != nil {
@@ -164,13 +167,15 @@ func (w *Witness) open(origin string, signed []byte) (*note.Note, error) {
 	return note.Open(signed, note.VerifierList(append([]note.Verifier{own}, w.Keys(origin)...)...))
 }
 
-// Latest returns the newest checkpoint of a log that the witness cosigned, with the signatures of both; nil if there is none.
+// Latest returns the latest cosigned checkpoint of a log, with the signatures of the log and the witness, or nil if
+// there is none.
 func (w *Witness) Latest(origin string) ([]byte, error) {
 	_, signed, err := w.read(originHash(origin))
 	return signed, err
 }
 
-// read returns what the witness cosigned last for the log with a name, an empty tree and nil if that is nothing.
+// read returns the latest cosigned checkpoint for the given origin hash. If there is none, it returns the empty tree
+// and nil.
 func (w *Witness) read(name string) (tlog.Tree, []byte, error) {
 	path := filepath.Join(w.Dir, name+checkpointSuffix)
 	signed, err := os.ReadFile(path) // #nosec G304 -- in the configured folder
@@ -187,7 +192,8 @@ func (w *Witness) read(name string) (tlog.Tree, []byte, error) {
 	return tree, signed, nil
 }
 
-// recognize returns the tree of a checkpoint that the witness or its log signed. One is enough, since either may have a new key.
+// recognize returns the tree of a stored checkpoint that is signed by the witness or by the log. One signature is
+// sufficient, because either key may have changed.
 func (w *Witness) recognize(name string, signed []byte) (tlog.Tree, error) {
 	c, err := checkpoint.Parse(signed)
 	if err != nil {
@@ -202,7 +208,8 @@ func (w *Witness) recognize(name string, signed []byte) (tlog.Tree, error) {
 	return c.Tree, nil
 }
 
-// DamagedError says that a file of the witness is not as the witness wrote it. Until somebody has looked at it, its log gets no cosignature.
+// DamagedError means that a stored checkpoint is corrupt. Its log receives no cosignatures until an operator restores
+// or removes the file.
 type DamagedError struct {
 	File string
 	Err  error
@@ -214,7 +221,7 @@ func (e *DamagedError) Error() string {
 
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// originHash is what the protocol calls the origin hash.
+// originHash returns the origin hash defined by the protocol: the hex SHA-256 of the origin.
 func originHash(origin string) string {
 	sum := sha256.Sum256([]byte(origin))
 	return hex.EncodeToString(sum[:])
