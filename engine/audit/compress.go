@@ -86,7 +86,7 @@ func (k *RetentionWorker) compressSegment(ctx context.Context, ref segmentRef) e
 }
 
 func (k *RetentionWorker) compressTo(ctx context.Context, path string, from segmentReader, size int64) error {
-	room, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600) // #nosec G304 -- in the configured folder
+	room, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600) // #nosec G304 -- in the configured directory
 	if err != nil {
 		return err
 	}

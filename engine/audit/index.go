@@ -490,5 +490,5 @@ func (x *index) matchesCompressed(f *os.File) (bool, error) {
 	}
 	end := make([]byte, 4)
 	err = readFull(f, end, info.Size()-4)
-	return binary.LittleEndian.Uint32(end) == uint32(x.sum&0xffffffff), err // #nosec G115 -- its lower half
+	return binary.LittleEndian.Uint32(end) == uint32(x.sum&0xffffffff), err // #nosec G115 -- the low 32 bits
 }

@@ -237,7 +237,7 @@ func (x *indexBuilder) marshal(key crypto.Signer) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sign with the node's key: %w", err)
 	}
-	b = binary.BigEndian.AppendUint16(b, uint16(len(signature))) // #nosec G115 -- some 70 bytes
+	b = binary.BigEndian.AppendUint16(b, uint16(len(signature))) // #nosec G115 -- about 70 bytes
 	return append(append(b, signature...), bytes.Join(parts, nil)...), nil
 }
 

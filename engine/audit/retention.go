@@ -71,7 +71,7 @@ func (c *RetentionConfig) validate() error {
 		errs = append(errs, errors.New("a log and a key are required"))
 	}
 	if c.CompressAfter < 0 || c.Retention < 0 {
-		errs = append(errs, errors.New("a time to keep must not be negative"))
+		errs = append(errs, errors.New("retention periods must not be negative"))
 	}
 	if c.Needed == nil {
 		c.Needed = func(Span, bool) bool { return false }
@@ -117,7 +117,7 @@ type RetentionWorker struct {
 // NewRetentionWorker returns a retention worker for an open log.
 func NewRetentionWorker(c RetentionConfig) (*RetentionWorker, error) {
 	if err := c.validate(); err != nil {
-		return nil, fault.Wrap(fault.Internal, "audit.NewKeeper", "the audit log cannot be kept", err)
+		return nil, fault.Wrap(fault.Internal, "audit.NewKeeper", "invalid audit retention configuration", err)
 	}
 	c.Log.indexes.trust(c.Key.Public())
 	k := &RetentionWorker{
@@ -157,7 +157,7 @@ func (k *RetentionWorker) logOnce(err error) {
 		text = err.Error()
 	}
 	if text != "" && text != k.lastLogged {
-		k.log.Error("the audit log cannot be kept as configured; it is tried again", "dir", k.dir, "error", err)
+		k.log.Error("audit retention failed; will retry", "dir", k.dir, "error", err)
 	}
 	k.lastLogged = text
 }
@@ -236,26 +236,26 @@ func (k *RetentionWorker) updateStatement(refs []segmentRef) error {
 func (k *RetentionWorker) loadStatement(refs []segmentRef) error {
 	own, err := x509.MarshalPKIXPublicKey(k.Key.Public())
 	if err != nil {
-		return fmt.Errorf("the node's key: %w", err)
+		return fmt.Errorf("marshal node public key: %w", err)
 	}
 	for _, path := range k.Log.statementPaths() {
 		s, err := readStatement(path, own)
 		if errors.As(err, new(foreignKeyError)) {
 			aside := path + ".foreign"
-			k.log.Error("a statement about the audit log is not this node's: somebody put it there; it is kept as evidence and not followed",
+			k.log.Error("audit retention statement is signed by another key; moved aside as evidence",
 				"file", aside, "error", err)
 			if err := os.Rename(path, aside); err != nil {
 				return err
 			}
 		} else if err != nil {
-			k.log.Error("what the node had said about its audit log is damaged", "error", err)
+			k.log.Error("audit retention statement is corrupt", "error", err)
 		}
 		if s != nil && s.Node == k.Log.cfg.Node && (k.statement == nil || s.Revision > k.statement.Revision) {
 			k.statement = s
 		}
 	}
 	if k.statement == nil && len(refs) > 0 && refs[0].first > 1 {
-		k.log.Error("the audit log does not begin with its first record, and what the node had said about that is gone: somebody removed it",
+		k.log.Error("oldest audit records and retention statement are missing",
 			"dir", k.dir, "first", refs[0].first)
 	}
 	return nil
@@ -285,8 +285,9 @@ func (k *RetentionWorker) checkContinuity(refs []segmentRef, closed Mark) error 
 }
 
 func (k *RetentionWorker) forkedLogError(closed Mark) error {
-	return fmt.Errorf("the audit log is not the one that had been closed at record %d, so nothing of it is removed: run 'cryptoserved audit verify %s', "+
-		"then stop the node, move the files of the folder away as evidence, and start it", closed.Sequence, k.dir)
+	return fmt.Errorf("retention is suspended because the audit log differs from the one signed at record %d; run "+
+		"'cryptoserved audit verify %s', then stop the node, move the files out of that directory as evidence, "+
+		"and restart the node", closed.Sequence, k.dir)
 }
 
 // signAndStore signs a statement, calls record, and then writes the statement to the log directory and to its second
@@ -345,7 +346,7 @@ func (k *RetentionWorker) diskLow() bool {
 type throttledReader struct {
 	segmentReader
 	worker *RetentionWorker
-	ctx    context.Context //nolint:containedctx // io.ReaderAt has no place for it
+	ctx    context.Context //nolint:containedctx // io.ReaderAt takes no context
 	worked time.Duration   // thread CPU time at the start of the last pause
 }
 

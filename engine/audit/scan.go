@@ -84,13 +84,13 @@ func (s *scan) run() error {
 			continue
 		}
 		if torn {
-			s.addFinding(off, "the line is unfinished, in a segment that is not the newest")
+			s.addFinding(off, "incomplete line in a segment that is not the newest")
 		} else if !s.damaged {
-			s.addFinding(off, "not a line of this log, or not the line that was written")
+			s.addFinding(off, "the line is malformed or does not match its hash")
 		}
 		s.damaged = true
 		if s.findings >= maxFindings {
-			s.addFinding(off, "too much is wrong with this segment: the rest of it was not looked at")
+			s.addFinding(off, "too many findings; the rest of the segment was not verified")
 			s.at.unknown = true
 			return nil
 		}
@@ -107,12 +107,12 @@ func (s *scan) link(off int64, l *line) {
 	switch {
 	case l.header != (off == 0):
 		if l.header {
-			s.addFinding(off, "a segment header inside a segment")
+			s.addFinding(off, "unexpected header in the middle of the segment")
 		} else {
-			s.addFinding(off, "the segment does not begin with its header")
+			s.addFinding(off, "the segment does not start with a header")
 		}
 	case l.header && l.seq != s.ref.first:
-		s.addFinding(off, fmt.Sprintf("the header says that the segment begins at sequence %d, its file name says %d", l.seq, s.ref.first))
+		s.addFinding(off, fmt.Sprintf("the header starts the segment at sequence %d, but the file name has %d", l.seq, s.ref.first))
 	}
 	if l.header && off == 0 {
 		s.headerNode = string(l.node)
@@ -122,21 +122,22 @@ func (s *scan) link(off int64, l *line) {
 	}
 	switch {
 	case string(l.node) != s.node:
-		s.addFinding(off, fmt.Sprintf("the line belongs to node %s, the log to node %s", l.node, s.node))
+		s.addFinding(off, fmt.Sprintf("the line belongs to node %s, but the log belongs to node %s", l.node, s.node))
 		return
 	case s.at.unknown:
 	case l.seq < s.at.next:
-		s.addFinding(off, fmt.Sprintf("sequence %d stands here, %d was due: the line was copied, moved or brought in", l.seq, s.at.next))
+		s.addFinding(off, fmt.Sprintf("found sequence %d, expected %d: the line was duplicated, moved or inserted", l.seq, s.at.next))
 		return
 	case l.seq > s.at.next && s.damaged && off > 0:
 		// The invalid bytes in place of the missing lines have already been reported.
 	case l.seq > s.at.next && l.header:
-		s.addFinding(off, fmt.Sprintf("records %d to %d are missing before this segment: %s was removed, or the end of the segment before was cut off",
+		s.addFinding(off, fmt.Sprintf("records %d to %d are missing before this segment: %s was removed, or the "+
+			"previous segment was truncated",
 			s.at.next, l.seq-1, segmentName(s.at.next)))
 	case l.seq > s.at.next:
-		s.addFinding(off, fmt.Sprintf("sequence %d stands here, %d was due: the records between are missing", l.seq, s.at.next))
+		s.addFinding(off, fmt.Sprintf("found sequence %d, expected %d: the records in between are missing", l.seq, s.at.next))
 	case l.prev != s.at.prev:
-		s.addFinding(off, "the line does not continue the line before it")
+		s.addFinding(off, "the line does not chain to the previous line")
 	}
 	s.damaged = false
 	s.at = chainPos{next: l.seq, prev: l.hash}

@@ -162,7 +162,7 @@ const maxSearches = 2
 
 // ErrBusy is returned by Log.Search if no search slot becomes available in time.
 var ErrBusy = &fault.Error{
-	Kind: fault.RateLimited, Op: "audit.Search", RetryAfter: time.Second, Detail: "the audit log is being searched for others: try again in some seconds",
+	Kind: fault.RateLimited, Op: "audit.Search", RetryAfter: time.Second, Detail: "too many concurrent audit log searches; retry in a few seconds",
 }
 
 // Search returns matching records, newest first. If it runs out of time, the result reports how far it got. It finds

@@ -49,14 +49,14 @@ func (l *Log) setSpare(seg *segment, err error) {
 	l.spare, l.spareMissing, l.spareReason = seg, err != nil, ""
 	switch {
 	case err != nil:
-		l.spareReason = fmt.Sprintf("the next audit segment of %d bytes cannot be made (%v): free space under %s",
+		l.spareReason = fmt.Sprintf("failed to allocate the next audit segment of %d bytes (%v); free up space in %s",
 			l.cfg.SegmentBytes, err, l.cfg.Dir)
 		if !was {
-			l.cfg.Log.Error("no spare audit segment: operations are refused once the last segment is full",
+			l.cfg.Log.Error("failed to allocate next audit segment; requests will fail when the current one is full",
 				"dir", l.cfg.Dir, "error", err)
 		}
 	case was:
-		l.cfg.Log.Info("spare audit segment made again", "dir", l.cfg.Dir)
+		l.cfg.Log.Info("allocated next audit segment after earlier failure", "dir", l.cfg.Dir)
 	}
 	l.changed.Broadcast()
 }

@@ -84,7 +84,7 @@ func (h Hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, h[:])
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (h *Hash) UnmarshalText(text []byte) error {
 	if len(text) != hashHex {
-		return fmt.Errorf("a hash of %d digits", len(text))
+		return fmt.Errorf("invalid hash length of %d hex digits", len(text))
 	}
 	_, err := hex.Decode(h[:], text)
 	return err
@@ -111,10 +111,10 @@ func (s *Statement) text() string {
 	}
 	var b strings.Builder
 	if r := s.Removed; r != nil {
-		fmt.Fprintf(&b, "removed:  records 1 to %d, of %s to %s, by the %s, by the rule %q; the last of them at %s\n", r.Sequence,
+		fmt.Fprintf(&b, "removed:  records 1 to %d, dated %s to %s, by the %s under rule %q; last removal at %s\n", r.Sequence,
 			r.From.Format(time.RFC3339), r.To.Format(time.RFC3339), r.By, r.Rule, r.At.Format(time.RFC3339))
 		if r.Missing > 0 {
-			fmt.Fprintf(&b, "          %d of them were missing before\n", r.Missing)
+			fmt.Fprintf(&b, "          %d of these records were already missing\n", r.Missing)
 		}
 	}
 	fmt.Fprintf(&b, "signed:   by the node key with SHA-256 %s; compare it with 'cryptoserve cluster members --output json'\n", s.Fingerprint())
@@ -141,7 +141,7 @@ func (s *Statement) sign(key crypto.Signer) ([]byte, error) {
 	b = append(b, statementSignature...)
 	b = hex.AppendEncode(b, signature)
 	if b = append(b, `"}`...); len(b) >= slotBytes {
-		return nil, fmt.Errorf("a statement of %d bytes", len(b))
+		return nil, fmt.Errorf("the statement is too large (%d bytes)", len(b))
 	}
 	return b, nil
 }
@@ -150,7 +150,7 @@ func (s *Statement) sign(key crypto.Signer) ([]byte, error) {
 func parseStatement(b []byte) (*Statement, error) {
 	i := bytes.LastIndex(b, []byte(statementSignature))
 	if i < 0 {
-		return nil, errors.New("it has no signature")
+		return nil, errors.New("the statement has no signature")
 	}
 	d := json.NewDecoder(bytes.NewReader(append(bytes.Clone(b[:i]), '}')))
 	d.DisallowUnknownFields()
@@ -159,23 +159,23 @@ func parseStatement(b []byte) (*Statement, error) {
 		return nil, err
 	}
 	if s.Version != 1 || s.Format != statementFormat || !validNode(s.Node) {
-		return nil, fmt.Errorf("it is no statement of version 1 about an audit log, or a newer program wrote it")
+		return nil, fmt.Errorf("not a version 1 audit retention statement; a newer release may have written it")
 	}
 	if max(s.Revision, s.Closed.Sequence, s.firstPos().next) > maxSequence {
-		return nil, errors.New("it has a number that no log reaches")
+		return nil, errors.New("the statement's revision or sequence number is out of range")
 	}
 	text, ok := bytes.CutSuffix(b[i+len(statementSignature):], []byte(`"}`))
 	signature, err := hex.DecodeString(string(text))
 	if err != nil || !ok {
-		return nil, errors.New("its signature is not readable")
+		return nil, errors.New("the statement's signature is malformed")
 	}
 	key, err := x509.ParsePKIXPublicKey(s.Key)
 	if err != nil {
-		return nil, fmt.Errorf("its key: %w", err)
+		return nil, fmt.Errorf("parse the statement's public key: %w", err)
 	}
 	sum := sha256.Sum256(b[:i])
 	if key, ok := key.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, sum[:], signature) {
-		return nil, errors.New("its signature is wrong: it was changed")
+		return nil, errors.New("the statement's signature is invalid: it was modified")
 	}
 	return s, nil
 }
@@ -184,14 +184,14 @@ func parseStatement(b []byte) (*Statement, error) {
 type foreignKeyError struct{ fingerprint string }
 
 func (e foreignKeyError) Error() string {
-	return "it is signed by the key with SHA-256 " + e.fingerprint
+	return "the statement is signed by another key, with SHA-256 " + e.fingerprint
 }
 
 // readStatement returns the latest statement in a file that is signed by key, or by any key if key is nil. It returns
 // nil if the file does not exist, and a damagedError if the file holds only invalid statements. If any slot is signed
 // by a different key, it returns a foreignKeyError along with the result.
 func readStatement(path string, key []byte) (*Statement, error) {
-	b, err := os.ReadFile(path) // #nosec G304 -- in the configured folder
+	b, err := os.ReadFile(path) // #nosec G304 -- in the configured directory
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -56,7 +56,7 @@ func (f diskFile) size() (int64, error) {
 }
 
 func (d *disk) open(path string) (segmentFile, error) {
-	f, err := os.OpenFile(path, os.O_RDWR, 0) // #nosec G304 -- the path is made from the configured folder
+	f, err := os.OpenFile(path, os.O_RDWR, 0) // #nosec G304 -- the path is built from the configured directory
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (d *disk) syncDir(dir string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.dir == nil {
-		f, err := os.Open(dir) // #nosec G304 -- the configured folder
+		f, err := os.Open(dir) // #nosec G304 -- the configured directory
 		if err != nil {
 			return err
 		}

@@ -55,25 +55,26 @@ func (r Report) OK() bool { return len(r.Findings) == 0 }
 func (r Report) limits() string {
 	from := "the first record"
 	if r.Statement != nil && r.Statement.Closed.Sequence > 0 {
-		from = fmt.Sprintf("record %d, which the signed statement vouches for,", r.Statement.Closed.Sequence)
+		from = fmt.Sprintf("record %d, the last one covered by the signed statement,", r.Statement.Closed.Sequence)
 	}
-	return "After " + from + " a chain alone cannot show records that were cut off at the end, nor a log that was rewritten from some " +
-		"record on by somebody who can write its files: compare the last sequence and hash with receipts kept elsewhere."
+	return "After " + from + " the hash chain alone cannot reveal truncation, or a rewrite of the log from some " +
+		"record onward by an attacker with write access. Compare the last sequence number and hash with receipts " +
+		"stored elsewhere."
 }
 
 // String formats the report for an operator.
 func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "audit log of node %s in %s\n", r.Node, r.Dir)
-	fmt.Fprintf(&b, "segments: %d, %d of them packed\nrecords:  %d\n", r.Segments, r.Packed, r.Records)
+	fmt.Fprintf(&b, "segments: %d (%d compressed)\nrecords:  %d\n", r.Segments, r.Packed, r.Records)
 	if r.Items > 0 {
-		fmt.Fprintf(&b, "items:    %d, of batches\n", r.Items)
+		fmt.Fprintf(&b, "items:    %d in batch records\n", r.Items)
 	}
 	if r.Records > 0 {
 		fmt.Fprintf(&b, "first:    %d\nlast:     %d\nhash:     %s\n", r.First, r.Last, hex.EncodeToString(r.LastHash[:]))
 	}
 	if r.Unfinished > 0 {
-		fmt.Fprintf(&b, "unfinished: the last %d bytes, from offset %d of %s, are a write that has not ended; nothing in it was answered for\n",
+		fmt.Fprintf(&b, "unfinished: the last %d bytes, at offset %d of %s, are an incomplete write that never became durable\n",
 			r.Unfinished, r.UnfinishedAt, r.UnfinishedFile)
 	}
 	b.WriteString(r.Statement.text())
@@ -81,9 +82,9 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "FOUND %s\n", f)
 	}
 	if r.OK() {
-		b.WriteString("result:   no line in it was changed, removed, moved or added\n")
+		b.WriteString("result:   OK, no line was modified, removed, reordered or inserted\n")
 	} else {
-		fmt.Fprintf(&b, "result:   NOT as written, %d findings; keep a copy of the folder as it is\n", len(r.Findings))
+		fmt.Fprintf(&b, "result:   FAILED, %d findings; keep an unmodified copy of the directory as evidence\n", len(r.Findings))
 	}
 	return b.String() + r.limits() + "\n"
 }
@@ -101,7 +102,7 @@ func Verify(dir string) (Report, error) {
 		return r, fmt.Errorf("audit: verify: %w", err)
 	}
 	if len(refs) == 0 && r.Statement == nil && r.OK() {
-		return r, fmt.Errorf("audit: verify: no segment %s*%s in %s", segmentPrefix, segmentSuffix, dir)
+		return r, fmt.Errorf("audit: verify: no %s*%s segments found in %s", segmentPrefix, segmentSuffix, dir)
 	}
 	at := r.Statement.firstPos()
 	for i, ref := range refs {
@@ -110,7 +111,8 @@ func Verify(dir string) (Report, error) {
 		}
 	}
 	if s := r.Statement; s != nil && !at.unknown && at.next <= s.Closed.Sequence {
-		r.addFinding(segmentName(at.next), at.next, fmt.Sprintf("it is missing, with records up to %d at least: the node had closed segments up to there",
+		r.addFinding(segmentName(at.next), at.next, fmt.Sprintf("the segment is missing: the signed statement "+
+			"shows that the log reached at least record %d",
 			s.Closed.Sequence))
 	}
 	r.checkRemoved(refs)
@@ -127,8 +129,8 @@ func (r *Report) checkRemoved(refs []segmentRef) {
 		}
 	}
 	if len(there) > 1 {
-		r.addFinding(there[0].name(), there[0].first, fmt.Sprintf("it and %d more segments are there and were not verified: the statement says that they "+
-			"were removed, so it is wrong, or somebody brought them back", len(there)-1))
+		r.addFinding(there[0].name(), there[0].first, fmt.Sprintf("this segment and %d more were not verified "+
+			"because the statement lists them as removed: the statement is wrong, or the segments were restored", len(there)-1))
 	}
 }
 
@@ -137,9 +139,9 @@ func (r *Report) checkRemoved(refs []segmentRef) {
 func (r *Report) CheckKey(fingerprint string) {
 	switch {
 	case r.Statement == nil:
-		r.addFinding(statementName, 1, "there is no statement that the node signed")
+		r.addFinding(statementName, 1, "the signed retention statement is missing")
 	case !strings.EqualFold(r.Statement.Fingerprint(), fingerprint):
-		r.addFinding(statementName, 1, "it is signed by the key with SHA-256 "+r.Statement.Fingerprint()+", which is not the node's")
+		r.addFinding(statementName, 1, "the statement is signed by the key with SHA-256 "+r.Statement.Fingerprint()+", which is not the node's key")
 	}
 }
 
@@ -176,17 +178,18 @@ func (r *Report) next(ref segmentRef, at chainPos, newest bool) (chainPos, error
 			if from := r.Statement.firstPos(); ref.first < from.next {
 				return from, nil
 			}
-			r.addFinding(ref.name(), ref.first, "it was removed while the log was read")
+			r.addFinding(ref.name(), ref.first, "the segment was removed during verification")
 			return chainPos{unknown: true}, nil
 		}
 	}
 	if errors.As(err, new(damagedError)) {
-		r.addFinding(ref.name(), ref.first, "the packed segment is damaged: "+err.Error())
+		r.addFinding(ref.name(), ref.first, "the compressed segment is corrupt: "+err.Error())
 		return chainPos{unknown: true}, nil
 	}
 	if s := r.Statement; err == nil && s != nil && s.Closed.Sequence > 0 && !after.unknown && at.next <= s.Closed.Sequence &&
 		after.next > s.Closed.Sequence && (after.next != s.Closed.Sequence+1 || after.prev != s.Closed.Hash) {
-		r.addFinding(ref.name(), s.Closed.Sequence, "the log is not the one that the node had closed here: it was written anew, or put back to an older copy")
+		r.addFinding(ref.name(), s.Closed.Sequence, "the log does not match the signed statement: it was "+
+			"rewritten or rolled back")
 	}
 	return after, err
 }
@@ -283,9 +286,9 @@ type CorruptError struct {
 }
 
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("%s: %s; the log was changed, or the disk lost what it had confirmed; nothing was written. "+
-		`Run "cryptoserved audit verify %s" to see all of it, keep a copy of the folder as evidence, then bring back an `+
-		"undamaged copy or give the node an empty audit folder", filepath.Join(e.Dir, e.File), e.where(), e.Dir)
+	return fmt.Sprintf("%s: %s; the log was modified or the disk lost acknowledged writes, so nothing was "+
+		"written. Run 'cryptoserved audit verify %s' for details, keep a copy of the directory as evidence, "+
+		"then restore an intact copy or start the node with an empty audit directory", filepath.Join(e.Dir, e.File), e.where(), e.Dir)
 }
 
 func (e *CorruptError) where() string {

@@ -217,8 +217,8 @@ func (l *Log) latch(err error) {
 		return
 	}
 	l.failure = fault.Wrap(fault.AuditUnavailable, "audit.Append", "the audit log could not be written",
-		errors.Join(err, errors.New("repair or free the disk under "+l.cfg.Dir+", then start the node again")))
+		errors.Join(err, errors.New("repair the disk or free up space in "+l.cfg.Dir+", then restart the node")))
 	l.changed.Broadcast()
-	l.cfg.Log.Error("audit log failed: every operation is refused until the node starts again",
+	l.cfg.Log.Error("audit log write failed; rejecting all operations until restart",
 		"dir", l.cfg.Dir, "error", err)
 }

@@ -87,10 +87,10 @@ func uncompressedSize(f *os.File) (int64, error) {
 	}
 	var h zstd.Header
 	if err := h.Decode(start[:n]); err != nil {
-		return 0, damaged(fmt.Errorf("its beginning is not that of a packed segment: %w", err))
+		return 0, damaged(fmt.Errorf("invalid Zstandard header: %w", err))
 	}
 	if !h.HasFCS || h.FrameContentSize > 1<<62 {
-		return 0, damaged(errors.New("it does not say how long the segment is"))
+		return 0, damaged(errors.New("the Zstandard header has no valid content size"))
 	}
 	return int64(h.FrameContentSize), nil // #nosec G115 -- checked above
 }
@@ -146,7 +146,7 @@ func (u *zstdReader) verifyEnd() error {
 	n, err := io.Copy(io.Discard, u.decoder)
 	u.at, u.recent = u.at+n, u.recent[:0]
 	if err == nil && u.at != u.size {
-		err = fmt.Errorf("it has %d bytes, unpacked, and says %d", u.at, u.size)
+		err = fmt.Errorf("decompressed size is %d bytes, but the header specifies %d", u.at, u.size)
 	}
 	return damaged(err)
 }

@@ -118,7 +118,7 @@ func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 	if i := slices.IndexFunc(holds, func(h *directory.AuditHold) bool { return h.Covers(span.From, span.To) }); i >= 0 {
 		return holds[i], nil
 	}
-	return nil, nil //nolint:nilnil // nobody needs it
+	return nil, nil //nolint:nilnil // no hold applies
 }
 
 // holdResource describes a hold for the audit log, which is the only record of the hold once it has been released.

@@ -46,7 +46,7 @@ func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
 	}
 	spans = slices.DeleteFunc(spans, func(s clusterRange) bool { return slices.Contains(superseded, s.last.ID) })
 	if len(spans) == 0 {
-		return nil, nil //nolint:nilnil // there is none
+		return nil, nil //nolint:nilnil // no backups
 	}
 	slices.SortFunc(spans, func(a, b clusterRange) int { return b.last.CreatedAt.Compare(a.last.CreatedAt) })
 	top := spans[0]

@@ -192,7 +192,7 @@ func (o *object) Read(p []byte) (int, error) {
 		return 0, o.s.wrapError(o.ctx, "read backup", err)
 	}
 	n, err := o.ReadCloser.Read(p)
-	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped io.EOF is no end, but how a failure shows
+	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped io.EOF is a failure, not the end
 		err = o.s.wrapError(o.ctx, "read backup", err)
 	}
 	return n, err

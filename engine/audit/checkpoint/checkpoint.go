@@ -38,11 +38,11 @@ func Parse(signed []byte) (Checkpoint, error) {
 // textOf returns the signed text of a checkpoint, without the signature lines.
 func textOf(signed []byte) (string, error) {
 	if len(signed) > MaxBytes {
-		return "", fmt.Errorf("a checkpoint of %d bytes; it has %d at most", len(signed), MaxBytes)
+		return "", fmt.Errorf("the checkpoint has %d bytes, which exceeds the limit of %d", len(signed), MaxBytes)
 	}
 	end := bytes.LastIndex(signed, []byte("\n\n"))
 	if end < 0 {
-		return "", errors.New("this is no checkpoint: no empty line stands before its signatures")
+		return "", errors.New("malformed checkpoint: no empty line before the signatures")
 	}
 	return string(signed[:end+1]), nil
 }
@@ -50,18 +50,18 @@ func textOf(signed []byte) (string, error) {
 func parseText(text string) (Checkpoint, error) {
 	lines := strings.SplitN(text, "\n", 4)
 	if len(lines) < 4 || lines[0] == "" {
-		return Checkpoint{}, errors.New("this is no checkpoint: it needs lines with origin, size and root hash")
+		return Checkpoint{}, errors.New("malformed checkpoint: expected origin, size and root hash lines")
 	}
 	c := Checkpoint{Origin: lines[0]}
 	var err error
 	if c.N, err = parseNumber(lines[1]); err != nil {
-		return Checkpoint{}, fmt.Errorf("size of the checkpoint: %w", err)
+		return Checkpoint{}, fmt.Errorf("checkpoint size: %w", err)
 	}
 	if c.Hash, err = parseHash(lines[2]); err != nil {
-		return Checkpoint{}, fmt.Errorf("root hash of the checkpoint: %w", err)
+		return Checkpoint{}, fmt.Errorf("checkpoint root hash: %w", err)
 	}
 	if extension := lines[3]; strings.HasPrefix(extension, "\n") || strings.Contains(extension, "\n\n") {
-		return Checkpoint{}, errors.New("this is no checkpoint: it has an empty line in its text")
+		return Checkpoint{}, errors.New("malformed checkpoint: the text contains an empty line")
 	}
 	return c, nil
 }
@@ -76,7 +76,7 @@ func decode64(s string) ([]byte, bool) {
 func parseHash(s string) (tlog.Hash, error) {
 	b, ok := decode64(s)
 	if !ok || len(b) != tlog.HashSize {
-		return tlog.Hash{}, fmt.Errorf("%.60q is not the base64 of 32 bytes", s)
+		return tlog.Hash{}, fmt.Errorf("%.60q is not a base64-encoded 32-byte hash", s)
 	}
 	return tlog.Hash(b), nil
 }
@@ -85,7 +85,7 @@ func parseHash(s string) (tlog.Hash, error) {
 func parseNumber(s string) (int64, error) {
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < 0 || strconv.FormatInt(n, 10) != s {
-		return 0, fmt.Errorf("%.40q is no decimal number from 0 to 2^63-1 without leading zeros", s)
+		return 0, fmt.Errorf("%.40q is not a decimal number from 0 to 2^63-1 without leading zeros", s)
 	}
 	return n, nil
 }
@@ -141,5 +141,5 @@ func (c Checkpoint) signedBy(keys []note.Verifier, by map[signerID]bool) error {
 type UnsignedError struct{ Origin string }
 
 func (e *UnsignedError) Error() string {
-	return fmt.Sprintf("no known key of the log %q signed this checkpoint", e.Origin)
+	return fmt.Sprintf("the checkpoint is not signed by any known key of log %q", e.Origin)
 }

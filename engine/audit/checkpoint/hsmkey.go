@@ -16,7 +16,7 @@ func HSMKey(keys []string) (v note.Verifier, node [sha256.Size]byte, err error) 
 			continue
 		}
 		if v != nil {
-			return nil, node, errors.New("a log with two keys in tokens")
+			return nil, node, errors.New("the log has more than one HSM key")
 		}
 		if v, err = NewVerifier(key); err != nil {
 			return nil, node, err
@@ -24,7 +24,7 @@ func HSMKey(keys []string) (v note.Verifier, node [sha256.Size]byte, err error) 
 		node = sha256.Sum256(material[1:])
 	}
 	if v == nil {
-		err = errors.New("a log without a key in a token")
+		err = errors.New("the log has no HSM key")
 	}
 	return v, node, err
 }

@@ -33,16 +33,16 @@ func NewVerifier(key string) (note.Verifier, error) {
 	switch material[0] {
 	case typeEd25519, typeECDSA, typeEd25519Cosignature, typeMLDSA44Cosignature:
 	default:
-		return nil, fmt.Errorf("the verifier key of %q has the type 0x%02x, which signs no checkpoint", name, material[0])
+		return nil, fmt.Errorf("verifier key %q has unsupported type 0x%02x", name, material[0])
 	}
 	v, err := formats.NewVerifier(key)
 	if err != nil {
-		return nil, fmt.Errorf("the verifier key of %q is not valid: %w", name, err)
+		return nil, fmt.Errorf("verifier key %q is invalid: %w", name, err)
 	}
 	// The library recomputes the ID of a witness key, so without this check a typo would surface only as missing
 	// signatures.
 	if fmt.Sprintf("%08x", v.KeyHash()) != id {
-		return nil, fmt.Errorf("the id of the verifier key of %q does not fit its key: copy the whole key again", name)
+		return nil, fmt.Errorf("the ID in verifier key %q does not match its public key; copy the entire key again", name)
 	}
 	return v, nil
 }
@@ -54,7 +54,7 @@ func NewWitnessVerifier(key string) (note.Verifier, error) {
 		return nil, err
 	}
 	if _, _, material, err := splitKey(key); err != nil || material[0] != typeEd25519Cosignature && material[0] != typeMLDSA44Cosignature {
-		return nil, fmt.Errorf("the key of %q is that of a log: a witness has a key of type 0x04 or 0x06", v.Name())
+		return nil, fmt.Errorf("verifier key %q is a log key; a witness key must have type 0x04 or 0x06", v.Name())
 	}
 	return v, nil
 }
@@ -65,7 +65,7 @@ func splitKey(key string) (name, id string, material []byte, err error) {
 	id, encoded, ok := strings.Cut(rest, "+")
 	material, strict := decode64(encoded)
 	if !ok || !strict || len(material) < 2 || !validName(name) {
-		return "", "", nil, fmt.Errorf("%.100q is no verifier key: it has the form NAME+ID+BASE64", key)
+		return "", "", nil, fmt.Errorf("invalid verifier key %.100q: expected NAME+ID+BASE64", key)
 	}
 	return name, id, material, nil
 }
@@ -100,24 +100,24 @@ type Cosigner struct {
 // NewCosigner returns a cosigner with the given name, such as witness.example/w1.
 func NewCosigner(name string, key ed25519.PrivateKey) (*Cosigner, error) {
 	if !validName(name) {
-		return nil, fmt.Errorf("the name %q of the witness has spaces or a plus, or is empty", name)
+		return nil, fmt.Errorf("witness name %q must not be empty or contain spaces or plus signs", name)
 	}
 	if len(key) != ed25519.PrivateKeySize {
-		return nil, errors.New("the key of the witness is no Ed25519 key")
+		return nil, errors.New("the witness key is not an Ed25519 key")
 	}
 	public := key.Public().(ed25519.PublicKey)
 	id := keyID(name, typeEd25519Cosignature, public)
 	secret := secretPrefix + vkey(name, id, typeEd25519Cosignature, key.Seed())
 	signer, err := formats.NewSignerForCosignatureV1(secret)
 	if err != nil {
-		return nil, fmt.Errorf("key of the witness: %w", err)
+		return nil, fmt.Errorf("witness key: %w", err)
 	}
 	return &Cosigner{signer: signer, key: vkey(name, id, typeEd25519Cosignature, public), secret: secret}, nil
 }
 
 // ReadCosigner parses a private key in the format returned by Cosigner.Secret.
 func ReadCosigner(secret string) (*Cosigner, error) {
-	damaged := errors.New("this is no private key of a witness, or it was damaged")
+	damaged := errors.New("invalid or corrupt witness private key")
 	key, ok := strings.CutPrefix(secret, secretPrefix)
 	name, id, material, err := splitKey(key)
 	if !ok || err != nil || material[0] != typeEd25519Cosignature || len(material) != 1+ed25519.SeedSize {
@@ -150,7 +150,7 @@ func (c *Cosigner) Cosign(signed []byte) ([]byte, error) {
 	}
 	cosigned, err := note.Sign(&note.Note{Text: text}, c.signer)
 	if err != nil {
-		return nil, fmt.Errorf("cosign a checkpoint: %w", err)
+		return nil, fmt.Errorf("cosign checkpoint: %w", err)
 	}
 	return cosigned[len(text)+1:], nil
 }
@@ -164,10 +164,10 @@ func Cosignature(signed, response []byte, witness note.Verifier) ([]byte, error)
 	}
 	n, err := note.Open(append([]byte(text+"\n"), response...), note.VerifierList(witness))
 	if err != nil {
-		return nil, fmt.Errorf("the answer has no good cosignature of %q: %w", witness.Name(), err)
+		return nil, fmt.Errorf("the response has no valid cosignature from %q: %w", witness.Name(), err)
 	}
 	if n.Text != text {
-		return nil, fmt.Errorf("the answer of %q is about another text", witness.Name())
+		return nil, fmt.Errorf("the response from %q signs a different checkpoint", witness.Name())
 	}
 	return fmt.Appendf(nil, "— %s %s\n", n.Sigs[0].Name, n.Sigs[0].Base64), nil
 }

@@ -34,7 +34,7 @@ func ParseOrigin(origin string) (cluster, node string, first uint64, err error) 
 		first, _ = strconv.ParseUint(parts[2], 10, 62) // errors are caught by the round-trip check below
 	}
 	if len(parts) < 2 || OriginFrom(parts[0], parts[1], first) != origin {
-		return "", "", 0, fmt.Errorf("%q is no log of an appliance", origin)
+		return "", "", 0, fmt.Errorf("%q is not the origin of an appliance audit log", origin)
 	}
 	return parts[0], parts[1], first, nil
 }

@@ -36,7 +36,7 @@ type party struct {
 // ParsePolicy parses a policy file (c2sp.org/tlog-policy).
 func ParsePolicy(file []byte) (*Policy, error) {
 	if len(file) > maxPolicyBytes {
-		return nil, fmt.Errorf("a policy of %d bytes; it has %d at most", len(file), maxPolicyBytes)
+		return nil, fmt.Errorf("the policy has %d bytes, which exceeds the limit of %d", len(file), maxPolicyBytes)
 	}
 	r := policyReader{Policy: Policy{parties: map[string]party{}}, listed: map[string]bool{}, public: map[string]bool{}, member: map[string]string{}}
 	number := 0
@@ -47,7 +47,8 @@ func ParsePolicy(file []byte) (*Policy, error) {
 		}
 	}
 	if r.quorum == "" {
-		return nil, errors.New("the policy has no quorum line: add 'quorum NAME', or 'quorum none' when no witness is asked for")
+		return nil, errors.New("the policy has no quorum line; add 'quorum NAME', or 'quorum none' to require no " +
+			"witnesses")
 	}
 	return &r.Policy, nil
 }
@@ -63,7 +64,7 @@ type policyReader struct {
 func (r *policyReader) line(line string) error {
 	for _, c := range []byte(line) {
 		if c < ' ' && c != '\t' || c == 0x7f {
-			return fmt.Errorf("it has the control character 0x%02x: save it as plain text with newlines only", c)
+			return fmt.Errorf("unexpected control character 0x%02x; save the file as plain text with LF line endings", c)
 		}
 	}
 	// Only spaces and tabs are separators, so that a policy's meaning does not depend on the parser's Unicode version.
@@ -81,7 +82,8 @@ func (r *policyReader) line(line string) error {
 	case keyword == "quorum" && len(args) == 1:
 		return r.setQuorum(args[0])
 	}
-	return fmt.Errorf("%.60q is none of 'log KEY [URL]', 'witness NAME KEY [URL]', 'group NAME all|any|NUMBER MEMBER...' and 'quorum NAME'", line)
+	return fmt.Errorf("invalid line %.60q: expected 'log KEY [URL]', 'witness NAME KEY [URL]', 'group NAME "+
+		"all|any|NUMBER MEMBER...' or 'quorum NAME'", line)
 }
 
 func (r *policyReader) log(args []string) error {
@@ -121,12 +123,12 @@ func (r *policyReader) key(kind, key string, address []string) (note.Verifier, e
 	}
 	public := kind + string(material[1:])
 	if r.public[public] {
-		return nil, fmt.Errorf("the public key of %q stands for another %s already", v.Name(), kind)
+		return nil, fmt.Errorf("the public key of %q is already used by another %s", v.Name(), kind)
 	}
 	r.public[public] = true
 	for _, a := range address {
 		if _, err := url.Parse(a); err != nil {
-			return nil, fmt.Errorf("the address of %q: %w", v.Name(), err)
+			return nil, fmt.Errorf("invalid URL for %q: %w", v.Name(), err)
 		}
 	}
 	return v, nil
@@ -134,7 +136,7 @@ func (r *policyReader) key(kind, key string, address []string) (note.Verifier, e
 
 func (r *policyReader) define(name string, p party) error {
 	if _, taken := r.parties[name]; taken || name == noQuorum {
-		return fmt.Errorf("the name %q is taken", name)
+		return fmt.Errorf("the name %q is reserved or already defined", name)
 	}
 	r.parties[name] = p
 	return nil
@@ -150,16 +152,16 @@ func (r *policyReader) group(name, need string, members []string) error {
 	default:
 		n, err := strconv.Atoi(need)
 		if err != nil || n < 1 || n > len(members) || strconv.Itoa(n) != need {
-			return fmt.Errorf("the group %q needs all, any or a number from 1 to %d of its members, not %q", name, len(members), need)
+			return fmt.Errorf("the threshold of group %q must be all, any or a number from 1 to %d, not %q", name, len(members), need)
 		}
 		p.need = n
 	}
 	for _, m := range members {
 		if _, known := r.parties[m]; !known {
-			return fmt.Errorf("the member %q of the group %q is not defined on a line before", m, name)
+			return fmt.Errorf("member %q of group %q is not defined on an earlier line", m, name)
 		}
 		if of, twice := r.member[m]; twice {
-			return fmt.Errorf("%q is a member of the group %q already, and counts once only", m, of)
+			return fmt.Errorf("%q is already a member of group %q and cannot be counted twice", m, of)
 		}
 		r.member[m] = name
 	}
@@ -168,10 +170,10 @@ func (r *policyReader) group(name, need string, members []string) error {
 
 func (r *policyReader) setQuorum(name string) error {
 	if r.quorum != "" {
-		return errors.New("there is another quorum line before")
+		return errors.New("duplicate quorum line")
 	}
 	if _, known := r.parties[name]; !known && name != noQuorum {
-		return fmt.Errorf("the quorum %q is not defined on a line before", name)
+		return fmt.Errorf("quorum %q is not defined on an earlier line", name)
 	}
 	r.quorum = name
 	return nil
@@ -203,7 +205,7 @@ func (p *Policy) missing(name string, by map[signerID]bool) string {
 		if by[signerID{party.key.Name(), party.key.KeyHash()}] {
 			return ""
 		}
-		return fmt.Sprintf("%q did not", name)
+		return fmt.Sprintf("%q did not cosign", name)
 	}
 	var missing []string
 	for _, m := range party.members {
@@ -212,7 +214,7 @@ func (p *Policy) missing(name string, by map[signerID]bool) string {
 		}
 	}
 	if have := len(party.members) - len(missing); have < party.need {
-		return fmt.Sprintf("%q has %d of the %d that it needs (%s)", name, have, party.need, strings.Join(missing, ", "))
+		return fmt.Sprintf("%q has %d of %d required cosignatures (%s)", name, have, party.need, strings.Join(missing, ", "))
 	}
 	return ""
 }
@@ -288,7 +290,7 @@ func ClusterPolicy(nodes []Node, outside []ExternalWitness, former ...string) ([
 	fmt.Fprintf(&b, "quorum %s\n", quorum[0])
 	file := []byte(b.String())
 	if _, err := ParsePolicy(file); err != nil {
-		return nil, fmt.Errorf("policy of the cluster: %w", err)
+		return nil, fmt.Errorf("cluster policy: %w", err)
 	}
 	return file, nil
 }

@@ -32,7 +32,7 @@ func Prove(signed []byte, index int64, tree tlog.HashReader) (*Proof, error) {
 		return nil, err
 	}
 	if index < 0 || index >= c.N {
-		return nil, fmt.Errorf("the checkpoint of %q has %d records, none with the index %d", c.Origin, c.N, index)
+		return nil, fmt.Errorf("the checkpoint of %q has %d records, so index %d is out of range", c.Origin, c.N, index)
 	}
 	hashes, err := tlog.ProveRecord(c.N, index, tree)
 	if err != nil {
@@ -49,7 +49,8 @@ func (p *Proof) Check(leaf []byte, policy *Policy) (Checkpoint, error) {
 		return Checkpoint{}, err
 	}
 	if p.Index < 0 || p.Index >= c.N || tlog.CheckRecord(p.Hashes, c.N, c.Hash, p.Index, tlog.RecordHash(leaf)) != nil {
-		return Checkpoint{}, fmt.Errorf("this is not the record at index %d of the log %q: the proof does not lead from it to the root of the tree", p.Index, c.Origin)
+		return Checkpoint{}, fmt.Errorf("the record is not at index %d of log %q: the inclusion proof does not "+
+			"match the root hash", p.Index, c.Origin)
 	}
 	return c, nil
 }
@@ -73,19 +74,19 @@ func (p *Proof) Marshal() []byte {
 // ParseProof parses a proof without verifying it.
 func ParseProof(file []byte) (*Proof, error) {
 	if len(file) > maxProofBytes {
-		return nil, fmt.Errorf("a proof of %d bytes; it has %d at most", len(file), maxProofBytes)
+		return nil, fmt.Errorf("the proof has %d bytes, which exceeds the limit of %d", len(file), maxProofBytes)
 	}
 	head, signed, ok := bytes.Cut(file, []byte("\n\n"))
 	lines := strings.Split(string(head), "\n")
 	if !ok || lines[0] != proofHeader {
-		return nil, fmt.Errorf("this is no proof: it has to begin with %q and to end with a checkpoint", proofHeader)
+		return nil, fmt.Errorf("malformed proof: it must start with %q and end with a checkpoint", proofHeader)
 	}
 	p := &Proof{Checkpoint: signed}
 	lines = lines[1:]
 	if len(lines) > 0 {
 		if extra, ok := strings.CutPrefix(lines[0], "extra "); ok {
 			if p.Extra, ok = decode64(extra); !ok || len(p.Extra) == 0 {
-				return nil, errors.New("the extra line of the proof is not base64")
+				return nil, errors.New("the proof's extra line is not valid base64")
 			}
 			lines = lines[1:]
 		}
@@ -95,12 +96,12 @@ func ParseProof(file []byte) (*Proof, error) {
 	}
 	var err error
 	if p.Index, err = parseNumber(strings.TrimPrefix(lines[0], "index ")); err != nil {
-		return nil, fmt.Errorf("index of the proof: %w", err)
+		return nil, fmt.Errorf("proof index: %w", err)
 	}
 	for i, line := range lines[1:] {
 		h, err := parseHash(line)
 		if err != nil {
-			return nil, fmt.Errorf("hash %d of the proof: %w", i+1, err)
+			return nil, fmt.Errorf("proof hash %d: %w", i+1, err)
 		}
 		p.Hashes = append(p.Hashes, h)
 	}

@@ -31,18 +31,19 @@ type Signer struct {
 // typically in an HSM, that signs a SHA-256 digest and returns an ASN.1 signature.
 func NewSigner(origin string, memory ed25519.PrivateKey, hsmKey crypto.Signer) (*Signer, error) {
 	if !validName(origin) {
-		return nil, fmt.Errorf("the origin %q has spaces or a plus, or is empty; name cluster and node without them", origin)
+		return nil, fmt.Errorf("origin %q must not be empty or contain spaces or plus signs; check the cluster "+
+			"and node names", origin)
 	}
 	if len(memory) != ed25519.PrivateKeySize {
-		return nil, errors.New("the key in memory is no Ed25519 key")
+		return nil, errors.New("the in-memory key is not an Ed25519 key")
 	}
 	public, ok := hsmKey.Public().(*ecdsa.PublicKey)
 	if !ok || public.Curve != elliptic.P256() {
-		return nil, errors.New("the key in the token is no ECDSA key on P-256")
+		return nil, errors.New("the HSM key is not an ECDSA P-256 key")
 	}
 	der, err := x509.MarshalPKIXPublicKey(public)
 	if err != nil {
-		return nil, fmt.Errorf("public key in the token: %w", err)
+		return nil, fmt.Errorf("marshal HSM public key: %w", err)
 	}
 	// The ID of an ECDSA key is derived from the key alone (c2sp.org/signed-note, section "Signature types").
 	sum := sha256.Sum256(der)
@@ -50,7 +51,7 @@ func NewSigner(origin string, memory ed25519.PrivateKey, hsmKey crypto.Signer) (
 	publicInMemory := memory.Public().(ed25519.PublicKey)
 	inMemory, err := note.NewSigner(secretPrefix + vkey(origin, keyID(origin, typeEd25519, publicInMemory), typeEd25519, memory.Seed()))
 	if err != nil {
-		return nil, fmt.Errorf("key in memory: %w", err)
+		return nil, fmt.Errorf("in-memory key: %w", err)
 	}
 	s := &Signer{
 		origin: origin, memory: inMemory, hsm: &hsmSigner{origin: origin, id: id, key: hsmKey},
@@ -82,7 +83,7 @@ func (s *Signer) Sign(ctx context.Context, tree tlog.Tree) ([]byte, error) {
 	select {
 	case s.lock <- struct{}{}:
 	case <-ctx.Done():
-		return nil, fmt.Errorf("sign a checkpoint: the token has not answered for the one before: %w", ctx.Err())
+		return nil, fmt.Errorf("sign checkpoint: the HSM has not responded to the previous request: %w", ctx.Err())
 	}
 	type result struct {
 		signed []byte
@@ -98,7 +99,7 @@ func (s *Signer) Sign(ctx context.Context, tree tlog.Tree) ([]byte, error) {
 	case r := <-done:
 		return r.signed, r.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("sign a checkpoint: the token has not answered: %w", ctx.Err())
+		return nil, fmt.Errorf("sign checkpoint: the HSM did not respond: %w", ctx.Err())
 	}
 }
 
@@ -106,12 +107,12 @@ func (s *Signer) sign(tree tlog.Tree) ([]byte, error) {
 	text := Checkpoint{Origin: s.origin, Tree: tree}.text()
 	signed, err := note.Sign(&note.Note{Text: text}, s.memory, s.hsm)
 	if err != nil {
-		return nil, fmt.Errorf("sign a checkpoint: %w", err)
+		return nil, fmt.Errorf("sign checkpoint: %w", err)
 	}
 	// Verify before publishing, because a verifier that knows both keys rejects the checkpoint if either signature is
 	// invalid.
 	if _, err := Open(signed, s.verifiers...); err != nil {
-		return nil, fmt.Errorf("sign a checkpoint: the token gave a wrong signature: %w", err)
+		return nil, fmt.Errorf("sign checkpoint: the HSM returned an invalid signature: %w", err)
 	}
 	return signed, nil
 }
@@ -130,7 +131,7 @@ func (s *hsmSigner) Sign(text []byte) ([]byte, error) {
 	sum := sha256.Sum256(text)
 	signature, err := s.key.Sign(rand.Reader, sum[:], crypto.SHA256)
 	if err != nil {
-		return nil, fmt.Errorf("with the key in the token: %w", err)
+		return nil, fmt.Errorf("sign with HSM key: %w", err)
 	}
 	return signature, nil
 }

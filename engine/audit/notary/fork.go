@@ -34,7 +34,7 @@ func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, clai
 		err = n.checkConsistent(signed, s)
 	}
 	if err != nil {
-		return false, fmt.Errorf("%w; this is not taken for true, since the witness does not prove it: %w", claim, err)
+		return false, fmt.Errorf("%w; ignoring this claim because the witness provided no proof: %w", claim, err)
 	}
 	return true, claim
 }
@@ -63,5 +63,5 @@ func (n *Notary) checkConsistent(signed []byte, s *Signed) error {
 	if root != c.Hash {
 		return nil
 	}
-	return fmt.Errorf("it has a checkpoint of %d records, which the log still has", c.N)
+	return fmt.Errorf("the witness's checkpoint of %d records is consistent with the log", c.N)
 }

@@ -143,7 +143,7 @@ func (n *Notary) keysOf(origin string) (keys []note.Verifier) {
 }
 
 func (n *Notary) alarm(a witness.Alarm) {
-	n.Logger.Error("an audit log does not go on from where this node knew it", "alarm", a.String())
+	n.Logger.Error("detected forked or rolled-back audit log", "alarm", a.String())
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.alarms[a.Origin] = a.String()

@@ -216,5 +216,5 @@ func (n *Notary) report(name string, err error) {
 		return
 	}
 	name, _, _ = strings.Cut(name, "+") // log only the name, since a key looks like a secret
-	n.Logger.Warn("the audit log has no new cosigned checkpoint yet; it is tried again", "witness", name, "error", err)
+	n.Logger.Warn("failed to publish cosigned audit checkpoint; will retry", "witness", name, "error", err)
 }

@@ -24,8 +24,8 @@ func (n *Notary) HandleAddCheckpoint(ctx context.Context, body []byte) (status i
 }
 
 var (
-	errNoProof = fault.New(fault.NotFound, "audit.proof", "the log of this node has no such record")
-	errNoTile  = fault.New(fault.NotFound, "audit.tile", "the log of this node has no such part")
+	errNoProof = fault.New(fault.NotFound, "audit.proof", "record not found in this node's audit log")
+	errNoTile  = fault.New(fault.NotFound, "audit.tile", "checkpoint or tile not found in this node's audit log")
 )
 
 // Prove returns the inclusion proof for a record as a c2sp.org/tlog-proof file, with the receipt in its extra line. If
@@ -68,7 +68,7 @@ func (n *Notary) awaitCheckpoint(ctx context.Context, sequence uint64) (*Signed,
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, fault.Wrap(fault.Unavailable, "audit.proof", "the record is in no signed checkpoint yet: try again in some seconds", ctx.Err())
+			return nil, fault.Wrap(fault.Unavailable, "audit.proof", "no signed checkpoint covers the record yet; retry in a few seconds", ctx.Err())
 		}
 	}
 }

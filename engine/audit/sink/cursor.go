@@ -25,7 +25,7 @@ const cursorVersion = 1
 // readCursor reads a sink's cursor. If the file does not exist, it returns the start of the log.
 func readCursor(path, sink, node string) (cursor, error) {
 	c := cursor{cursorVersion, sink, node, audit.Mark{}}
-	b, err := os.ReadFile(path) // #nosec G304 -- in the node's own folder
+	b, err := os.ReadFile(path) // #nosec G304 -- in the node's own directory
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
 	}
@@ -34,7 +34,7 @@ func readCursor(path, sink, node string) (cursor, error) {
 	}
 	stored, err := parseCursor(b)
 	if err == nil && (stored.Sink != sink || stored.Node != node) {
-		err = fmt.Errorf("it is that of the sink %q of node %q", stored.Sink, stored.Node)
+		err = fmt.Errorf("the cursor belongs to sink %q on node %q", stored.Sink, stored.Node)
 	}
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", path, err)
@@ -51,7 +51,7 @@ func parseCursor(b []byte) (cursor, error) {
 		return cursor{}, err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) || c.Version != cursorVersion || !bytes.Equal(c.text(), b) {
-		return cursor{}, errors.New("it has not the form of a cursor")
+		return cursor{}, errors.New("malformed cursor")
 	}
 	return c, nil
 }

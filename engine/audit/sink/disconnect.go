@@ -10,7 +10,7 @@ import (
 // identifying it.
 const maxDisconnects = 5
 
-var errDisconnected = rejectedError{"the collector ended the connection"}
+var errDisconnected = rejectedError{"the collector closed the connection"}
 
 // noteDisconnect counts a closed connection to a collector that does not acknowledge records.
 func (s *Sink) noteDisconnect() {

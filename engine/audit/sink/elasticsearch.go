@@ -35,7 +35,7 @@ func addBulk(b []byte, e *encoder, records []record) []byte {
 	return b
 }
 
-var errNoBulk = errors.New("the collector's answer is not that of a bulk API: check the url, which ends with _bulk")
+var errNoBulk = errors.New("the collector did not return a bulk API response; check that the url ends with _bulk")
 
 // acceptedByBulk counts the accepted records in a bulk response, whose status is 200 even if all were rejected.
 func acceptedByBulk(response []byte, records int) (int, error) {
@@ -56,14 +56,14 @@ func acceptedByBulk(response []byte, records int) (int, error) {
 		if c.Status/100 == 2 || c.Status == http.StatusConflict { // a conflict means that the record is already stored
 			continue
 		}
-		body := fmt.Sprintf("the collector answered %d %.60q %.200q to record %d of a batch", c.Status, c.Error.Type, redact.Text(c.Error.Reason), i+1)
+		body := fmt.Sprintf("the collector returned %d %.60q %.200q for record %d of a batch", c.Status, c.Error.Type, redact.Text(c.Error.Reason), i+1)
 		if isRejection(c.Status) {
 			return i, rejectedError{body}
 		}
 		return i, errors.New(body)
 	}
 	if len(bulk.Items) != records { // it is unknown which records were omitted
-		return 0, rejectedError{fmt.Sprintf("the collector answered for %d records and got %d", len(bulk.Items), records)}
+		return 0, rejectedError{fmt.Sprintf("the collector returned %d results for %d records", len(bulk.Items), records)}
 	}
 	return records, nil
 }

@@ -21,7 +21,7 @@ const fileMode = 0o640
 func (t *File) open(_ context.Context, o options) (collector, error) {
 	info, err := os.Stat(t.Path)
 	if err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no regular file", t.Path)
+		return nil, fmt.Errorf("%s is not a regular file", t.Path)
 	}
 	isNew := errors.Is(err, fs.ErrNotExist)
 	f, err := os.OpenFile(t.Path, os.O_CREATE|os.O_APPEND|os.O_RDWR, fileMode) // #nosec G302 G304 -- an agent reads it; the path is the operator's
@@ -83,7 +83,7 @@ func (c *fileCollector) send(_ context.Context, records []record) (int, error) {
 }
 
 // errMoved causes the file to be reopened.
-var errMoved = fmt.Errorf("the file was moved away: %w", errClosedByCollector)
+var errMoved = fmt.Errorf("the file was moved: %w", errClosedByCollector)
 
 // follow returns the size of the open file, or errMoved if the path no longer refers to it.
 func (c *fileCollector) follow() (int64, error) {

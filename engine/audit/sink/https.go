@@ -122,11 +122,11 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	case status/100 == 2:
 		return kind.taken(body, len(records))
 	case status/100 == 3: // following a redirect could leak the token to another host
-		return 0, fmt.Errorf("the collector redirects (%d): set its url to where it leads", status)
+		return 0, fmt.Errorf("the collector returned a redirect (%d); set the sink's url to the redirect target", status)
 	case isRejection(status):
-		return 0, rejectedError{fmt.Sprintf("the collector answered %d%s", status, reason(body))}
+		return 0, rejectedError{fmt.Sprintf("the collector returned %d%s", status, reason(body))}
 	default:
-		return 0, fmt.Errorf("the collector answered %d%s", status, reason(body))
+		return 0, fmt.Errorf("the collector returned %d%s", status, reason(body))
 	}
 }
 
@@ -151,7 +151,7 @@ func (c *httpsCollector) zeroize() {
 	c.key.Destroy()
 }
 
-var errBadResponse = errors.New("the collector's answer cannot be read")
+var errBadResponse = errors.New("the collector's response could not be read")
 
 // failure removes the parts of an HTTP client error that may contain a credential: the URL and any quoted response.
 func (c *httpsCollector) failure(err error) error {

@@ -55,7 +55,7 @@ type line struct {
 	others [][]byte
 }
 
-var errLine = errors.New("a record does not have the form of this log: run 'cryptoserved audit verify' on its folder")
+var errLine = errors.New("malformed audit record; run 'cryptoserved audit verify' on the audit directory")
 
 // parse splits a line into members. It relies on the canonical encoding of package audit: no whitespace and a fixed
 // member order.

@@ -27,7 +27,8 @@ func addStream(b []byte, e *encoder, records []record) []byte {
 // acceptedByLoki checks for Loki's empty response.
 func acceptedByLoki(response []byte, records int) (int, error) {
 	if len(bytes.TrimSpace(response)) > 0 {
-		return 0, errors.New("the collector's answer is not that of Loki: check the url, which ends with /loki/api/v1/push")
+		return 0, errors.New("the collector did not return a Loki response; check that the url ends with " +
+			"/loki/api/v1/push")
 	}
 	return records, nil
 }

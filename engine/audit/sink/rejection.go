@@ -45,7 +45,7 @@ func (s *Sink) noteRejection(r *record, response string) {
 	if !s.rejection.placeholderSent {
 		return
 	}
-	s.Logger.Error("the collector refuses a record of the audit log, and got its number and hash instead", "record", r.sequence, "answer", response)
+	s.Logger.Error("collector rejected audit record; sent a placeholder instead", "record", r.sequence, "answer", response)
 	s.noteDelivered(r)
 	s.bisecting, s.batch = false, s.batch[1:]
 	s.mu.Lock()

@@ -52,7 +52,7 @@ func (t *RELP) open(ctx context.Context, o options) (collector, error) {
 	}
 	if err != nil {
 		c.connection.close()
-		return nil, fmt.Errorf("no session of RELP: %w", err)
+		return nil, fmt.Errorf("open RELP session: %w", err)
 	}
 	return c, nil
 }
@@ -125,16 +125,16 @@ func (c *relpCollector) await(ctx context.Context) error {
 				return c.err
 			}
 		case <-timeout.C:
-			return fmt.Errorf("the collector did not answer for %v", c.timeout)
+			return fmt.Errorf("the collector did not respond within %v", c.timeout)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
 	if c.taken = c.taken%maxTransaction + 1; a.transaction != c.taken {
-		return fmt.Errorf("the collector answered command %d where %d is next", a.transaction, c.taken)
+		return fmt.Errorf("the collector responded to transaction %d, expected %d", a.transaction, c.taken)
 	}
 	if a.code != relpOK {
-		return rejectedError{fmt.Sprintf("the collector answered %.3q %.100q", a.code, redact.Text(a.text))}
+		return rejectedError{fmt.Sprintf("the collector returned %.3q %.100q", a.code, redact.Text(a.text))}
 	}
 	return nil
 }
@@ -165,17 +165,18 @@ func readResponses(conn net.Conn, responses chan<- response) error {
 		case a.transaction == 0: // a RELP hint, which is not a response
 			continue
 		case command != "rsp":
-			return fmt.Errorf("the collector sent the command %.32q, which is no answer", command)
+			return fmt.Errorf("the collector sent the command %.32q instead of a response", command)
 		}
 		select {
 		case responses <- a:
 		default:
-			return errors.New("the collector sent more answers than there were commands")
+			return errors.New("the collector sent more responses than there were commands")
 		}
 	}
 }
 
-var errFrame = errors.New("the collector sent what is no frame of RELP: check that its port is one for RELP, and whether it wants TLS")
+var errFrame = errors.New("the collector sent an invalid RELP frame; check that the port serves RELP and whether " +
+	"it requires TLS")
 
 // readFrame reads one frame. The collector is untrusted, so the length of every field is limited.
 func readFrame(r *bufio.Reader) (a response, command string, err error) {

@@ -150,7 +150,7 @@ func New(c Config) *Sink {
 	s := &Sink{Config: c, started: time.Now(), batchLimit: batchBytes}
 	var err error
 	if s.cursor, err = readCursor(c.Cursor, c.Name, c.Node); err != nil {
-		c.Logger.Error("what the collector has of the audit log is not known any more: all of it is sent again", "error", err)
+		c.Logger.Error("failed to read sink cursor; resending entire audit log", "error", err)
 	}
 	s.stored = s.cursor.Taken
 	s.validateCursor()
@@ -207,7 +207,7 @@ func (s *Sink) validateCursor() {
 		_ = r.Close() // opened read-only
 	}
 	if !known {
-		s.Logger.Error("the audit log is not the one that the collector has a part of, so all of it is sent again: an older copy was put back",
+		s.Logger.Error("audit log was rolled back; resending entire audit log",
 			"taken", taken.Sequence, "last", last)
 		s.cursor.Taken = audit.Mark{}
 	}
@@ -300,7 +300,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 	}
 	if err != nil {
 		s.rewind()
-		return fmt.Errorf("the audit log cannot be read: %w", err)
+		return fmt.Errorf("read audit log: %w", err)
 	}
 	s.batch = s.batch[:0]
 	s.began, s.backlog = time.Now(), len(run.Text) > batchBytes/2
@@ -319,7 +319,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 		text = text[end+1:]
 	}
 	if len(changed) > 0 {
-		s.Logger.Error("somebody changed the audit log: run 'cryptoserved audit verify' on its folder. The collector gets these records with a mark",
+		s.Logger.Error("detected tampered audit records; run 'cryptoserved audit verify'",
 			"first", changed[0], "records", len(changed))
 	}
 	s.mu.Lock()
@@ -327,7 +327,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 	s.oldest = timeOf(s.batch[0].line)
 	if next := s.sent + 1; next > 1 && run.First > next {
 		if run.AfterGap {
-			s.Logger.Error("the audit log goes on behind a gap: whatever it had there, the collector does not get", "first", next, "last", run.First-1)
+			s.Logger.Error("audit log has a gap; records in it cannot be forwarded", "first", next, "last", run.First-1)
 		} else {
 			s.noteLost(next, run.First-1)
 		}
@@ -341,7 +341,7 @@ func (s *Sink) noteLost(first, last uint64) {
 		return
 	}
 	s.lost.add(first, last)
-	s.Logger.Error("records of the audit log were removed before the collector had them", "first", first, "last", last, "records", last-first+1)
+	s.Logger.Error("audit records were removed before they were forwarded", "first", first, "last", last, "records", last-first+1)
 }
 
 // rewind resets the read position to the record after the cursor.
@@ -385,7 +385,7 @@ func (s *Sink) noteDelivered(last *record) {
 // noteWorking resets the failure state. The caller must hold s.mu.
 func (s *Sink) noteWorking() {
 	if s.attempts >= quietAttempts {
-		s.Logger.Info("the collector takes audit records again", "after", time.Since(s.failing).Round(time.Second))
+		s.Logger.Info("audit forwarding recovered", "after", time.Since(s.failing).Round(time.Second))
 	}
 	s.attempts, s.disconnects, s.failing = 0, 0, time.Time{}
 }
@@ -410,7 +410,7 @@ func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 		return minBackoff
 	}
 	if tries == quietAttempts {
-		s.Logger.Warn("audit records do not reach their collector; they wait in the log, and it is tried again and again", "error", err)
+		s.Logger.Warn("failed to forward audit records; will retry", "error", err)
 	}
 	if tries >= quietAttempts {
 		s.rewind() // close the segment so that retention can reclaim its disk space
@@ -457,7 +457,7 @@ func (s *Sink) saveCursor() {
 	if err == nil {
 		s.stored = c.Taken
 	} else if !s.saveFailed {
-		s.Logger.Error("what the collector has could not be written down; after a restart it gets some records again", "error", err)
+		s.Logger.Error("failed to save sink cursor; records may be resent after a restart", "error", err)
 	}
 	s.saveFailed = err != nil
 }

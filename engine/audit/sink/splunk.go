@@ -22,7 +22,8 @@ func addEvents(b []byte, e *encoder, records []record) []byte {
 func acceptedBySplunk(response []byte, records int) (int, error) {
 	var body struct{ Code *int }
 	if err := json.Unmarshal(response, &body); err != nil || body.Code == nil || *body.Code != 0 {
-		return 0, errors.New("the collector's answer is not that of Splunk's HTTP Event Collector: check the url, which ends with /services/collector/event")
+		return 0, errors.New("the collector did not return a Splunk HTTP Event Collector success response; check " +
+			"that the url ends with /services/collector/event")
 	}
 	return records, nil
 }

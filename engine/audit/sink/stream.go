@@ -25,7 +25,7 @@ type connection struct {
 	err     error         // set before done is closed
 }
 
-var errClosedByCollector = errors.New("the collector ended the connection")
+var errClosedByCollector = errors.New("the collector closed the connection")
 
 // open connects to the collector. receive must read from the connection until it fails.
 func (s *Stream) open(ctx context.Context, timeout time.Duration, receive func(net.Conn) error) (*connection, error) {
@@ -51,7 +51,7 @@ func (s *Stream) open(ctx context.Context, timeout time.Duration, receive func(n
 		}
 		if err != nil {
 			_ = conn.Close()
-			return nil, fmt.Errorf("TLS with the collector: %w", err)
+			return nil, fmt.Errorf("TLS handshake with the collector: %w", err)
 		}
 	}
 	return connect(conn, timeout, receive), nil

@@ -25,7 +25,7 @@ type rows [rowCount]*os.File
 func openRows(dir string) (r *rows, err error) {
 	r = &rows{}
 	for i := range r {
-		if r[i], err = os.OpenFile(filepath.Join(dir, strconv.Itoa(i+1)), os.O_RDWR|os.O_CREATE, 0o600); err != nil { // #nosec G304 -- in the configured folder
+		if r[i], err = os.OpenFile(filepath.Join(dir, strconv.Itoa(i+1)), os.O_RDWR|os.O_CREATE, 0o600); err != nil { // #nosec G304 -- in the configured directory
 			return nil, errors.Join(err, r.close())
 		}
 	}

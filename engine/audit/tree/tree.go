@@ -29,7 +29,7 @@ const (
 )
 
 // ErrRemoved means that a proof needs the hashes of records that are no longer in the log.
-var ErrRemoved = errors.New("audit: the records were removed from the log before they came into its tree")
+var ErrRemoved = errors.New("audit: the records were removed from the log before they were added to its Merkle tree")
 
 // Config configures a Tree.
 type Config struct {
@@ -141,7 +141,7 @@ func (t *Tree) resume() error {
 			return nil
 		}
 	}
-	t.Logger.Warn("the tree over the audit log is made again from the log", "dir", t.dir, "error", err)
+	t.Logger.Warn("rebuilding audit Merkle tree from log", "dir", t.dir, "error", err)
 	if err := os.Remove(filepath.Join(t.dir, headName)); err != nil {
 		return err
 	}
@@ -152,12 +152,13 @@ func (t *Tree) resume() error {
 func (t *Tree) replay(head tlog.Tree) error {
 	want := Head{head, t.first}
 	if last := t.Log.Status().Durable; want.Next() > last+1 {
-		return fmt.Errorf("the log ends at record %d, and the tree went on to %d", last, want.Next()-1)
+		return fmt.Errorf("the log ends at record %d, but the saved tree extends to record %d", last, want.Next()-1)
 	}
 	t.tiledLeaves = head.N &^ (tileWidth - 1)
 	t.readRemoved()
 	if oldest, err := t.Log.Oldest(); err != nil || oldest > t.next() {
-		return errors.Join(err, fmt.Errorf("the log begins with record %d, and the tree went on to %d", oldest, want.Next()-1))
+		return errors.Join(err, fmt.Errorf("the log starts at record %d, but the saved tree, which ends at record "+
+			"%d, needs earlier records", oldest, want.Next()-1))
 	}
 	t.reader = t.Log.ReadFrom(t.next())
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
@@ -169,7 +170,7 @@ func (t *Tree) replay(head tlog.Tree) error {
 	}
 	root, err := tlog.TreeHash(head.N, t)
 	if err == nil && root != head.Hash {
-		err = errors.New("its files do not give the root that it had")
+		err = errors.New("the tree files do not yield the saved root hash")
 	}
 	return err
 }
@@ -183,7 +184,7 @@ func (t *Tree) readRemoved() int64 {
 	if removal == nil || len(removal.Tree) == 0 || t.first != 1 {
 		return 0
 	}
-	size, end, subtrees := int64(removal.Sequence), int64(0), removal.Tree // #nosec G115 -- a statement's numbers are far below
+	size, end, subtrees := int64(removal.Sequence), int64(0), removal.Tree // #nosec G115 -- bounded when the statement is parsed
 	t.removedSubtrees = map[int64]tlog.Hash{}
 	for height := 62; height >= 0 && len(subtrees) > 0; height-- {
 		if size>>height&1 == 1 {
@@ -216,7 +217,7 @@ func (t *Tree) Grow(ctx context.Context) (Head, error) {
 		// A failed save is not fatal; the next startup just reads more of the log.
 		unsaved := t.save(head.Tree)
 		if unsaved != nil && !t.unsaved {
-			t.Logger.Warn("the tree over the audit log cannot be saved; it is tried again", "error", unsaved)
+			t.Logger.Warn("failed to save audit Merkle tree; will retry", "error", unsaved)
 		}
 		t.unsaved = unsaved != nil
 	}
@@ -250,7 +251,7 @@ func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 		return err
 	}
 	if run.First != t.next() && !t.skipRemoved(run.First) {
-		t.Logger.Error("records are missing in the audit log: a new tree begins behind them", "from", t.next(), "to", run.First-1)
+		t.Logger.Error("audit records are missing; starting a new Merkle tree after the gap", "from", t.next(), "to", run.First-1)
 		return t.begin(run.First)
 	}
 	t.mu.Lock()

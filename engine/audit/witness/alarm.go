@@ -45,12 +45,13 @@ type Alarm struct {
 
 // String returns a one-line description of the alarm.
 func (a Alarm) String() string {
-	what := fmt.Sprintf("the log %q was forked: its %d records are not those that it had when it showed %d", a.Origin, a.Shown, a.Cosigned)
+	what := fmt.Sprintf("log %q was forked: its checkpoint of %d records is inconsistent with the cosigned "+
+		"checkpoint of %d records", a.Origin, a.Shown, a.Cosigned)
 	if a.Shown < a.Cosigned {
-		what = fmt.Sprintf("the log %q was rolled back: it had %d records and now shows %d", a.Origin, a.Cosigned, a.Shown)
+		what = fmt.Sprintf("log %q was rolled back: it had %d records and now has %d", a.Origin, a.Cosigned, a.Shown)
 	}
 	if a.Err != nil {
-		return fmt.Sprintf("%s; the evidence could not be kept: %v", what, a.Err)
+		return fmt.Sprintf("%s; failed to save the evidence: %v", what, a.Err)
 	}
 	return what + "; evidence: " + a.Evidence
 }
@@ -111,7 +112,7 @@ func (w *Witness) raise(latest tlog.Tree, cosigned []byte, r *request) {
 func (w *Witness) saveEvidence(cosigned, shown []byte) (dir string, err error) {
 	const prefix = "evidence-"
 	if there, err := filepath.Glob(filepath.Join(w.Dir, prefix+"*")); err != nil || len(there) >= maxEvidence {
-		return "", errors.Join(err, fmt.Errorf("%s has evidence of %d alarms already: move it elsewhere", w.Dir, len(there)))
+		return "", errors.Join(err, fmt.Errorf("%s already holds evidence for %d alarms; move the evidence elsewhere", w.Dir, len(there)))
 	}
 	dir, err = os.MkdirTemp(w.Dir, prefix+time.Now().UTC().Format("20060102T150405Z")+"-*")
 	if err != nil {

@@ -65,7 +65,7 @@ func LatestFrom(client *http.Client, url string) Latest {
 		}
 		defer func() { _ = response.Body.Close() }()
 		if response.StatusCode != http.StatusOK {
-			return nil, fmt.Errorf("it answered %d when it was asked for the checkpoint that it has", response.StatusCode)
+			return nil, fmt.Errorf("the witness returned status %d for its latest checkpoint", response.StatusCode)
 		}
 		return io.ReadAll(io.LimitReader(response.Body, checkpoint.MaxBytes+1))
 	}
@@ -98,7 +98,8 @@ type AheadError struct {
 }
 
 func (e *AheadError) Error() string {
-	return fmt.Sprintf("the witness %q knows %d records of the log %q, which has %d: the log was rolled back, or it exists twice", e.Witness, e.Known, e.Origin, e.Have)
+	return fmt.Sprintf("witness %q has cosigned %d records of log %q, which has only %d: the log was rolled back "+
+		"or cloned", e.Witness, e.Known, e.Origin, e.Have)
 }
 
 // Feed submits a signed checkpoint to the witness and returns the verified cosignature line, to be appended to the
@@ -141,10 +142,10 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 		case http.StatusConflict:
 			known, err := strconv.ParseInt(strings.TrimSpace(string(response)), 10, 64)
 			if err == nil && known == r.old && known == c.N && known > 0 {
-				return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), reject(http.StatusUnprocessableEntity, "it knows another log with %d records", known))
+				return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), reject(http.StatusUnprocessableEntity, "the witness has cosigned a different tree of %d records", known))
 			}
 			if err != nil || known < 0 || known == r.old {
-				return nil, fmt.Errorf("witness %q: it asks for a proof from another size than %d, and names %.40q", f.witness.Name(), r.old, response)
+				return nil, fmt.Errorf("witness %q: rejected old size %d with the invalid response %.40q", f.witness.Name(), r.old, response)
 			}
 			f.size = known
 			if known > c.N {
@@ -152,8 +153,9 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 			}
 			r.old = known
 		default:
-			return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), &RejectionError{Status: status, Reason: fmt.Sprintf("it answered %d: %.200q", status, bytes.TrimSpace(response))})
+			return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), &RejectionError{Status: status, Reason: fmt.Sprintf("returned status %d: %.200q", status, bytes.TrimSpace(response))})
 		}
 	}
-	return nil, errors.New("witness " + strconv.Quote(f.witness.Name()) + ": it names another size each time; somebody else feeds it, too")
+	return nil, errors.New("witness " + strconv.Quote(f.witness.Name()) + ": the reported size keeps changing; " +
+		"another client is also submitting checkpoints for this log")
 }

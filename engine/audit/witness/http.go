@@ -21,7 +21,8 @@ func (w *Witness) HandleAddCheckpoint(ctx context.Context, body []byte) (status 
 	rejection, ok := errors.AsType[*RejectionError](err)
 	switch {
 	case !ok:
-		return http.StatusInternalServerError, []byte("this witness cannot cosign now; its operator can see why\n"), err
+		return http.StatusInternalServerError, []byte("the witness cannot cosign because of an internal error; " +
+			"contact its operator\n"), err
 	case rejection.Status == http.StatusConflict:
 		return rejection.Status, fmt.Appendf(nil, "%d\n", rejection.Size), nil
 	}
@@ -35,7 +36,7 @@ func (w *Witness) Handler(failed func(error)) http.Handler {
 	mux.HandleFunc("POST "+AddPath, func(rw http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(rw, r.Body, MaxRequestBytes))
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			http.Error(rw, fmt.Sprintf("a request has %d bytes at most", MaxRequestBytes), http.StatusRequestEntityTooLarge)
+			http.Error(rw, fmt.Sprintf("the request exceeds the limit of %d bytes", MaxRequestBytes), http.StatusRequestEntityTooLarge)
 			return
 		}
 		if err != nil {
@@ -56,16 +57,16 @@ func (w *Witness) Handler(failed func(error)) http.Handler {
 	mux.HandleFunc("GET /{origin}/checkpoint", func(rw http.ResponseWriter, r *http.Request) {
 		name := r.PathValue("origin")
 		if sum, err := hex.DecodeString(name); err != nil || len(sum) != sha256.Size || hex.EncodeToString(sum) != name {
-			http.Error(rw, "the address has the SHA-256 of the log's origin, in lower-case hex", http.StatusNotFound)
+			http.Error(rw, "the path must contain the SHA-256 of the log's origin in lowercase hex", http.StatusNotFound)
 			return
 		}
 		_, signed, err := w.read(name)
 		switch {
 		case err != nil:
 			failed(err)
-			http.Error(rw, "this witness cannot read what it cosigned; its operator can see why", http.StatusInternalServerError)
+			http.Error(rw, "the witness cannot read its stored checkpoint; contact its operator", http.StatusInternalServerError)
 		case signed == nil:
-			http.Error(rw, "this witness has cosigned no checkpoint of such a log", http.StatusNotFound)
+			http.Error(rw, "the witness has not cosigned any checkpoint for this log", http.StatusNotFound)
 		default:
 			rw.Header().Set("Content-Type", "text/plain; charset=utf-8")
 			_, _ = rw.Write(signed) // #nosec G705 -- as plain text

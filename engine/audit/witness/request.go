@@ -47,26 +47,27 @@ func (r *request) marshal() []byte {
 
 func parseRequest(body []byte) (*request, error) {
 	if len(body) > MaxRequestBytes {
-		return nil, fmt.Errorf("a request of %d bytes; it has %d at most", len(body), MaxRequestBytes)
+		return nil, fmt.Errorf("the request has %d bytes, which exceeds the limit of %d", len(body), MaxRequestBytes)
 	}
 	head, signed, ok := bytes.Cut(body, []byte("\n\n"))
 	lines := strings.Split(string(head), "\n")
 	old, isOld := strings.CutPrefix(lines[0], "old ")
 	if !ok || !isOld {
-		return nil, errors.New("the request has to begin with a line 'old SIZE', and to end with an empty line and a checkpoint")
+		return nil, errors.New("the request must start with the line 'old SIZE' and end with an empty line and a " +
+			"checkpoint")
 	}
 	r := &request{signed: signed}
 	var err error
 	if r.old, err = strconv.ParseInt(old, 10, 64); err != nil || r.old < 0 || strconv.FormatInt(r.old, 10) != old {
-		return nil, fmt.Errorf("the old size %.40q is no decimal number from 0 to 2^63-1 without leading zeros", old)
+		return nil, fmt.Errorf("old size %.40q is not a decimal number from 0 to 2^63-1 without leading zeros", old)
 	}
 	if len(lines)-1 > maxProof {
-		return nil, fmt.Errorf("a proof of %d hashes; it has %d at most", len(lines)-1, maxProof)
+		return nil, fmt.Errorf("the consistency proof has %d hashes, which exceeds the limit of %d", len(lines)-1, maxProof)
 	}
 	for _, line := range lines[1:] {
 		h, err := tlog.ParseHash(line)
 		if err != nil {
-			return nil, fmt.Errorf("in the consistency proof, %.60q is not the base64 of 32 bytes", line)
+			return nil, fmt.Errorf("consistency proof: %.60q is not a base64-encoded 32-byte hash", line)
 		}
 		r.proof = append(r.proof, h)
 	}
@@ -82,17 +83,18 @@ var emptyTree = tlog.Hash(sha256.Sum256(nil))
 func (r *request) check(latest tlog.Tree) *RejectionError {
 	switch size := r.shown.N; {
 	case size == 0 && r.shown.Hash != emptyTree:
-		return reject(http.StatusUnprocessableEntity, "a log without records has another root hash")
+		return reject(http.StatusUnprocessableEntity, "invalid root hash for an empty tree")
 	case r.old > size:
-		return reject(http.StatusBadRequest, "the old size %d is more than the %d of the checkpoint", r.old, size)
+		return reject(http.StatusBadRequest, "old size %d exceeds the checkpoint size %d", r.old, size)
 	case r.old != latest.N:
-		rejection := reject(http.StatusConflict, "the newest checkpoint that this witness cosigned has the size %d, not %d", latest.N, r.old)
+		rejection := reject(http.StatusConflict, "the latest cosigned checkpoint has size %d, not %d", latest.N, r.old)
 		rejection.Size = latest.N
 		return rejection
 	case r.old == 0 && len(r.proof) > 0:
-		return reject(http.StatusUnprocessableEntity, "the old size is 0, so there is nothing to prove: leave the proof empty")
+		return reject(http.StatusUnprocessableEntity, "the consistency proof must be empty if the old size is 0")
 	case r.old > 0 && tlog.CheckTree(r.proof, size, r.shown.Hash, latest.N, latest.Hash) != nil:
-		return reject(http.StatusUnprocessableEntity, "the proof does not show that the log has the first %d records as this witness knows them", latest.N)
+		return reject(http.StatusUnprocessableEntity, "the consistency proof does not match the cosigned "+
+			"checkpoint of %d records", latest.N)
 	}
 	return nil
 }

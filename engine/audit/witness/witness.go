@@ -57,11 +57,11 @@ type Witness struct {
 // Open locks the state directory and returns a Witness.
 func Open(c Config) (*Witness, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("folder of the witness: %w", err)
+		return nil, fmt.Errorf("witness directory: %w", err)
 	}
 	lock, err := lockDir(c.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("folder of the witness: %w", err)
+		return nil, fmt.Errorf("witness directory: %w", err)
 	}
 	return &Witness{Config: c, lock: lock, logs: map[string]*logState{}}, nil
 }
@@ -75,7 +75,7 @@ func lockDir(dir string) (*filelock.Lock, error) {
 	lock, err := filelock.Try(filepath.Join(dir, "lock"))
 	switch {
 	case errors.Is(err, filelock.ErrLocked):
-		return nil, fmt.Errorf("another program uses %s: end it first, or choose another folder", dir)
+		return nil, fmt.Errorf("%s is in use by another process; stop that process or choose another directory", dir)
 	case err != nil && !errors.As(err, new(*fs.PathError)):
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
@@ -107,7 +107,7 @@ func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	keys := w.Keys(r.shown.Origin)
 	if len(keys) == 0 {
-		return nil, reject(http.StatusNotFound, "this witness does not know the log %q", r.shown.Origin)
+		return nil, reject(http.StatusNotFound, "unknown log %q", r.shown.Origin)
 	}
 	if _, err := checkpoint.Open(r.signed, keys...); err != nil {
 		return nil, reject(http.StatusForbidden, "%v", err)
@@ -138,7 +138,7 @@ func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 		return line, nil // skip the write: anyone can replay a checkpoint, and writing holds the log's lock
 	}
 	if err := atomicfile.Replace(filepath.Join(w.Dir, originHash(r.shown.Origin)+checkpointSuffix), next); err != nil {
-		return nil, fmt.Errorf("the witness cannot keep what it cosigns: %w", err)
+		return nil, fmt.Errorf("store cosigned checkpoint: %w", err)
 	}
 	if log.alarmed && r.shown.Tree != latest {
 		log.alarmed = false
@@ -178,12 +178,12 @@ func (w *Witness) Latest(origin string) ([]byte, error) {
 // and nil.
 func (w *Witness) read(name string) (tlog.Tree, []byte, error) {
 	path := filepath.Join(w.Dir, name+checkpointSuffix)
-	signed, err := os.ReadFile(path) // #nosec G304 -- in the configured folder
+	signed, err := os.ReadFile(path) // #nosec G304 -- in the configured directory
 	if errors.Is(err, fs.ErrNotExist) {
 		return tlog.Tree{Hash: emptyTree}, nil, nil
 	}
 	if err != nil {
-		return tlog.Tree{}, nil, fmt.Errorf("what the witness cosigned: %w", err)
+		return tlog.Tree{}, nil, fmt.Errorf("read cosigned checkpoint: %w", err)
 	}
 	tree, err := w.recognize(name, signed)
 	if err != nil {
@@ -200,7 +200,7 @@ func (w *Witness) recognize(name string, signed []byte) (tlog.Tree, error) {
 		return tlog.Tree{}, err
 	}
 	if originHash(c.Origin) != name {
-		return tlog.Tree{}, fmt.Errorf("it is the file of another log, %q", c.Origin)
+		return tlog.Tree{}, fmt.Errorf("the file belongs to another log, %q", c.Origin)
 	}
 	if _, err := w.open(c.Origin, signed); err != nil {
 		return tlog.Tree{}, err
@@ -216,7 +216,8 @@ type DamagedError struct {
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("%s is damaged: %v; put a copy of it back, or move it away to have the witness begin anew with this log", e.File, e.Err)
+	return fmt.Sprintf("%s is damaged: %v; restore the file from a copy, or remove it to reset the witness's "+
+		"state for this log", e.File, e.Err)
 }
 
 func (e *DamagedError) Unwrap() error { return e.Err }
