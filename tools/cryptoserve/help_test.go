@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cryptoserve/appliance/cmd/cmdtest"
 	"cryptoserve/engine/access/impact"
 )
 
@@ -25,19 +26,19 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 		if !strings.Contains(cmd.Example, "cryptoserve") || strings.HasSuffix(cmd.Short, ".") {
 			t.Errorf("%s: the example does not call the program, or the short text ends with a full stop", path)
 		}
-		for _, line := range strings.Split(cmd.Long, "\n") {
-			if len(line) > 92 {
-				t.Errorf("%s: a line of the help has %d characters: %s", path, len(line), line)
-			}
-		}
 		for _, sub := range cmd.Commands() {
 			check(sub)
 		}
 	}
 	check(a.root())
+	cmdtest.CheckHelp(t, a.root())
 	if count < 40 {
 		t.Errorf("only %d commands were looked at", count)
 	}
+}
+
+func TestCLIReference(t *testing.T) {
+	cmdtest.CheckReference(t, "../../appliance/docs/reference/cli.md", (&app{}).root())
 }
 
 // TestProgressBar checks that a bar never gets in the way of what it counts, however much comes.

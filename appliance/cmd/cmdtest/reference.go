@@ -1,0 +1,138 @@
+// Package cmdtest checks the help text of the cryptoserve and cryptoserved commands and generates the CLI reference.
+package cmdtest
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var update = flag.Bool("update-reference", false, "regenerate the CLI reference")
+
+// CheckReference fails the test if root's section of the Markdown page is stale. With -update-reference it rewrites
+// the section instead. The page is locked because both programs' tests share it and may run concurrently.
+func CheckReference(t *testing.T, page string, root *cobra.Command) {
+	t.Helper()
+	mode := os.O_RDONLY
+	if *update {
+		mode = os.O_RDWR
+	}
+	f, err := os.OpenFile(page, mode, 0) // #nosec G304 -- path supplied by the test
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }() // also releases the lock
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
+		t.Fatal(err)
+	}
+	text, err := io.ReadAll(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	begin, end := "<!-- begin "+root.Name()+" -->\n", "<!-- end "+root.Name()+" -->\n"
+	before, rest, _ := strings.Cut(string(text), begin)
+	got, after, found := strings.Cut(rest, end)
+	if !found {
+		t.Fatalf("%s has no section between %q and %q", page, begin, end)
+	}
+	var want strings.Builder
+	writeCommand(&want, root)
+	if got == want.String() {
+		return
+	}
+	if !*update {
+		t.Fatalf("the %s section of %s is stale; run 'make generate'", root.Name(), page)
+	}
+	if err := f.Truncate(0); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.WriteAt([]byte(before+begin+want.String()+end+after), 0); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// CheckHelp fails the test if the long help of cmd or a subcommand is a sentence fragment or has an overlong line.
+func CheckHelp(t *testing.T, cmd *cobra.Command) {
+	t.Helper()
+	const maxWidth = 92
+	if cmd.Long != "" && !sentenceStart.MatchString(cmd.Long) {
+		t.Errorf("%s: long help does not start with a sentence: %q", cmd.CommandPath(), cmd.Long)
+	}
+	for line := range strings.SplitSeq(cmd.Long, "\n") {
+		if len(line) > maxWidth {
+			t.Errorf("%s: help line exceeds %d characters: %s", cmd.CommandPath(), maxWidth, line)
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		CheckHelp(t, sub)
+	}
+}
+
+var (
+	sentenceStart = regexp.MustCompile(`^([A-Z]|cryptoserved? )`)
+	// codeSpan matches the quoted commands and flag names in help text.
+	codeSpan = regexp.MustCompile(`'(?:cryptoserved?|app|encrypt|set) [^']+'|\B--[a-z][a-z0-9-]*`)
+)
+
+// writeCommand writes the reference entries for cmd and its visible subcommands.
+func writeCommand(b *strings.Builder, cmd *cobra.Command) {
+	level := min(strings.Count(cmd.CommandPath(), " ")+2, 4)
+	fmt.Fprintf(b, "\n%s %s\n\n", strings.Repeat("#", level), cmd.CommandPath())
+	if !cmd.HasSubCommands() {
+		fmt.Fprintf(b, "`%s %s`: ", cmd.Parent().CommandPath(), cmd.Use)
+	}
+	fmt.Fprintf(b, "%s.\n", cmd.Short)
+	if cmd.Long != "" && cmd.Long != cmd.Short+"." {
+		for paragraph := range strings.SplitSeq(cmd.Long, "\n\n") {
+			if strings.HasPrefix(paragraph, "  ") {
+				fmt.Fprintf(b, "\n```text\n%s\n```\n", paragraph)
+			} else {
+				fmt.Fprintf(b, "\n%s\n", markdown(paragraph))
+			}
+		}
+	}
+	writeFlags(b, "Flag", cmd.LocalNonPersistentFlags())
+	writeFlags(b, "Global flag", cmd.PersistentFlags())
+	for _, sub := range cmd.Commands() {
+		if !sub.Hidden {
+			writeCommand(b, sub)
+		}
+	}
+}
+
+func writeFlags(b *strings.Builder, title string, flags *pflag.FlagSet) {
+	if !flags.HasAvailableFlags() {
+		return
+	}
+	fmt.Fprintf(b, "\n| %s | Description |\n|---|---|\n", title)
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		value, usage := pflag.UnquoteUsage(f)
+		name := strings.TrimSpace("--" + f.Name + " " + value)
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		usage = markdown(usage)
+		if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
+			usage += " (default `" + f.DefValue + "`)"
+		}
+		fmt.Fprintf(b, "| `%s` | %s |\n", name, strings.ReplaceAll(usage, "|", `\|`))
+	})
+}
+
+// markdown formats the commands and flags in help text as code.
+func markdown(text string) string {
+	text = codeSpan.ReplaceAllStringFunc(text, func(s string) string { return "`" + strings.Trim(s, "'") + "`" })
+	return strings.ReplaceAll(text, "~/.", `\~/.`)
+}
