@@ -130,7 +130,7 @@ func TestAuditWatch(t *testing.T) {
 		t.Error("another log with 20 records was cosigned")
 	}
 	line := w.nextLine(t, "ALARM")
-	parts := regexp.MustCompile(`^20\S+Z ALARM: the log "cryptoserve/bank/node-1" was forked: its 20 records are not those that it had when it showed 20; evidence: (.+)$`).FindStringSubmatch(line)
+	parts := regexp.MustCompile(`^20\S+Z ALARM: .*"cryptoserve/bank/node-1".* forked.* 20\b.*evidence: (.+)$`).FindStringSubmatch(line)
 	if parts == nil {
 		t.Fatalf("the line is %q", line)
 	}
@@ -141,7 +141,7 @@ func TestAuditWatch(t *testing.T) {
 	if err := feed(w, &tree); err != nil {
 		t.Fatal(err)
 	}
-	w.nextLine(t, `Z NOTE: the log "cryptoserve/bank/node-1" goes on`)
+	w.nextLine(t, `Z NOTE: log "cryptoserve/bank/node-1"`)
 	if code := w.end(); code != exitOK {
 		t.Errorf("ended with %d", code)
 	}

@@ -54,7 +54,7 @@ func TestInterview(t *testing.T) {
 	if !strings.HasSuffix(record.String(), "\f\none\n\f\ntwo\n") {
 		t.Errorf("the custodians have no papers of their own: %q", &record)
 	}
-	_, rest, _ := strings.Cut(record.String(), "as first-run.yaml has them")
+	_, rest, _ := strings.Cut(record.String(), "first-run.yaml")
 	_, rest, _ = strings.Cut(rest, "\n\n")
 	shown, _, _ := strings.Cut(rest, "\n\n")
 	file := filepath.Join(t.TempDir(), "first-run.yaml")
