@@ -83,7 +83,7 @@ func TestSignInCausesAreDocumented(t *testing.T) {
 		})
 	}
 	documented := map[string]bool{}
-	for _, row := range tableRows(t, "docs/operate/sso.md", "When a sign-in is refused") {
+	for _, row := range tableRows(t, "docs/operate/sso.md", "Troubleshoot a failed login") {
 		for _, cause := range inCode(row[0]) {
 			documented[cause] = true
 		}

@@ -1,34 +1,35 @@
-# Answers for 'cryptoserve init --file FILE --out-dir DIR' and 'cryptoserve join CODE --file FILE'.
-# The node validates all of them before it saves any.
+# Setup file for 'cryptoserve init --file FILE --out-dir DIR' and 'cryptoserve join CODE --file FILE'.
+# The node validates every setting before it saves any.
 version: 1
 
-# Settings of the node, with the names that they have in its configuration file. What that file says need not be here.
+# Node settings, named as in the configuration file. Omit those that the configuration file already sets.
 config:
   cluster:
-    listen: 0.0.0.0:8444                # without a cluster port no other node can join
-    advertise: node-1.example.com:8444  # where the others reach this one
+    listen: 0.0.0.0:8444                # without a cluster port, no other node can join
+    advertise: node-1.example.com:8444  # the address that other nodes dial
     name: node-1
   hsm:
-    # An HSM: the token must be initialised and empty. 'cryptoserved hsm probe' tries it.
+    # For an HSM, the PKCS#11 token must be initialized and empty. Test it with 'cryptoserved hsm probe'.
     #   module: /opt/vendor/lib/libpkcs11.so
     #   token_label: cryptoserve
     #   pin_file: /etc/cryptoserve/token.pin
     #   so_pin_file: /etc/cryptoserve/token.so-pin
-    # A SoftHSM2 token that is made now. It is software: whoever copies the disk has the keys.
+    # Or create a SoftHSM2 token. It is stored in files, so anyone who copies the disk has the keys.
     softhsm_dir: /var/lib/cryptoserve/token
   fips:
-    mode: disabled                      # enabled refuses algorithms that are not FIPS-approved
+    mode: disabled                      # enabled rejects algorithms that are not FIPS-approved
   audit:
     searchable: 90d                     # then compressed
     keep: 400d                          # then deleted; 0 keeps records indefinitely. "m" means minutes
   backup:
-    targets:                            # without one, backups lie on the disk that they are to save
+    targets:                            # use storage outside the node in production
       - {name: safe, directory: /var/lib/cryptoserve/backups}
 
-# Who manages the appliance. With one owner nobody can approve what needs two people.
+# The first users. Dual control needs at least two.
 owners: [alice, bob]
 
-# Custodians hold shares of a recovery key. "3 of 5" makes them now: init writes a file for each of five people. Or name the ceremony.pem
-# that 'cryptoserved custodians new' makes on a machine without a network. Without custodians, whoever loses all tokens loses all data.
+# Custodians hold the shares of a recovery key. "3 of 5" generates five shares now, one file each. Alternatively, name
+# the ceremony.pem that 'cryptoserved custodians new' wrote on an offline host. Without custodians, losing every HSM
+# loses all data.
 #   custodians: /root/ceremony/ceremony.pem
 custodians: none, I accept the loss

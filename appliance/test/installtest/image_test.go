@@ -77,7 +77,7 @@ exec chroot --userspec="$1" "$0" env -i HOME=/tmp PATH=/usr/sbin:/usr/bin:/sbin:
 			Script    []string
 		}
 	}
-	if err := yaml.Unmarshal([]byte(manual(t, "A pipeline")), &pipeline); err != nil {
+	if err := yaml.Unmarshal([]byte(codeBlocks(t, "develop/ci.md", "Container image")[0]), &pipeline); err != nil {
 		t.Fatal(err)
 	}
 	job := strings.Join(pipeline.Test.Script, "\n")

@@ -108,7 +108,7 @@ func TestPackage(t *testing.T) {
 		t.Errorf("the installation started or enabled the service: %s", state)
 	}
 
-	m.requireOutput("useradd --create-home ci; cat >/home/ci/job <<'EOF'\nset -e\n"+manual(t, "A node for tests")+`echo hello from CI | cryptoserve encrypt --context user-pii | cryptoserve decrypt --context user-pii
+	m.requireOutput("useradd --create-home ci; cat >/home/ci/job <<'EOF'\nset -e\n"+codeBlocks(t, "develop/ci.md", "Start a test node")[0]+`echo hello from CI | cryptoserve encrypt --context user-pii | cryptoserve decrypt --context user-pii
 kill $!; wait
 EOF
 runuser -u ci -- bash /home/ci/job`, "hello from CI")

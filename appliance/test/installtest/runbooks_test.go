@@ -14,7 +14,7 @@ import (
 
 // Pages of the manual.
 const (
-	operations = "operate/operations.md"
+	setupPage  = "start/setup.md"
 	backups    = "operate/backups.md"
 	tlsPage    = "operate/tls.md"
 	shutdown   = "runbooks/planned-shutdown.md"
@@ -77,11 +77,11 @@ func (s *site) setUp() {
 	})
 	s.parallel(s.nodes, func(m *host) {
 		m.mountShare()
-		m.run(s.block(operations, "ReadWritePaths="))
+		m.run(s.block(setupPage, "ReadWritePaths="))
 		m.verifyUnit()
-		m.run(s.block(operations, "NODE=", first.fqdn(), m.fqdn()))
+		m.run(s.block(setupPage, "NODE=", first.fqdn(), m.fqdn()))
 	})
-	first.run(s.block(operations, "cryptoserve init"))
+	first.run(s.block(setupPage, "cryptoserve init"))
 	s.secrets.add(first, "/root/setup/force-new.credential")
 	for number := 1; number <= 5; number++ {
 		s.shares[number] = s.secrets.add(first, fmt.Sprintf("/root/setup/share-%d.txt", number))
@@ -93,14 +93,14 @@ func (s *site) setUp() {
 		s.desk.write(user, home+initial, s.secrets.add(first, "/root/setup/"+initial))
 		s.desk.write(user, home+"password", rand.Text())
 		s.secrets.add(s.desk, home+"password")
-		s.desk.run(asUser(user, s.block(operations, "login --user "+user)+s.line(operations, "cryptoserve passwd")+
+		s.desk.run(asUser(user, s.block(setupPage, "login --user "+user)+s.line(setupPage, "cryptoserve passwd")+
 			" --current-file "+initial+" --password-file password; rm "+initial))
 	}
 	for _, m := range s.nodes[1:] {
 		s.join(m)
 	}
 	s.awaitHealthy()
-	first.run(s.block(operations, "shred"))
+	first.run(s.block(setupPage, "shred"))
 
 	for _, m := range s.nodes {
 		s.secrets.addPINs(m)
@@ -118,11 +118,11 @@ func (m *host) verifyUnit() {
 }
 
 func (s *site) join(m *host) {
-	code := s.match(`(csj1_\S+)`, s.alice(s.block(operations, "cluster invite")))
-	join := s.line(operations, "cryptoserve join CODE", "CODE", code)
+	code := s.match(`(csj1_\S+)`, s.alice(s.block(setupPage, "cluster invite")))
+	join := s.line(setupPage, "cryptoserve join CODE", "CODE", code)
 	m.run("(set +e; " + join + "; echo exit status $?) >/root/join.log 2>&1 &")
 	printed := m.await("grep -q 'cluster approve\\|^exit status' /root/join.log; cat /root/join.log")
-	approve := s.line(operations, "cluster approve",
+	approve := s.line(setupPage, "cluster approve",
 		"JOIN", s.match(`cluster approve (\S+)`, printed),
 		"FINGERPRINT", s.match(`cluster approve \S+ '?([^'\n]+)`, printed))
 	s.desk.run(asUser("bob", approve))
@@ -198,7 +198,7 @@ func (s *site) resume(node *host, messages []string) {
 }
 
 func (s *site) rotateMasterKey() {
-	s.alice(s.line("security/keys.md", "cluster rotate-master-key"))
+	s.alice(s.line("operate/key-rotation.md", "cluster rotate-master-key"))
 	s.desk.await(asUser("alice", `cryptoserve cluster master-key --output json | grep '"active": 2'`))
 	s.awaitHealthy()
 	s.alice("cryptoserve context rotate user-pii")
@@ -296,7 +296,7 @@ func (s *site) restoreWithHSMCopy(m *host, config string, from backup) {
 // allowShare starts with a node that has a mounted share but no drop-in. Backups must fail and name the fix, work with
 // the documented drop-in, and fail again when the share is not mounted.
 func (s *site) allowShare(m *host) {
-	create := asUser("alice", s.line(operations, "backup create --target share"))
+	create := asUser("alice", s.line(setupPage, "backup create --target share"))
 	if out, err := s.desk.try(create); err == nil || !strings.Contains(out, "ReadWritePaths=") {
 		s.t.Errorf("want an error that names the drop-in, got %v:\n%s", err, out)
 	}

@@ -127,7 +127,7 @@ func (s *site) awaitHealthy() {
 	for _, m := range s.nodes {
 		s.awaitReady(m.fqdn())
 	}
-	s.desk.await(asUser("alice", s.line(operations, "cryptoserve cluster status")+" | grep '1 of 3 nodes can fail'"))
+	s.desk.await(asUser("alice", s.line(setupPage, "cryptoserve cluster status")+" | grep '1 of 3 nodes can fail'"))
 }
 
 // leader returns the current leader.
@@ -146,7 +146,7 @@ func (s *site) leader() *host {
 func (s *site) login(node *host) {
 	s.t.Helper()
 	for _, user := range owners {
-		s.desk.run(asUser(user, s.block(operations, "login --user "+user,
+		s.desk.run(asUser(user, s.block(setupPage, "login --user "+user,
 			"node-1.example.com", node.fqdn(), "password-"+user+".txt", "password")))
 	}
 }
@@ -183,8 +183,8 @@ func (b backup) file() string { return "/media/share/" + b.id + ".csbackup" }
 // backUp creates a backup on the share and rehearses it.
 func (s *site) backUp() backup {
 	s.t.Helper()
-	id := query[wire.BackupRun](s, s.line(operations, "backup create --target share")).Backup
-	report := query[wire.BackupReport](s, s.line(operations, "backup rehearse BACKUP", "BACKUP", id))
+	id := query[wire.BackupRun](s, s.line(setupPage, "backup create --target share")).Backup
+	report := query[wire.BackupReport](s, s.line(setupPage, "backup rehearse BACKUP", "BACKUP", id))
 	if want := version(s.t); report.Manifest.ProgramVersion != want {
 		s.t.Errorf("the backup was created by version %q, want the package's %q", report.Manifest.ProgramVersion, want)
 	}

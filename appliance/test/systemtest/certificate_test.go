@@ -85,7 +85,7 @@ func TestCompanyCertificate(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
-	blocks := codeBlocks(t, "operate/tls.md", "A certificate of your company's CA")
+	blocks := codeBlocks(t, "operate/tls.md", "Use a corporate CA")
 	if len(blocks) != 6 {
 		t.Fatalf("%d blocks", len(blocks))
 	}

@@ -35,7 +35,7 @@ func codeBlocks(t *testing.T, page, section string) (blocks [][]string) {
 	return blocks
 }
 
-// threeHosts runs the blocks of operate/operations.md in a shell. All three hosts are directories and ports on this one.
+// threeHosts runs the blocks of start/setup.md in a shell. All three hosts are directories and ports on this one.
 type threeHosts struct {
 	t      *testing.T
 	nodes  []*freshHost
@@ -93,7 +93,7 @@ func (m *threeHosts) join(node int, invite, join, approve []string) {
 	}
 }
 
-// TestFromNothingToThreeNodes follows operate/operations.md, and then seals the whole cluster.
+// TestFromNothingToThreeNodes follows start/setup.md, and then seals the whole cluster.
 func TestFromNothingToThreeNodes(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -114,7 +114,7 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 		cleanUp
 		blockCount
 	)
-	blocks := codeBlocks(t, "operate/operations.md", "From nothing to three nodes")
+	blocks := codeBlocks(t, "start/setup.md", "Three-node setup")
 	if len(blocks) != blockCount {
 		t.Fatalf("%d blocks", len(blocks))
 	}
