@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// Unsupported reports whether err is a file system's way of saying that it does not implement an optional call, such
-// as fsync on a directory, fallocate, fadvise or chmod.
+// Unsupported reports whether err means that the file system does not implement an optional call, such as fsync on a
+// directory, fallocate, fadvise or chmod.
 func Unsupported(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL)
 }

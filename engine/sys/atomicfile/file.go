@@ -33,7 +33,7 @@ type Options struct {
 	Root *os.Root
 }
 
-// File is the new content of a file. Nothing is visible at the destination before Commit.
+// File stages the new content of a file. Nothing is visible at the destination before Commit.
 type File struct {
 	path     string
 	opts     Options
@@ -149,7 +149,7 @@ func (f *File) publish() error {
 		if f.opts.Exclusive || !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		// A link cannot replace a file, so the content needs a temporary name after all.
+		// link(2) cannot replace a file, so link to a temporary name and rename it.
 		tempPath := randomSibling(f.path)
 		if err := linkUnnamed(f.temp, tempPath); err != nil {
 			return err

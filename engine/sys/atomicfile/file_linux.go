@@ -8,7 +8,8 @@ import (
 	"unsafe"
 )
 
-// Package syscall lacks these, and the SDK, which imports this package, depends on the standard library only.
+// These constants are missing from package syscall. x/sys is not an option, because the SDK imports this package and
+// depends only on the standard library.
 const (
 	oTmpfile        = 0x400000 | syscall.O_DIRECTORY // O_TMPFILE
 	atFDCWD         = -100                           // AT_FDCWD

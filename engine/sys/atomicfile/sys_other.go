@@ -4,7 +4,7 @@ package atomicfile
 
 import "io/fs"
 
-// SyncDir does nothing here: such systems cannot sync a directory.
+// SyncDir is a no-op, because non-Unix systems cannot sync a directory.
 func SyncDir(string) error { return nil }
 
 // SyncOpenDir does nothing, like SyncDir.
@@ -13,5 +13,5 @@ func SyncOpenDir(interface{ Sync() error }) error { return nil }
 // CheckWritable returns nil: these systems report a read-only mount on the first write.
 func CheckWritable(string) error { return nil }
 
-// Owner reports that files have no numeric owner here.
+// Owner returns false, because files have no numeric owner on non-Unix systems.
 func Owner(fs.FileInfo) (uid, gid int, ok bool) { return 0, 0, false }

@@ -9,8 +9,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Base64 returns the bytes that a text stands for: in the standard or the URL-safe alphabet (RFC 4648), with or without padding,
-// in quotation marks, wrapped, or as a field of a JSON object, of which fields names the first that counts.
+// Base64 decodes standard or URL-safe base64 (RFC 4648), ignoring padding, quotation marks and whitespace. If data is a
+// JSON object, it decodes the first of fields that is present.
 func Base64(data []byte, fields ...string) ([]byte, error) {
 	text, err := Text(data)
 	if err != nil {
@@ -48,7 +48,7 @@ func base64Error(line, at int) error {
 	return &Error{Line: line, Byte: at, Problem: "the input is not base64", Hint: "add --raw if it is binary, and check that it is complete"}
 }
 
-// firstField returns the text of the first of some fields that a JSON object has.
+// firstField returns the value of the first of fields that is a string member of a JSON object.
 func firstField(object []byte, fields []string) ([]byte, error) {
 	var values map[string]jsontext.Value
 	if err := json.Unmarshal(normalizeJSONSpaces(object), &values); err != nil {
@@ -62,7 +62,7 @@ func firstField(object []byte, fields []string) ([]byte, error) {
 	return nil, &Error{Problem: "it is JSON without " + fields[0], Hint: "give what the command wrote that made it"}
 }
 
-// alphabet maps the characters of both alphabets to those of the standard one.
+// alphabet maps standard and URL-safe base64 characters to the standard alphabet.
 var alphabet = func() (to [0x80]byte) {
 	for c := range to {
 		switch {
@@ -74,7 +74,7 @@ var alphabet = func() (to [0x80]byte) {
 	return to
 }()
 
-// Base64Reader is Base64 for a text of any size, which is no JSON.
+// Base64Reader is a streaming version of Base64 without JSON support.
 func Base64Reader(r io.Reader) (io.Reader, error) {
 	text, err := Reader(r)
 	if err != nil {
@@ -83,7 +83,7 @@ func Base64Reader(r io.Reader) (io.Reader, error) {
 	return base64.NewDecoder(base64.RawStdEncoding, &base64Filter{text}), nil
 }
 
-// base64Filter leaves out blanks and padding, and gives the standard alphabet.
+// base64Filter strips whitespace and padding and converts to the standard alphabet.
 type base64Filter struct{ r io.Reader }
 
 func (p *base64Filter) Read(to []byte) (int, error) {

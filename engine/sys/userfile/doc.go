@@ -1,31 +1,31 @@
-// Package userfile reads the files that people bring: passwords, PINs, tokens, configuration, keys and ciphertexts, as editors,
-// spreadsheets and shells of any system save them.
+// Package userfile reads user-supplied files, such as passwords, PINs, access tokens, configuration, keys and
+// ciphertexts. It tolerates the encodings and whitespace that editors, spreadsheets and shells introduce.
 //
-// A file either reads as the clean one would, or the error says where and what is wrong with it, and what to do:
+// Each function either normalizes its input or returns an error with the position, the problem and a fix:
 //
-//	Text      UTF-8 without a byte-order mark, lines end with LF      UTF-16 and UTF-32 are decoded
-//	Config    Text whose no-break spaces count as the spaces of YAML
-//	JSON      Text, decoded strictly into a value
-//	PEM       Text without blanks around its lines; anything else as it is
-//	Password  Text without the line breaks at its end
-//	PIN       one line, refused when blanks or invisible characters make it doubtful: a wrong one uses up an attempt
-//	Token     one word, which may have been wrapped
+//	Text      UTF-8 with LF line endings and no byte-order mark; decodes UTF-16 and UTF-32
+//	Config    like Text, but treats no-break spaces in YAML syntax as spaces
+//	JSON      like Text, then strictly decodes into a value
+//	PEM       like Text, with each line trimmed; other data is unchanged
+//	Password  like Text, without trailing line breaks
+//	PIN       one line; rejects stray whitespace and invisible characters, which would waste a login attempt
+//	Token     one word, ignoring surrounding quotes and a Bearer prefix
 //	Duration  a Go duration, or a number of days such as 400d
-//	Base64    the bytes that text stands for, in any alphabet, wrapped or not
+//	Base64    standard or URL-safe base64, optionally line-wrapped
 //
-// A legacy code page such as Windows-1252 cannot be told from another one, so it is refused. Data to encrypt or to sign is
-// not text and is never read with this package. No error quotes what a file holds, but for names of fields in JSON.
+// Legacy code pages such as Windows-1252 cannot be detected reliably and are rejected. Data to be encrypted or signed
+// is binary and is never normalized. Errors never quote file contents, except for JSON field names.
 package userfile
 
 import "fmt"
 
-// Error is what is wrong with a file.
+// Error describes a problem in a file.
 type Error struct {
-	Line int // counted from 1; 0 when it is not about one line
-	// Byte is the place in the line, counted from 1; 0 when it is not about one byte.
+	Line int // 1-based; 0 if not applicable
+	// Byte is the 1-based offset within the line, or 0 if not applicable.
 	Byte    int
 	Problem string
-	// Hint says what to do about it, where the problem does not say it already.
+	// Hint suggests a fix if Problem does not imply one.
 	Hint string
 }
 

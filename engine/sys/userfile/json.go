@@ -13,8 +13,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// strictJSON refuses what would be dropped or guessed at: unknown and repeated names, and null for anything but a pointer. Letter
-// case, hyphens and underscores of names do not matter.
+// strictJSON rejects unknown and duplicate names, and null for non-pointer fields. Name matching ignores case, hyphens
+// and underscores.
 var strictJSON = json.JoinOptions(
 	json.RejectUnknownMembers(true),
 	json.MatchCaseInsensitiveNames(true),
@@ -25,13 +25,13 @@ var strictJSON = json.JoinOptions(
 			}
 			return errNull
 		}
-		return errors.ErrUnsupported // leaves it to the type's own decoding
+		return errors.ErrUnsupported // use the type's default decoding
 	})),
 )
 
 var errNull = errors.New("null is no value for it; leave it out, or give one")
 
-// JSON decodes a text into a value, strictly. An error names the line and the field.
+// JSON strictly decodes data into a value. Errors include the line and the field.
 func JSON(data []byte, into any) error {
 	text, err := Text(data)
 	if err != nil {
@@ -40,7 +40,7 @@ func JSON(data []byte, into any) error {
 	return JSONLine(text, 1, into)
 }
 
-// JSONLine is JSON for a part of a larger text that begins at a line of this number.
+// JSONLine is like JSON for a fragment that starts at the given line number of a larger file.
 func JSONLine(text []byte, number int, into any) error {
 	if err := checkUTF8(text, number); err != nil {
 		return err
@@ -66,7 +66,7 @@ func JSONLine(text []byte, number int, into any) error {
 		problem = "it cannot be read"
 	}
 	before := text[:min(int(offset), len(text))]
-	// A decoder tells where the last good token ended.
+	// The offset is the end of the last valid token, so advance to the offending value.
 	if semantic != nil {
 		rest := text[len(before):]
 		before = text[:len(text)-len(bytes.TrimLeft(rest, " \t\r\n,:"))]
@@ -75,7 +75,7 @@ func JSONLine(text []byte, number int, into any) error {
 	return &Error{Line: line, Byte: len(before) - bytes.LastIndexByte(before, '\n'), Problem: problem}
 }
 
-// syntaxProblem says what breaks the grammar.
+// syntaxProblem describes a JSON syntax error.
 func syntaxProblem(e *jsontext.SyntacticError, text []byte) string {
 	if errors.Is(e.Err, jsontext.ErrDuplicateName) {
 		return fmt.Sprintf("%q is there twice", e.JSONPointer.LastToken())
@@ -98,7 +98,7 @@ func syntaxProblem(e *jsontext.SyntacticError, text []byte) string {
 	}
 }
 
-// fieldProblem says which field has a value that it cannot have, without the value.
+// fieldProblem describes an invalid field without revealing its value.
 func fieldProblem(e *json.SemanticError) string {
 	name := strings.ReplaceAll(strings.TrimPrefix(string(e.JSONPointer), "/"), "/", ".")
 	switch {
@@ -115,7 +115,7 @@ func fieldProblem(e *json.SemanticError) string {
 	}
 }
 
-// jsonTypeName names a type in the words of JSON.
+// jsonTypeName describes a Go type in JSON terms.
 func jsonTypeName(t reflect.Type) string {
 	if t == nil {
 		return "another value"
@@ -142,7 +142,7 @@ func jsonTypeName(t reflect.Type) string {
 	}
 }
 
-// normalizeJSONSpaces puts spaces in the place of no-break and other spaces outside of strings, where JSON does not know them.
+// normalizeJSONSpaces replaces Unicode spaces outside strings, which JSON does not allow, with ASCII spaces.
 func normalizeJSONSpaces(text []byte) []byte {
 	if !bytes.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII && isBlank(r) }) {
 		return text
@@ -152,7 +152,7 @@ func normalizeJSONSpaces(text []byte) []byte {
 	for _, r := range string(text) {
 		switch {
 		case !quoted && r > unicode.MaxASCII && isBlank(r):
-			// As many bytes as before keep the places of errors.
+			// Keep the byte length so that error offsets stay correct.
 			out = append(out, "   "[:utf8.RuneLen(r)]...)
 			continue
 		case escaped:
@@ -167,10 +167,10 @@ func normalizeJSONSpaces(text []byte) []byte {
 	return out
 }
 
-// byteOrderMark is seen as such only at the beginning; elsewhere, after texts were joined, it is a space of no width.
+// byteOrderMark can appear mid-file after concatenation, where it is treated as a zero-width space.
 const byteOrderMark = '\uFEFF'
 
-// isBlank reports whether a character is a space to people.
+// isBlank reports whether r is whitespace or a zero-width space.
 func isBlank(r rune) bool {
 	return unicode.IsSpace(r) || unicode.Is(unicode.Zs, r) || r == byteOrderMark || r == '\u200B'
 }

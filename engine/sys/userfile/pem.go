@@ -2,8 +2,8 @@ package userfile
 
 import "bytes"
 
-// PEM returns PEM without blanks around its lines, as copying from a page or from YAML leaves them. Anything else, such as DER,
-// comes back as it is.
+// PEM trims the whitespace that copying from a web page or YAML leaves around PEM lines. Other data, such as DER, is
+// returned unchanged.
 func PEM(data []byte) []byte {
 	text, err := Text(data)
 	if err != nil || !bytes.Contains(text, []byte("-----BEGIN ")) {

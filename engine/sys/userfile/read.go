@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// pipeOpenTimeout is how long a named pipe may have nobody who writes into it.
+// pipeOpenTimeout is how long Open waits for a named pipe to have a writer.
 const pipeOpenTimeout = 10 * time.Second
 
-// Open opens a file for reading. Its errors do not hold the name: a secret may have been put in its place.
+// Open opens a file for reading. Errors omit the name, in case the user passed a secret instead of a path.
 func Open(ctx context.Context, name string) (*os.File, error) {
 	info, err := os.Stat(name)
 	if err != nil {
@@ -31,7 +31,7 @@ func Open(ctx context.Context, name string) (*os.File, error) {
 	return f, sanitizeError(err)
 }
 
-// openPipe waits for somebody who writes into a named pipe.
+// openPipe opens a named pipe, waiting up to pipeOpenTimeout for a writer.
 func openPipe(ctx context.Context, name string) (*os.File, error) {
 	type result struct {
 		f   *os.File
@@ -60,12 +60,12 @@ func Read(ctx context.Context, name string, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only file
 	return ReadAll(ctx, f, limit)
 }
 
-// ReadAll reads to the end, and fails when there are more than limit bytes. No copies of them stay behind in memory. What it
-// reads from can make it wait for ever, so the end of ctx ends it.
+// ReadAll reads r to the end and fails if it exceeds limit bytes. It zeroizes intermediate buffers. It returns when ctx
+// is canceled, even if r is blocked.
 func ReadAll(ctx context.Context, r io.Reader, limit int) ([]byte, error) {
 	type result struct {
 		data []byte
@@ -108,12 +108,12 @@ func readAll(r io.Reader, limit int) ([]byte, error) {
 	}
 }
 
-// TooLarge is the error of more than limit bytes.
+// TooLarge returns the error for an input that exceeds limit bytes.
 func TooLarge(limit int) error {
 	return &Error{Problem: fmt.Sprintf("there are more than the %d bytes allowed", limit), Hint: "check that it is the right file"}
 }
 
-// sanitizeError leaves the name of the file out of an error, and says how to mend a missing permission.
+// sanitizeError removes the file name from err and adds a hint to permission errors.
 func sanitizeError(err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {

@@ -10,7 +10,8 @@ import (
 
 var errEmpty = &Error{Problem: "it is empty", Hint: "check that it is the right file"}
 
-// Password returns a password without the line breaks after it. A blank at its end may belong to it: see Edges.
+// Password returns a password without trailing line breaks. Other whitespace is kept because it may be intentional; see
+// CheckNoSurroundingSpace.
 func Password(data []byte) ([]byte, error) {
 	text, err := Text(data)
 	if err != nil {
@@ -22,7 +23,7 @@ func Password(data []byte) ([]byte, error) {
 	return text, nil
 }
 
-// CheckNoSurroundingSpace refuses a secret with a blank at its beginning or end, which nobody sees and few mean.
+// CheckNoSurroundingSpace rejects a secret with leading or trailing whitespace, which is invisible and rarely intended.
 func CheckNoSurroundingSpace(secret []byte) error {
 	first, _ := utf8.DecodeRune(secret)
 	last, n := utf8.DecodeLastRune(secret)
@@ -38,8 +39,8 @@ func CheckNoSurroundingSpace(secret []byte) error {
 	return nil
 }
 
-// PIN returns a secret that stands alone on one line. It refuses whatever could make it a wrong one without being seen, for a
-// token counts wrong PINs and locks itself.
+// PIN returns a single-line secret. It rejects surrounding whitespace or quotes and invisible characters, because an
+// HSM locks after too many wrong PINs.
 func PIN(data []byte) ([]byte, error) {
 	line, err := Password(data)
 	if err != nil {
@@ -62,7 +63,8 @@ func PIN(data []byte) ([]byte, error) {
 	return line, nil
 }
 
-// Token returns a token or code, which is one word. The word Bearer before it, blanks and quotation marks around it are left out.
+// Token returns a single-word credential, such as an access token. It strips a Bearer prefix and surrounding whitespace
+// and quotation marks.
 func Token(data []byte) (string, error) {
 	text, err := Text(data)
 	if err != nil {
@@ -83,7 +85,7 @@ func Token(data []byte) (string, error) {
 
 func isTokenPadding(r rune) bool { return isBlank(r) || r == '"' || r == '\'' }
 
-// describeRune names a character that cannot be seen.
+// describeRune describes an invisible character for an error message.
 func describeRune(r rune) string {
 	switch r {
 	case ' ':

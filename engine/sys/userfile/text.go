@@ -13,7 +13,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// encodings are those that the first bytes of a text tell, the longer mark before the shorter one. nil is UTF-8.
+// encodings maps byte-order marks to encodings, longer marks first. A nil encoding is UTF-8.
 var encodings = []struct {
 	mark string
 	of   encoding.Encoding
@@ -30,11 +30,11 @@ var (
 	utf16BE = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 )
 
-// sniffBytes is how much of a text tells its encoding.
+// sniffBytes is the number of bytes needed to detect the encoding.
 const sniffBytes = 4
 
-// detectEncoding returns the encoding of a text by its beginning, nil for UTF-8, and the length of its mark. Without a mark UTF-16 is
-// seen by the zero byte of a first character below U+0100, as RFC 4627 section 3 does.
+// detectEncoding returns the encoding of a text (nil for UTF-8) and the length of its byte-order mark. Without a mark,
+// it detects UTF-16 by the zero byte in a first character below U+0100, as in RFC 4627 section 3.
 func detectEncoding(head []byte) (of encoding.Encoding, mark int) {
 	for _, e := range encodings {
 		if bytes.HasPrefix(head, []byte(e.mark)) {
@@ -52,7 +52,7 @@ func detectEncoding(head []byte) (of encoding.Encoding, mark int) {
 	return nil, 0
 }
 
-// Text returns a text in UTF-8 without a byte-order mark, whose lines end with LF.
+// Text converts data to UTF-8 with LF line endings and no byte-order mark.
 func Text(data []byte) ([]byte, error) {
 	of, mark := detectEncoding(data)
 	data = data[mark:]
@@ -71,7 +71,7 @@ func Text(data []byte) ([]byte, error) {
 	return normalizeNewlines(data), nil
 }
 
-// validUTF16 reports whether all surrogates have their other half, which the decoder would replace silently.
+// validUTF16 reports whether every surrogate is paired. The decoder would silently replace unpaired ones.
 func validUTF16(data []byte, of encoding.Encoding) bool {
 	var order binary.ByteOrder = binary.LittleEndian
 	if of == utf16BE {
@@ -92,7 +92,7 @@ func validUTF16(data []byte, of encoding.Encoding) bool {
 	return true
 }
 
-// checkUTF8 finds the first byte that is no UTF-8. line is the number of the text's first line.
+// checkUTF8 returns an error with the position of the first invalid byte. line is the number of the first line in data.
 func checkUTF8(data []byte, line int) error {
 	if utf8.Valid(data) {
 		return nil
@@ -130,7 +130,8 @@ func normalizeNewlines(data []byte) []byte {
 	return out
 }
 
-// Reader gives a text of any size in UTF-8 without a byte-order mark. What is no UTF-8 comes as it is.
+// Reader returns a reader that converts UTF-16 or UTF-32 to UTF-8 and strips the byte-order mark. Invalid UTF-8 is
+// passed through.
 func Reader(r io.Reader) (io.Reader, error) {
 	head := make([]byte, sniffBytes)
 	n, err := io.ReadFull(r, head)
@@ -160,12 +161,12 @@ func SplitLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
 	case i+1 < len(data) || atEOF:
 		return i + 1, data[:i], nil
 	default:
-		return 0, nil, nil // whether LF follows is not known yet
+		return 0, nil, nil // need more data to check for LF
 	}
 }
 
-// FormatWarning names a property of the data's form that the user may not have intended, such as a line break at the end, and that makes
-// the same text other bytes. It is empty if there is none.
+// FormatWarning describes a possibly unintended property of data that changes its bytes, such as a trailing line break.
+// It returns "" if there is none.
 func FormatWarning(data []byte) string {
 	of, mark := detectEncoding(data)
 	switch {

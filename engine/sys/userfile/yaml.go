@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// Config returns the text of a YAML file in which no-break and other spaces that stand where YAML wants a space are one. Those
-// within a value stay.
+// Config is like Text, but also replaces Unicode spaces with ASCII spaces where they are YAML syntax. Spaces within
+// values are kept.
 func Config(data []byte) ([]byte, error) {
 	text, err := Text(data)
 	if err != nil {
@@ -20,8 +20,8 @@ func Config(data []byte) ([]byte, error) {
 	}
 	var out strings.Builder
 	rest := string(text)
-	var quote rune     // of the value that the place is in; 0 outside
-	last := rune('\n') // the last character that is no blank
+	var quote rune     // the open quote character, or 0
+	last := rune('\n') // the last non-blank character
 	for rest != "" {
 		r, n := utf8.DecodeRuneInString(rest)
 		if quote != 0 || !isBlank(r) || r == '\n' {
@@ -50,7 +50,7 @@ func Config(data []byte) ([]byte, error) {
 	return []byte(out.String()), nil
 }
 
-// beforeValue and afterValue are what stands around values in YAML.
+// beforeValue and afterValue are the characters that delimit YAML values.
 const (
 	beforeValue = "\n:-,[{"
 	afterValue  = "\n#:,]}"
