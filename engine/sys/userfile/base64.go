@@ -39,7 +39,7 @@ func Base64(data []byte, fields ...string) ([]byte, error) {
 	}
 	n, err := base64.RawStdEncoding.Strict().Decode(packed, packed)
 	if err != nil {
-		return nil, &Error{Problem: "the input is not base64 to its end", Hint: "check that the input is complete"}
+		return nil, &Error{Problem: "the base64 input is truncated or malformed", Hint: "check that the input is complete"}
 	}
 	return packed[:n], nil
 }
@@ -52,14 +52,14 @@ func base64Error(line, at int) error {
 func firstField(object []byte, fields []string) ([]byte, error) {
 	var values map[string]jsontext.Value
 	if err := json.Unmarshal(normalizeJSONSpaces(object), &values); err != nil {
-		return nil, &Error{Problem: "it begins like JSON but is not", Hint: "check that it is complete"}
+		return nil, &Error{Problem: "the input starts like JSON but is not valid JSON", Hint: "check that the input is complete"}
 	}
 	for _, name := range fields {
 		if v := values[name]; v.Kind() == '"' {
 			return jsontext.AppendUnquote(nil, v)
 		}
 	}
-	return nil, &Error{Problem: "it is JSON without " + fields[0], Hint: "give what the command wrote that made it"}
+	return nil, &Error{Problem: "the JSON input has no field " + fields[0], Hint: "pass the unmodified output of the command that produced it"}
 }
 
 // alphabet maps standard and URL-safe base64 characters to the standard alphabet.

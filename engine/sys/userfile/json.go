@@ -29,7 +29,7 @@ var strictJSON = json.JoinOptions(
 	})),
 )
 
-var errNull = errors.New("null is no value for it; leave it out, or give one")
+var errNull = errors.New("must not be null; omit the field or set a value")
 
 // JSON strictly decodes data into a value. Errors include the line and the field.
 func JSON(data []byte, into any) error {
@@ -47,7 +47,7 @@ func JSONLine(text []byte, number int, into any) error {
 	}
 	text = normalizeJSONSpaces(text)
 	if len(bytes.TrimSpace(text)) == 0 {
-		return &Error{Problem: "there is nothing in it", Hint: "check that it is the right file"}
+		return &Error{Problem: "the input is empty", Hint: "check that you specified the correct file"}
 	}
 	err := json.Unmarshal(text, into, strictJSON)
 	if err == nil {
@@ -63,7 +63,7 @@ func JSONLine(text []byte, number int, into any) error {
 	case errors.As(err, &semantic):
 		offset, problem = semantic.ByteOffset, fieldProblem(semantic)
 	default:
-		problem = "it cannot be read"
+		problem = "the JSON cannot be decoded"
 	}
 	before := text[:min(int(offset), len(text))]
 	// The offset is the end of the last valid token, so advance to the offending value.
@@ -78,23 +78,23 @@ func JSONLine(text []byte, number int, into any) error {
 // syntaxProblem describes a JSON syntax error.
 func syntaxProblem(e *jsontext.SyntacticError, text []byte) string {
 	if errors.Is(e.Err, jsontext.ErrDuplicateName) {
-		return fmt.Sprintf("%q is there twice", e.JSONPointer.LastToken())
+		return fmt.Sprintf("duplicate field %q", e.JSONPointer.LastToken())
 	}
 	rest := text[min(int(e.ByteOffset), len(text)):]
 	r, _ := utf8.DecodeRune(rest)
 	switch {
 	case len(bytes.TrimSpace(rest)) == 0:
-		return "the JSON ends too early"
+		return "unexpected end of JSON"
 	case strings.ContainsRune("“”„‟«»‘’'", r):
-		return `JSON wants the plain quotation mark " here`
+		return `JSON requires the plain quotation mark " here`
 	case r == ',':
-		return "there is a comma too many"
+		return "unexpected comma"
 	case r == '#', r == '/':
-		return "JSON has no comments"
+		return "JSON does not allow comments"
 	case !unicode.IsPrint(r):
-		return fmt.Sprintf("the character U+%04X has no place here", r)
+		return fmt.Sprintf("unexpected character U+%04X", r)
 	default:
-		return "this is not JSON: " + strings.TrimPrefix(e.Err.Error(), "jsontext: ")
+		return "invalid JSON: " + strings.TrimPrefix(e.Err.Error(), "jsontext: ")
 	}
 }
 
@@ -103,11 +103,11 @@ func fieldProblem(e *json.SemanticError) string {
 	name := strings.ReplaceAll(strings.TrimPrefix(string(e.JSONPointer), "/"), "/", ".")
 	switch {
 	case errors.Is(e.Err, json.ErrUnknownName):
-		return fmt.Sprintf("%q is no known name here", e.JSONPointer.LastToken())
+		return fmt.Sprintf("unknown field %q", e.JSONPointer.LastToken())
 	case name == "" && errors.Is(e.Err, errNull):
-		return "it is null, which is nothing"
+		return "the top-level JSON value must not be null"
 	case name == "":
-		return "it must be " + jsonTypeName(e.GoType)
+		return "the top-level JSON value must be " + jsonTypeName(e.GoType)
 	case errors.Is(e.Err, errNull):
 		return fmt.Sprintf("%q: %v", name, errNull)
 	default:
@@ -118,27 +118,27 @@ func fieldProblem(e *json.SemanticError) string {
 // jsonTypeName describes a Go type in JSON terms.
 func jsonTypeName(t reflect.Type) string {
 	if t == nil {
-		return "another value"
+		return "a different type"
 	}
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	switch t.Kind() {
 	case reflect.String:
-		return "a text in quotation marks"
+		return "a string"
 	case reflect.Bool:
 		return "true or false"
 	case reflect.Struct, reflect.Map:
-		return "an object in { }"
+		return "an object"
 	case reflect.Slice:
 		if t.Elem().Kind() == reflect.Uint8 {
-			return "a text in standard base64"
+			return "a standard base64 string"
 		}
-		return "a list in [ ]"
+		return "an array"
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return "a whole number from 0, and not too large"
+		return "a non-negative integer within range"
 	default:
-		return "a whole number"
+		return "an integer"
 	}
 }
 

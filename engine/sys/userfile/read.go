@@ -21,9 +21,9 @@ func Open(ctx context.Context, name string) (*os.File, error) {
 	}
 	switch {
 	case info.IsDir():
-		return nil, &Error{Problem: "it is a folder", Hint: "name a file in it"}
+		return nil, &Error{Problem: "the path is a directory", Hint: "specify a file"}
 	case info.Mode()&fs.ModeSocket != 0:
-		return nil, &Error{Problem: "it is a socket", Hint: "name a file"}
+		return nil, &Error{Problem: "the path is a socket", Hint: "specify a file"}
 	case info.Mode()&fs.ModeNamedPipe != 0:
 		return openPipe(ctx, name)
 	}
@@ -48,7 +48,7 @@ func openPipe(ctx context.Context, name string) (*os.File, error) {
 	case r := <-done:
 		return r.f, sanitizeError(r.err)
 	case <-timer.C:
-		return nil, &Error{Problem: "it is a pipe, and nothing writes into it", Hint: "start what writes into it first, or name a file"}
+		return nil, &Error{Problem: "the named pipe has no writer", Hint: "start the writing process first, or specify a regular file"}
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -110,7 +110,7 @@ func readAll(r io.Reader, limit int) ([]byte, error) {
 
 // TooLarge returns the error for an input that exceeds limit bytes.
 func TooLarge(limit int) error {
-	return &Error{Problem: fmt.Sprintf("there are more than the %d bytes allowed", limit), Hint: "check that it is the right file"}
+	return &Error{Problem: fmt.Sprintf("the input exceeds the limit of %d bytes", limit), Hint: "check that you specified the correct file"}
 }
 
 // sanitizeError removes the file name from err and adds a hint to permission errors.
@@ -120,7 +120,8 @@ func sanitizeError(err error) error {
 		err = path.Err
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return &Error{Problem: "permission denied", Hint: "run this as the owner of the file, or let its owner give you the right to read it"}
+		return &Error{Problem: "permission denied", Hint: "run the command as the file's owner, or ask the owner " +
+			"for read permission"}
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-var errEmpty = &Error{Problem: "it is empty", Hint: "check that it is the right file"}
+var errEmpty = &Error{Problem: "the input is empty", Hint: "check that you specified the correct file"}
 
 // Password returns a password without trailing line breaks. Other whitespace is kept because it may be intentional; see
 // CheckNoSurroundingSpace.
@@ -29,11 +29,11 @@ func CheckNoSurroundingSpace(secret []byte) error {
 	last, n := utf8.DecodeLastRune(secret)
 	switch {
 	case isBlank(first):
-		return &Error{Line: 1, Byte: 1, Problem: "there is " + describeRune(first) + " before the secret", Hint: "take it out"}
+		return &Error{Line: 1, Byte: 1, Problem: "found " + describeRune(first) + " before the secret", Hint: "remove the character"}
 	case isBlank(last):
 		return &Error{
 			Line: 1 + bytes.Count(secret, []byte("\n")), Byte: len(secret) - n - bytes.LastIndexByte(secret, '\n'),
-			Problem: "there is " + describeRune(last) + " after the secret", Hint: "take it out",
+			Problem: "found " + describeRune(last) + " after the secret", Hint: "remove the character",
 		}
 	}
 	return nil
@@ -51,14 +51,14 @@ func PIN(data []byte) ([]byte, error) {
 	}
 	for i, r := range string(line) {
 		if r == '\n' {
-			return nil, &Error{Line: 2, Problem: "there is more than one line", Hint: "leave the secret alone in the file"}
+			return nil, &Error{Line: 2, Problem: "the file has more than one line", Hint: "remove everything except the secret"}
 		}
 		if r != ' ' && !unicode.IsPrint(r) || r == utf8.RuneError {
-			return nil, &Error{Line: 1, Byte: i + 1, Problem: "there is " + describeRune(r) + " in the secret", Hint: "type it again"}
+			return nil, &Error{Line: 1, Byte: i + 1, Problem: "found " + describeRune(r) + " in the secret", Hint: "retype the secret"}
 		}
 	}
 	if quote := line[0]; len(line) > 1 && (quote == '"' || quote == '\'') && line[len(line)-1] == quote {
-		return nil, &Error{Line: 1, Byte: 1, Problem: "there are quotation marks around the secret", Hint: "take them out"}
+		return nil, &Error{Line: 1, Byte: 1, Problem: "the secret is enclosed in quotation marks", Hint: "remove the quotation marks"}
 	}
 	return line, nil
 }
@@ -78,7 +78,7 @@ func Token(data []byte) (string, error) {
 		return "", errEmpty
 	}
 	if i := strings.IndexFunc(word, func(r rune) bool { return r <= ' ' || r > '~' }); i >= 0 {
-		return "", &Error{Problem: "it holds more than one word", Hint: "leave the token alone in the file"}
+		return "", &Error{Problem: "the input has more than one word", Hint: "remove everything except the token"}
 	}
 	return word, nil
 }
@@ -97,7 +97,7 @@ func describeRune(r rune) string {
 	case '\u00A0':
 		return "a no-break space"
 	case utf8.RuneError:
-		return "a character that was lost when the file was converted"
+		return "a replacement character from a failed encoding conversion"
 	}
 	return fmt.Sprintf("the invisible character U+%04X", r)
 }

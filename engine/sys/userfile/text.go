@@ -58,11 +58,11 @@ func Text(data []byte) ([]byte, error) {
 	data = data[mark:]
 	if of != nil {
 		if (of == utf16LE || of == utf16BE) && !validUTF16(data, of) {
-			return nil, &Error{Problem: "the text is UTF-16 with a part missing or damaged", Hint: "save it again, as UTF-8"}
+			return nil, &Error{Problem: "the text is truncated or corrupt UTF-16", Hint: "save the file as UTF-8"}
 		}
 		var err error
 		if data, err = of.NewDecoder().Bytes(data); err != nil {
-			return nil, &Error{Problem: "the text cannot be decoded", Hint: "save it again, as UTF-8"}
+			return nil, &Error{Problem: "the text cannot be decoded", Hint: "save the file as UTF-8"}
 		}
 	}
 	if err := checkUTF8(data, 1); err != nil {
@@ -102,7 +102,7 @@ func checkUTF8(data []byte, line int) error {
 		r, n := utf8.DecodeRune(data[i:])
 		if r == utf8.RuneError && n == 1 {
 			return &Error{
-				Line: line, Byte: i - start + 1, Problem: "this is not UTF-8 but another encoding, such as Windows-1252",
+				Line: line, Byte: i - start + 1, Problem: "the text is not UTF-8; it may use an encoding such as Windows-1252",
 				Hint: "save the file as UTF-8",
 			}
 		}
@@ -177,7 +177,7 @@ func FormatWarning(data []byte) string {
 	case bytes.HasSuffix(data, []byte("\n")):
 		return "ends with a line break"
 	case len(data) > 0 && CheckNoSurroundingSpace(data) != nil:
-		return "has a blank at its beginning or end"
+		return "has leading or trailing whitespace"
 	}
 	return ""
 }
