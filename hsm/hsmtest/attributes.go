@@ -10,8 +10,8 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// wantTrue lists the attributes of each key that must be CK_TRUE. All others of boolAttributes must be CK_FALSE, or not
-// be there at all for the class. It repeats the design's table on purpose, and shares nothing with package hsm.
+// wantTrue lists the attributes of each key that must be CK_TRUE. All other boolAttributes must be CK_FALSE or
+// undefined for the class. The table deliberately duplicates the one in package hsm, as an independent check.
 var wantTrue = map[string][]uint{
 	hsm.LabelMaster: {pkcs11.CKA_TOKEN, pkcs11.CKA_PRIVATE, pkcs11.CKA_SENSITIVE, pkcs11.CKA_EXTRACTABLE,
 		pkcs11.CKA_WRAP_WITH_TRUSTED, pkcs11.CKA_ALWAYS_SENSITIVE, pkcs11.CKA_LOCAL, pkcs11.CKA_SIGN},
@@ -38,7 +38,7 @@ var wantMechanism = map[string]uint{
 	hsm.LabelWrapSecret: pkcs11.CKM_AES_KEY_WRAP_PAD, hsm.LabelNode: pkcs11.CKM_ECDSA,
 }
 
-// attributes reads what Provision made.
+// attributes checks the attributes of the keys that Provision created.
 func attributes(t *testing.T, r *rawSession) {
 	for _, label := range hsm.Labels() {
 		h := r.key(label)

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// Conformance runs the whole suite on a module that has every attribute of PKCS#11 v2.40. fresh returns the configuration of an
-// initialised token without objects, once for each of a few tests; they do not run side by side.
+// Conformance runs the full suite against a module that supports every PKCS#11 v2.40 attribute. Each subtest calls
+// fresh for an initialized, empty token. Subtests run sequentially.
 func Conformance(t *testing.T, fresh func(t *testing.T) hsm.Config) {
 	t.Run("Derive", func(t *testing.T) { deriveVectors(t, openRaw(t, fresh(t)), true) })
 	t.Run("Attributes", func(t *testing.T) { attributes(t, provisioned(t, fresh(t))) })
@@ -28,7 +28,7 @@ func Conformance(t *testing.T, fresh func(t *testing.T) hsm.Config) {
 	Operations(t, hsm.KeysFull, fresh)
 }
 
-// Operations tests everything that package hsm does with a token of a module, whatever its profile, for the keys that it has.
+// Operations tests every operation that package hsm supports at the given level, for any profile.
 func Operations(t *testing.T, level hsm.Level, fresh func(t *testing.T) hsm.Config) {
 	runOperations(t, level, allKeys, fresh)
 }
@@ -44,7 +44,7 @@ func runOperations(t *testing.T, level hsm.Level, keys keySelection, fresh func(
 	t.Run("TLS", func(t *testing.T) { servesTLS(t, fresh(t)) })
 }
 
-// open opens the token and makes its keys. It stays open until the test ends, or closeToken is called.
+// open opens and provisions the HSM. It stays open until the test finishes or closeToken is called.
 func open(tb testing.TB, c hsm.Config) (token *hsm.Token, closeToken func()) {
 	tb.Helper()
 	token, err := hsm.Open(tb.Context(), c)
@@ -63,7 +63,7 @@ func open(tb testing.TB, c hsm.Config) (token *hsm.Token, closeToken func()) {
 	return token, closeToken
 }
 
-// provisioned makes the keys and returns a login below hsm on the same token.
+// provisioned provisions the HSM and returns a raw session on it.
 func provisioned(tb testing.TB, c hsm.Config) *rawSession {
 	tb.Helper()
 	_, closeToken := open(tb, c)
@@ -71,7 +71,7 @@ func provisioned(tb testing.TB, c hsm.Config) *rawSession {
 	return openRaw(tb, c)
 }
 
-// restrictions tries to get at the keys by everything that PKCS#11 offers a logged-in user.
+// restrictions checks that a logged-in user cannot extract or misuse the keys through PKCS#11.
 func restrictions(t *testing.T, r *rawSession) {
 	secrets := []string{hsm.LabelMaster, hsm.LabelWrapPrivate, hsm.LabelWrapSecret}
 	known := aesKey(t, r)
@@ -128,7 +128,7 @@ func restrictions(t *testing.T, r *rawSession) {
 	})
 }
 
-// failures are the codes of a token that failed rather than refused.
+// failures lists the codes that indicate an HSM failure rather than a rejection.
 var failures = []pkcs11.Error{
 	pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_FUNCTION_FAILED, pkcs11.CKR_DEVICE_ERROR, pkcs11.CKR_DEVICE_REMOVED,
 	pkcs11.CKR_SESSION_HANDLE_INVALID, pkcs11.CKR_SESSION_CLOSED, pkcs11.CKR_OPERATION_ACTIVE, pkcs11.CKR_OBJECT_HANDLE_INVALID,
@@ -166,7 +166,7 @@ func aesKey(tb testing.TB, r *rawSession) pkcs11.ObjectHandle {
 	return h
 }
 
-// wrappedKeys tests the blobs of GenerateWrapped: hsm can use them, and a logged-in user gets nothing else out of them.
+// wrappedKeys checks that blobs from GenerateWrapped can sign and that a logged-in user cannot extract their keys.
 func wrappedKeys(t *testing.T, c hsm.Config) {
 	token, closeToken := open(t, c)
 	pub, blob, err := token.GenerateWrapped(t.Context())
@@ -271,7 +271,7 @@ func secretTemplate(token, sensitive, extractable bool) []*pkcs11.Attribute {
 	return template
 }
 
-// operations tests what hsm makes of the token.
+// operations tests key derivation, random numbers and node signatures.
 func operations(t *testing.T, c hsm.Config) {
 	token, closeToken := open(t, c)
 	t.Run("Expand", func(t *testing.T) { expands(t, token) })
@@ -322,7 +322,7 @@ func operations(t *testing.T, c hsm.Config) {
 	t.Run("ByTheMasterKey", func(t *testing.T) { byTheMasterKey(t, openRaw(t, c), out.Reveal(), kcv) })
 }
 
-// byTheMasterKey computes what hsm gave out once more, step by step with HMACs by the master key itself.
+// byTheMasterKey recomputes the derived key and check value with raw HMAC calls under the master key.
 func byTheMasterKey(t *testing.T, r *rawSession, out, kcv []byte) {
 	mac := func(message ...[]byte) []byte {
 		t.Helper()
@@ -342,7 +342,8 @@ func byTheMasterKey(t *testing.T, r *rawSession, out, kcv []byte) {
 	}
 }
 
-// expands shows that outputs of different lengths agree, that another info gives another key and that no block repeats.
+// expands checks that shorter outputs are prefixes of longer ones, that different info yields different keys and that
+// no block repeats.
 func expands(t *testing.T, token *hsm.Token) {
 	expand := func(info []byte, n int) []byte {
 		t.Helper()
@@ -375,13 +376,13 @@ func expands(t *testing.T, token *hsm.Token) {
 	}
 }
 
-// concurrency uses every operation from many goroutines at once, more than there are sessions.
+// concurrency runs every operation from more goroutines than there are sessions.
 func concurrency(t *testing.T, c hsm.Config) {
 	token, _ := open(t, c)
 	runConcurrently(t, token, 20)
 }
 
-// runConcurrently uses every operation that the token has, each so many times in 32 goroutines.
+// runConcurrently runs the supported operations in 32 goroutines, each for the given number of iterations.
 func runConcurrently(t *testing.T, token *hsm.Token, times int) {
 	wraps := token.Profile().Wraps()
 	var pub *ecdsa.PublicKey

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Target is a module for Derive.
+// Target identifies the module and token that Derive tests.
 type Target struct {
 	Module     string // path of the library
 	Parameters string // for pReserved of C_Initialize; none if empty
@@ -32,8 +32,8 @@ var rfc5869 = []struct{ name, prk, info, okm string }{
 		"8da4e775a563c18f715f802a063c5a31b8a11f5c5ee1879ec3454e5f3c738d2d9d201395faa4b61a96c8"},
 }
 
-// Derive tests that HKDF-Expand by HMACs of the token is that of RFC 5869. It makes session objects only. No hsm.Token
-// may be open.
+// Derive checks HKDF-Expand with the HSM's HMAC against RFC 5869. It creates only session objects. No hsm.Token may be
+// open.
 func Derive(t *testing.T, target Target) {
 	m, err := p11.Load(target.Module, target.Parameters)
 	if err != nil {

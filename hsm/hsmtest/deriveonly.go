@@ -17,7 +17,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// deriveOnly tests a token that has the master key and the node's key only. It makes few calls: some tokens need 20 ms for each.
+// deriveOnly tests an HSM that holds only the master key and the node key. It makes few calls, because some HSMs take
+// 20 ms per call.
 func deriveOnly(t *testing.T, c hsm.Config) {
 	token, closeToken := open(t, c)
 	kcv, pub := token.MasterKCV(), token.NodeSigner().Public().(*ecdsa.PublicKey)
@@ -75,7 +76,7 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 	})
 }
 
-// requireUnsupportedKeysRejected wants each use of a key that the token cannot have refused by name, with the way that works.
+// requireUnsupportedKeysRejected checks that unsupported operations fail with an error that names the alternative.
 func requireUnsupportedKeysRejected(t *testing.T, token *hsm.Token) {
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.HMACSHA256, algs.AES256GCM} {
 		_, _, err := token.GenerateKey(t.Context(), "", name)

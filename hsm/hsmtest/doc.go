@@ -1,6 +1,6 @@
-// Package hsmtest is the conformance suite for PKCS#11 tokens: what a token must do, and must refuse, before the
-// appliance may trust it with a master key.
+// Package hsmtest is the conformance suite for HSMs. It checks what an HSM must support and must reject before it can
+// be trusted with a master key.
 //
-// Conformance takes a fresh, empty token and tests all of it. Derive needs no empty token and makes session objects
-// only: it tests key derivation, for modules that can do no more.
+// Conformance runs the full suite and needs an empty PKCS#11 token. Derive tests only key derivation, with session
+// objects, so it works on a token that is in use and on limited modules.
 package hsmtest

@@ -29,13 +29,13 @@ import (
 
 // keySelection selects the algorithms that a suite tests.
 type keySelection struct {
-	longRSA bool // pairs of more than 2048 bits, which take a token seconds
-	secrets int  // to agree on with each curve; one of 256 begins with a zero byte
+	longRSA bool // include RSA keys above 2048 bits, which take seconds to generate
+	secrets int  // ECDH operations per curve; 1 in 256 secrets starts with a zero byte
 }
 
 var (
 	allKeys = keySelection{longRSA: true, secrets: 600}
-	// fewKeys is for a module that only passes on what another one makes, which allKeys is for.
+	// fewKeys is for proxy modules, whose backend is tested separately with allKeys.
 	fewKeys = keySelection{secrets: 20}
 )
 
@@ -43,8 +43,8 @@ func (e keySelection) skips(name algs.Name) bool {
 	return !e.longRSA && strings.HasPrefix(string(name), "RSA") && !strings.HasSuffix(string(name), "2048")
 }
 
-// tokenKeys makes and imports keys of every algorithm that the token supports and lets the standard library judge what they do.
-// What the token does not support it has to refuse, and the log tells.
+// tokenKeys generates and imports keys of every supported algorithm and checks their output against the standard
+// library. Unsupported algorithms must be rejected.
 func tokenKeys(t *testing.T, c hsm.Config, keys keySelection) {
 	token, _ := open(t, c)
 	t.Run("Generate", func(t *testing.T) {
@@ -78,7 +78,7 @@ func tokenKeys(t *testing.T, c hsm.Config, keys keySelection) {
 	}
 }
 
-// blobs tries to get at keys that left the token wrapped.
+// blobs checks that wrapped keys cannot be extracted.
 func blobs(t *testing.T, c hsm.Config) {
 	token, closeToken := open(t, c)
 	var all [][]byte
@@ -95,7 +95,7 @@ func blobs(t *testing.T, c hsm.Config) {
 	onlyWrapped(t, openRaw(t, c), append(all, i.pair))
 }
 
-// useKey uses a key for what its algorithm is for.
+// useKey performs the operation that the key's algorithm supports.
 func useKey(t *testing.T, token *hsm.Token, row algs.Row, public, blob []byte, keys keySelection) {
 	t.Helper()
 	var pub crypto.PublicKey
@@ -170,7 +170,7 @@ func signsWith(t *testing.T, token *hsm.Token, name algs.Name, pub crypto.Public
 	}
 }
 
-// checkAgreement shares secrets: among many, some begin with a zero byte.
+// checkAgreement performs enough key agreements to cover secrets with a leading zero byte.
 func checkAgreement(t *testing.T, token *hsm.Token, name algs.Name, pub *ecdsa.PublicKey, blob []byte, secrets int) {
 	t.Helper()
 	ours, err := pub.ECDH()
@@ -193,7 +193,7 @@ func checkAgreement(t *testing.T, token *hsm.Token, name algs.Name, pub *ecdsa.P
 	}
 }
 
-// importer is a pair of ImportPair.
+// importer holds a key pair from ImportPair.
 type importer struct {
 	token *hsm.Token
 	pub   *rsa.PublicKey
@@ -228,7 +228,7 @@ func (i importer) wrap(t *testing.T, key []byte) []byte {
 	return wrapped
 }
 
-// imports brings in known keys.
+// imports imports known keys and checks their output.
 func (i importer) imports(t *testing.T, keys keySelection) {
 	token := i.token
 	bring := func(t *testing.T, name algs.Name, key []byte) (spki, blob []byte) {
@@ -284,7 +284,7 @@ func (i importer) imports(t *testing.T, keys keySelection) {
 		})
 	}
 	t.Run("secrets", func(t *testing.T) {
-		for _, n := range []int{32, 45, 64, 128} { // RFC 2104 takes any length; SoftHSM2 keeps padding of longer ones, which is refused
+		for _, n := range []int{32, 45, 64, 128} { // RFC 2104 allows any length; SoftHSM2 keeps the padding of longer keys, which are then rejected
 			key := make([]byte, n)
 			_, _ = rand.Read(key)
 			_, blob := bring(t, algs.HMACSHA256, key)
@@ -334,7 +334,7 @@ func (i importer) legacy(t *testing.T) {
 	if err := i.token.KeepLegacy(t.Context(), gone, kcv, i.pair, wrapped); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // again: nothing is there
+	for range 2 { // the second call finds nothing
 		if err := i.token.DropLegacy(t.Context(), gone, kcv); err != nil {
 			t.Errorf("remove the object: %v", err)
 		}
@@ -344,10 +344,10 @@ func (i importer) legacy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := i.token.KeepLegacy(t.Context(), gone, otherKCV, i.pair, other); err != nil { // refused while the first is there
+	if err := i.token.KeepLegacy(t.Context(), gone, otherKCV, i.pair, other); err != nil { // fails if the first key still exists
 		t.Errorf("the object is still there: %v", err)
 	}
-	for _, n := range []uint32{1, 2} { // by the object, and by the blob
+	for _, n := range []uint32{1, 2} { // 1 uses the object and 2 uses the blob
 		got, err := i.token.LegacyExpand(t.Context(), n, blob, kcv, []byte("info"), 64)
 		if err != nil || !bytes.Equal(got.Reveal(), want) {
 			t.Errorf("number %d: another key, %v", n, err)
@@ -355,7 +355,7 @@ func (i importer) legacy(t *testing.T) {
 	}
 }
 
-// onlyWrapped tries to unwrap the blobs into something that can be had out.
+// onlyWrapped checks that the blobs cannot be unwrapped into extractable, readable or persistent keys.
 func onlyWrapped(t *testing.T, r *rawSession, blobs [][]byte) {
 	kwp := mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD)
 	for _, blob := range blobs {

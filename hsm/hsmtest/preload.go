@@ -10,7 +10,7 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Preload puts a master key of 32 known bytes into a derive-only token, as a vendor's tool copies one from another token of its kind.
+// Preload stores a known 32-byte master key in a derive-only HSM, simulating a copy made with a vendor utility.
 func Preload(tb testing.TB, c hsm.Config, key []byte) {
 	tb.Helper()
 	report, err := hsm.Probe(tb.Context(), c)

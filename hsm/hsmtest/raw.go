@@ -12,7 +12,7 @@ import (
 	"cryptoserve/hsm/internal/subprocess"
 )
 
-// rawSession is a login on a token below package hsm, with which a test tries what hsm never would.
+// rawSession is a direct PKCS#11 session, for calls that package hsm never makes.
 type rawSession struct {
 	testing.TB
 	m    p11.Module
@@ -20,7 +20,7 @@ type rawSession struct {
 	slot uint
 }
 
-// openRaw initialises the module and logs in, until the test ends. No hsm.Token may be open.
+// openRaw initializes the module and logs in for the duration of the test. No hsm.Token may be open.
 func openRaw(tb testing.TB, c hsm.Config) *rawSession {
 	tb.Helper()
 	m := subprocess.New(subprocess.Config{
@@ -91,7 +91,7 @@ func (r *rawSession) value(h pkcs11.ObjectHandle, typ uint) ([]byte, error) {
 	return got[0].Value, nil
 }
 
-// mac is an HMAC-SHA256 by the token.
+// mac returns a function that computes HMAC-SHA256 in the HSM.
 func (r *rawSession) mac(key pkcs11.ObjectHandle) func([]byte) ([]byte, error) {
 	return func(message []byte) ([]byte, error) {
 		return r.m.Sign(r.s, mechanism(pkcs11.CKM_SHA256_HMAC), key, message)

@@ -17,29 +17,29 @@ import (
 //go:embed testdata/shim.c
 var shimSource []byte
 
-// Any stands for every value of a Rule.
+// Any matches every value in a Rule.
 const Any = ^uint(0)
 
-// What a call can get instead of a CKR code.
+// Special actions that a Rule can use in place of a CKR code.
 const (
-	Hang  = 0xf0000001 // it never returns
-	Abort = 0xf0000002 // the process ends
-	Drop  = 0xf0000003 // the attribute is left out, and the call goes on
+	Hang  = 0xf0000001 // the call never returns
+	Abort = 0xf0000002 // the process aborts
+	Drop  = 0xf0000003 // the attribute is dropped and the call continues
 )
 
-// Rule is something that a Shim does otherwise than the module behind it: a line of the file that testdata/shim.c reads.
+// Rule makes a Shim deviate from the underlying module. It is one line of the rules file that testdata/shim.c reads.
 type Rule string
 
 // Manufacturer sets the manufacturer ID of the library and the token.
 func Manufacturer(maker string) Rule { return Rule("m " + maker) }
 
-// Returns has a function return a code instead of being called: on the calls first to last, counted from 1, or on all when both are 0.
+// Returns makes a function return code on calls first to last, counted from 1, or on every call if both are 0.
 func Returns(function string, code, first, last uint) Rule {
 	return Rule(fmt.Sprintf("f %s %x %x %x", function, code, first, last))
 }
 
-// ReturnsOnce has one call return a code instead of being made: the call with this number in the life of a process, counted from 1 whatever
-// the function. The file, which it makes, keeps it from doing so again.
+// ReturnsOnce makes the turn-th call in a process, counted from 1 across all functions, return code. The shim creates
+// file to record that the rule has fired.
 func ReturnsOnce(file string, code, turn uint) Rule {
 	return Rule(fmt.Sprintf("o %s %x %x", file, code, turn))
 }
@@ -48,20 +48,21 @@ func ReturnsOnce(file string, code, turn uint) Rule {
 // file with its name, such as C_GenerateKey. The file holds the CKR code in hexadecimal.
 func FaultsIn(dir string) Rule { return Rule("d " + dir) }
 
-// RejectsAttribute has templates refused that hold an attribute, of the objects of a class and key type, with a value; each may be Any.
+// RejectsAttribute rejects templates that set attribute to value for objects of the given class and key type. Each may
+// be Any.
 func RejectsAttribute(attribute, class, keyType, value, code uint) Rule {
 	return Rule(fmt.Sprintf("a %x %x %x %x %x", attribute, class, keyType, value, code))
 }
 
-// Renumbers gives a mechanism another number; theirs is Any to take it away.
+// Renumbers exposes a mechanism under the number theirs, or hides it if theirs is Any.
 func Renumbers(mechanism, theirs uint) Rule { return Rule(fmt.Sprintf("n %x %x", theirs, mechanism)) }
 
-// Retypes gives generic secrets of 32 bytes another key type.
+// Retypes exposes 32-byte generic secrets under another key type.
 func Retypes(theirs uint) Rule {
 	return Rule(fmt.Sprintf("t %x %x", theirs, uint(pkcs11.CKK_GENERIC_SECRET)))
 }
 
-// LimitsLength limits the bytes that a function takes or gives.
+// LimitsLength limits a function's input or output length in bytes.
 func LimitsLength(function string, least, most, code uint) Rule {
 	return Rule(fmt.Sprintf("l %s %x %x %x", function, least, most, code))
 }
@@ -69,13 +70,15 @@ func LimitsLength(function string, least, most, code uint) Rule {
 // RejectsReadOnlySessions rejects read-only sessions.
 func RejectsReadOnlySessions(code uint) Rule { return Rule(fmt.Sprintf("r %x", code)) }
 
-// GeneratesNonces has the module make the nonces of AES-GCM: it wants zeros, and writes its own in their place.
+// GeneratesNonces makes the module generate AES-GCM nonces. It requires a zero nonce and overwrites it.
 func GeneratesNonces() Rule { return "g" }
 
-// ListedBy has the functions of the module behind listed by another function than C_GetFunctionList, as NSS lists those of its FIPS mode.
+// ListedBy loads the underlying module's function list from symbol instead of C_GetFunctionList, as NSS requires in
+// FIPS mode.
 func ListedBy(symbol string) Rule { return Rule("s " + symbol) }
 
-// Shim returns a module that passes its calls to another one, but for what the rules say. It needs a C compiler, as cgo does.
+// Shim returns the path of a PKCS#11 module that forwards calls to module, modified by the rules. It requires a C
+// compiler.
 func Shim(tb testing.TB, module string, rules ...Rule) string {
 	tb.Helper()
 	path := filepath.Join(tb.TempDir(), "shim.so")
@@ -97,7 +100,7 @@ func writeShim(path, module string, rules ...Rule) error {
 	return errors.Join(os.WriteFile(path, library, 0o600), os.WriteFile(path+".rules", []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 }
 
-// builtShim compiles the shim once for a test program.
+// builtShim compiles the shim once per test binary.
 var builtShim = sync.OnceValues(func() ([]byte, error) {
 	headers, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/miekg/pkcs11").Output()
 	if err != nil {

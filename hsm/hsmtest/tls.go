@@ -14,8 +14,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// servesTLS serves TLS 1.3 on the loopback interface with a certificate that the node's key signed for itself, and
-// authenticates the client with the same key.
+// servesTLS runs a TLS 1.3 handshake on loopback in which both sides authenticate with a self-signed certificate for
+// the node key.
 func servesTLS(t *testing.T, c hsm.Config) {
 	token, _ := open(t, c)
 	signer := token.NodeSigner()

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/softhsm/softhsmtest"
 )
 
-// PIN and label of the tokens that are made here.
+// Label and user PIN of the test tokens.
 const (
 	Label = "cryptoserve"
 	PIN   = "31415926"
@@ -35,17 +35,17 @@ func InProcess(tb testing.TB, c hsm.Config) hsm.Config {
 	return c
 }
 
-// Vendor is an HSM that is not here: SoftHSM2 behind a Shim that refuses what the HSM refuses, as far as its documents or its source
-// say. None was compared with a device. What stands behind each row is named in hsm/profile/profiles.yaml.
+// Vendor simulates an HSM with SoftHSM2 behind a Shim that applies the restrictions in the vendor's documentation or
+// source code. No simulation has been compared with real hardware. hsm/profile/profiles.yaml lists the sources.
 type Vendor struct {
-	// Name is that of the profile.
+	// Name is the profile name.
 	Name  string
 	Rules []Rule
-	// Made says that the vendor's tool makes the keys, before the shim is there.
+	// Made means that the keys are created beforehand, as a vendor utility would.
 	Made bool
 }
 
-// Profile returns the profile that is built in for the vendor.
+// Profile returns the vendor's built-in profile.
 func (v Vendor) Profile(tb testing.TB) *hsm.Profile {
 	tb.Helper()
 	p, err := hsm.ProfileNamed(v.Name)
@@ -55,7 +55,7 @@ func (v Vendor) Profile(tb testing.TB) *hsm.Profile {
 	return p
 }
 
-// Token returns the configuration of a new token, with the keys in it that the vendor's tool makes.
+// Token returns the configuration of a new simulated HSM, including any keys that the vendor utility would create.
 func (v Vendor) Token(tb testing.TB) hsm.Config {
 	tb.Helper()
 	c := SoftHSM(tb)
@@ -74,7 +74,7 @@ const (
 	generic   = uint(pkcs11.CKK_GENERIC_SECRET)
 	sha256Key = 0x2B // CKK_SHA256_HMAC
 	kwp       = 0x210B
-	rfc5649   = uint(pkcs11.CKM_AES_KEY_WRAP_PAD) // as SoftHSM2 has it
+	rfc5649   = uint(pkcs11.CKM_AES_KEY_WRAP_PAD) // SoftHSM2's number for AES-KWP
 
 	typeInvalid  = uint(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID)
 	valueInvalid = uint(pkcs11.CKR_ATTRIBUTE_VALUE_INVALID)
@@ -84,10 +84,10 @@ const (
 	lengthRange  = uint(pkcs11.CKR_DATA_LEN_RANGE)
 )
 
-// lacks refuses an attribute whatever it is of.
+// lacks rejects an attribute on every object.
 func lacks(attribute, code uint) Rule { return RejectsAttribute(attribute, Any, Any, Any, code) }
 
-// Vendors returns the HSMs that can be imitated.
+// Vendors returns the simulated HSMs.
 func Vendors() []Vendor {
 	return []Vendor{
 		{Name: "cloudhsm", Rules: []Rule{

@@ -6,8 +6,8 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// RequiredMechanisms is every mechanism that the appliance cannot do without in a token. What else it uses stands in the table of kinds:
-// a token that lacks some of that refuses the keys that want it, and no others.
+// RequiredMechanisms lists the mechanisms that the appliance requires. Any other missing mechanism disables only the
+// key types that need it.
 var RequiredMechanisms = []uint{
 	pkcs11.CKM_GENERIC_SECRET_KEY_GEN, pkcs11.CKM_SHA256_HMAC,
 	pkcs11.CKM_AES_KEY_GEN, KeyWrapKWP,
@@ -19,7 +19,7 @@ type flag struct {
 	name string
 }
 
-// tokenFlags are those of CK_TOKEN_INFO, PKCS#11 v2.40 section 3.2.
+// tokenFlags names the CK_TOKEN_INFO flags (PKCS#11 v2.40 section 3.2).
 var tokenFlags = []flag{
 	{pkcs11.CKF_RNG, "RNG"},
 	{pkcs11.CKF_WRITE_PROTECTED, "WRITE_PROTECTED"},
@@ -34,7 +34,7 @@ var tokenFlags = []flag{
 	{pkcs11.CKF_ERROR_STATE, "ERROR_STATE"},
 }
 
-// mechanismFlags are those of CK_MECHANISM_INFO, PKCS#11 v2.40 section 3.5.
+// mechanismFlags names the CK_MECHANISM_INFO flags (PKCS#11 v2.40 section 3.5).
 var mechanismFlags = []flag{
 	{pkcs11.CKF_HW, "hardware"},
 	{pkcs11.CKF_ENCRYPT, "encrypt"}, {pkcs11.CKF_DECRYPT, "decrypt"}, {pkcs11.CKF_DIGEST, "digest"},
@@ -59,7 +59,7 @@ func flagNames(bits uint, table []flag) []string {
 	return names
 }
 
-// mechanismNames has the mechanisms an operator may look for; others are printed as a number.
+// mechanismNames names the mechanisms that matter to operators. Others are printed as numbers.
 var mechanismNames = map[uint]string{
 	pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN: "RSA_PKCS_KEY_PAIR_GEN", pkcs11.CKM_RSA_PKCS: "RSA_PKCS", pkcs11.CKM_RSA_X_509: "RSA_X_509",
 	pkcs11.CKM_RSA_PKCS_OAEP: "RSA_PKCS_OAEP", pkcs11.CKM_RSA_PKCS_PSS: "RSA_PKCS_PSS",

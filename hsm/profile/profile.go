@@ -19,56 +19,60 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Profile says how a PKCS#11 module differs from the standard, and which keys the appliance can have in its tokens. The zero value of
-// a field is what PKCS#11 v3.1 says.
+// Profile describes how a PKCS#11 module deviates from the standard and which keys it can hold. The zero value of each
+// field means standard PKCS#11 v3.1 behavior.
 type Profile struct {
 	Name string `yaml:"name"`
-	// Module is the product with its versions. Tried says how far it was tried, Sources on which documents the row rests.
+	// Module names the product and its versions. Tried describes how the profile was tested, and Sources lists the
+	// documents it is based on.
 	Module  string   `yaml:"module"`
 	Tried   string   `yaml:"tried,omitempty"`
 	Sources []string `yaml:"sources,omitempty"`
-	// Makers are the beginnings of the manufacturer's name as the module reports it. Without any the profile is chosen by name only.
+	// Makers lists prefixes of the manufacturer ID that select this profile automatically. If it is empty, the profile
+	// must be selected by name.
 	Makers []string `yaml:"makers,omitempty"`
 
 	// Keys is KeysFull (the default) or KeysDeriveOnly.
 	Keys Level `yaml:"keys,omitempty"`
-	// Made are the labels of keys that the vendor's tool makes, because the module cannot.
+	// Made lists the labels of keys that must be created with the vendor utility because the module cannot generate
+	// them.
 	Made []string `yaml:"made,omitempty"`
-	// Omit are the names of attributes that are neither sent nor compared: of all objects, of keys for HMAC (hmac), of AES keys (aes), of
-	// private and of public keys.
+	// Omit lists attributes that are neither set nor checked, by object group: all, hmac, aes, private or public.
 	Omit map[string][]string `yaml:"omit,omitempty"`
-	// KeyWrap is the mechanism of RFC 5649; 0 is CKM_AES_KEY_WRAP_KWP, 0x210B.
+	// KeyWrap is the module's mechanism number for RFC 5649 key wrap. Zero means CKM_AES_KEY_WRAP_KWP (0x210B).
 	KeyWrap uint `yaml:"key_wrap,omitempty"`
-	// HMACKeyType is CKA_KEY_TYPE of keys for HMAC-SHA256; 0 is CKK_GENERIC_SECRET, 0x10.
+	// HMACKeyType is the CKA_KEY_TYPE of HMAC-SHA256 keys. Zero means CKK_GENERIC_SECRET (0x10).
 	HMACKeyType uint `yaml:"hmac_key_type,omitempty"`
-	// PrivatePublicKeys says that public keys must be CKA_PRIVATE, too.
+	// PrivatePublicKeys means that the module requires CKA_PRIVATE on public keys.
 	PrivatePublicKeys bool `yaml:"private_public_keys,omitempty"`
-	// SessionKeys says whether there are keys that end with their session; absent is true.
+	// SessionKeys reports whether the module supports session objects. The default is true.
 	SessionKeys *bool `yaml:"session_keys,omitempty"`
-	// ReadableSecrets says whether a secret may be made that can be read, as the result of a key agreement must; absent is true.
+	// ReadableSecrets reports whether the module can create readable secret keys, which key agreement requires. The
+	// default is true.
 	ReadableSecrets *bool `yaml:"readable_secrets,omitempty"`
-	// MaxMessage is the most bytes that the module signs or encrypts in one call; 0 is 16 MiB.
+	// MaxMessage is the maximum input size of one sign or encrypt call in bytes. Zero means 16 MiB.
 	MaxMessage int `yaml:"max_message,omitempty"`
-	// GCMNonce is token when the module insists on making the nonces of AES-GCM itself.
+	// GCMNonce is "token" if the module generates AES-GCM nonces itself.
 	GCMNonce string `yaml:"gcm_nonce,omitempty"`
-	// Trust is how the security officer marks a key as CKA_TRUSTED: mark the object, or replace it by a marked copy. Without it keys
-	// cannot be transferred to or from such tokens.
+	// Trust selects how the security officer sets CKA_TRUSTED: "mark" modifies the object, and "replace" replaces it
+	// with a trusted copy. If it is empty, key transfer is not supported.
 	Trust string `yaml:"trust,omitempty"`
-	// Sessions is how many calls run at once unless the configuration says otherwise; 0 is hsm.DefaultSessions.
+	// Sessions is the default number of concurrent calls. Zero means hsm.DefaultSessions.
 	Sessions int `yaml:"sessions,omitempty"`
-	// Parameters is what C_Initialize gets in pReserved unless the configuration says otherwise.
+	// Parameters is the default pReserved argument of C_Initialize.
 	Parameters string `yaml:"parameters,omitempty"`
-	// Mend is what the vendor's own tools do about what is missing.
+	// Advice tells the operator how to work around the module's limitations with the vendor's utilities.
 	Mend string `yaml:"mend,omitempty"`
 }
 
-// Level says which keys a token has.
+// Level describes which keys an HSM can hold.
 type Level string
 
 const (
-	// KeysFull are the master key, the node's pair and two keys that wrap others.
+	// KeysFull means the master key, the node key pair and two wrapping keys.
 	KeysFull Level = "full"
-	// KeysDeriveOnly are the master key and the node's pair. Keys of protection hsm and joins by transfer need the other two.
+	// KeysDeriveOnly means only the master key and the node key pair. HSM-protected keys and joining by key transfer
+	// are unavailable.
 	KeysDeriveOnly Level = "derive-only"
 )
 
@@ -104,7 +108,7 @@ const (
 //go:embed profiles.yaml
 var profileTable []byte
 
-// profiles are read when they are first asked for: each start of a program, and of the module's process, would wait for them.
+// profiles parses the built-in profiles on first use, to keep the daemon and the helper process quick to start.
 var profiles = sync.OnceValue(mustProfiles)
 
 func mustProfiles() []*Profile {
@@ -130,7 +134,7 @@ func decode(text []byte, into any) error {
 	return nil
 }
 
-// Builtin returns the profiles that are built in.
+// Builtin returns the built-in profiles.
 func Builtin() []Profile {
 	out := make([]Profile, len(profiles()))
 	for i, p := range profiles() {
@@ -139,7 +143,7 @@ func Builtin() []Profile {
 	return out
 }
 
-// Named returns a profile that is built in. fault.Malformed names all when there is none.
+// Named returns a built-in profile, or fault.Malformed with the list of valid names.
 func Named(name string) (*Profile, error) {
 	var names []string
 	for _, p := range profiles() {
@@ -152,7 +156,7 @@ func Named(name string) (*Profile, error) {
 		name, strings.Join(names, ", ")))
 }
 
-// Parse reads a profile of somebody's own: the fields of one row of profiles.yaml.
+// Parse parses a custom profile, which has the fields of one entry in profiles.yaml.
 func Parse(text []byte) (*Profile, error) {
 	const op = "hsm.Profile"
 	var p Profile
@@ -165,11 +169,11 @@ func Parse(text []byte) (*Profile, error) {
 	return &p, nil
 }
 
-// String returns the profile as Parse reads it.
+// String returns the profile as YAML that Parse accepts.
 func (p *Profile) String() string {
 	text, err := yaml.MarshalWithOptions(p, yaml.IndentSequence(true))
 	if err != nil {
-		return err.Error() // it has nothing that cannot be written
+		return err.Error() // unreachable: every field can be marshaled
 	}
 	return string(text)
 }
@@ -216,10 +220,10 @@ func (p *Profile) validate() error {
 	return errors.Join(problems...)
 }
 
-// wrapOnlyAttributes are the attributes that let a wrapping key do nothing but wrap and unwrap.
+// wrapOnlyAttributes must be false to restrict a wrapping key to wrapping and unwrapping.
 var wrapOnlyAttributes = []string{"CKA_ENCRYPT", "CKA_DECRYPT", "CKA_DERIVE"}
 
-// Omissible are the attributes that a profile may leave out. What keeps a key in its token is not among them.
+// Omissible lists the attributes that a profile may omit. It excludes those that prevent key extraction.
 var Omissible = map[string]uint{
 	"CKA_ID": pkcs11.CKA_ID, "CKA_KEY_TYPE": pkcs11.CKA_KEY_TYPE, "CKA_VALUE_LEN": pkcs11.CKA_VALUE_LEN, "CKA_PRIVATE": pkcs11.CKA_PRIVATE,
 	"CKA_MODIFIABLE": pkcs11.CKA_MODIFIABLE, "CKA_COPYABLE": pkcs11.CKA_COPYABLE, "CKA_ALLOWED_MECHANISMS": pkcs11.CKA_ALLOWED_MECHANISMS,
@@ -228,7 +232,8 @@ var Omissible = map[string]uint{
 	"CKA_WRAP": pkcs11.CKA_WRAP, "CKA_UNWRAP": pkcs11.CKA_UNWRAP, "CKA_DERIVE": pkcs11.CKA_DERIVE,
 }
 
-// ForManufacturer finds the profile of a module by who made it: the library first, because a proxy is not the token behind it.
+// ForManufacturer returns the profile for the first manufacturer ID that matches, or the standard profile. Pass the
+// library's ID before the token's, because a proxy behaves differently from the HSM behind it.
 func ForManufacturer(makers ...string) *Profile {
 	for _, maker := range makers {
 		for _, p := range profiles() {
@@ -246,13 +251,13 @@ func ForManufacturer(makers ...string) *Profile {
 	return p
 }
 
-// Wraps reports whether tokens of this module have the keys that wrap others.
+// Wraps reports whether the HSM has wrapping keys.
 func (p Profile) Wraps() bool { return p.Keys != KeysDeriveOnly }
 
-// SupportsTransfer reports whether the keys of a cluster can leave such a token for another one.
+// SupportsTransfer reports whether the cluster keys can be transferred to or from the HSM.
 func (p *Profile) SupportsTransfer() bool { return p.Wraps() && p.Trust != "" }
 
-// CanGenerate reports whether the module can make the key with this label.
+// CanGenerate reports whether the module can generate the key with this label.
 func (p *Profile) CanGenerate(label string) bool {
 	if strings.HasPrefix(label, LabelNode) {
 		label = LabelNode
@@ -282,7 +287,7 @@ func (p *Profile) MessageLimit() int {
 	return p.MaxMessage
 }
 
-// Group names the objects of a class and type as Omit does.
+// Group returns the Omit group for an object class and key type.
 func Group(class, keyType uint) string {
 	switch {
 	case class == pkcs11.CKO_PUBLIC_KEY:
@@ -296,7 +301,7 @@ func Group(class, keyType uint) string {
 	}
 }
 
-// Adapt returns an attribute of an object as this module has it. ok is false when it is neither sent nor compared.
+// Adapt translates an attribute for this module. ok is false if the attribute is omitted.
 func (p *Profile) Adapt(group string, a *pkcs11.Attribute) (fitted *pkcs11.Attribute, ok bool) {
 	for name, typ := range Omissible {
 		if typ == a.Type && (slices.Contains(p.Omit["all"], name) || slices.Contains(p.Omit[group], name)) {

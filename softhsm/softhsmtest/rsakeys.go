@@ -13,12 +13,13 @@ import (
 //go:embed testdata/pairs.c
 var pairsSource string
 
-// PreloadRSAKeys has the SoftHSM2 of every process that this one starts make pairs of RSA-4096 at once instead of in seconds: nodes make one when
-// they join and for each new master key. The pairs are real, but known, and so only for tests that are not about the making of pairs. Call it
-// before the first process starts, with a folder that stays until the last one has ended. It needs a C compiler, as cgo does.
+// PreloadRSAKeys makes SoftHSM2 in child processes generate RSA-4096 key pairs instantly instead of in seconds. Nodes
+// generate one for each join and each new master key. The key pairs are valid but publicly known, so use this only in
+// tests that do not test key generation. Call it before starting any child process, with a directory that outlives them
+// all. It requires a C compiler.
 func PreloadRSAKeys(folder string) error {
 	library := filepath.Join(folder, "pairs.so")
-	// -z lazy: programs without libcrypto load the library, too.
+	// -z lazy lets processes without libcrypto load the library.
 	c := exec.Command("gcc", "-xc", "-O1", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", library, "-", "-ldl") // #nosec G204 -- the folder is the test's
 	c.Stdin = strings.NewReader(pairsSource)
 	if said, err := c.CombinedOutput(); err != nil {

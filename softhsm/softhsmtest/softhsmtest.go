@@ -1,4 +1,4 @@
-// Package softhsmtest gives each test a SoftHSM2 of its own.
+// Package softhsmtest provides an isolated SoftHSM2 store for each test.
 package softhsmtest
 
 import (

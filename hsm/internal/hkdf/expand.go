@@ -1,4 +1,4 @@
-// Package hkdf is HKDF-Expand (RFC 5869 section 2.3) over a MAC that is computed elsewhere, for a key that stays there.
+// Package hkdf implements HKDF-Expand (RFC 5869 section 2.3) over an external HMAC, so that the key can stay in an HSM.
 package hkdf
 
 import (
@@ -6,16 +6,16 @@ import (
 	"fmt"
 )
 
-// MaxLength is the most that Expand can give: 255 blocks of 32 bytes.
+// MaxLength is the maximum output length of Expand: 255 blocks of 32 bytes.
 const MaxLength = 255 * sha256.Size
 
-// Expand returns n bytes, 1 to MaxLength, of HKDF-Expand-SHA256 with the key of mac as PRK and info as context.
-// mac returns HMAC-SHA256 of its argument, 32 bytes in a slice that Expand may overwrite.
+// Expand returns n bytes, 1 to MaxLength, of HKDF-Expand-SHA256 with the key of mac as PRK. mac must return the 32-byte
+// HMAC-SHA256 of its argument in a slice that Expand may overwrite.
 //
 //	T(0) = empty, T(i) = mac(T(i-1) || info || byte(i)), output = first n bytes of T(1) || T(2) || ...
 //
-// It is also the feedback-mode KDF of SP 800-108r1 section 4.2 with an empty IV and an 8-bit counter after the fixed
-// input. On an error nothing of the output is returned and what was computed is overwritten.
+// This is also the feedback-mode KDF of SP 800-108r1 section 4.2 with an empty IV and an 8-bit counter after the fixed
+// input. On error, any partial output is zeroized.
 func Expand(mac func(message []byte) ([]byte, error), info []byte, n int) ([]byte, error) {
 	if n < 1 || n > MaxLength {
 		return nil, fmt.Errorf("hkdf: length %d is not between 1 and %d", n, MaxLength)

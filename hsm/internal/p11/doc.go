@@ -1,6 +1,6 @@
-// Package p11 is the seam between package hsm and a PKCS#11 module: the calls that are used and no others, and the one
-// implementation over a real module. Package p11test has a fault injector that wraps any implementation.
+// Package p11 defines Module, the subset of PKCS#11 that package hsm uses, and implements it for a library loaded into
+// this process. Package subprocess implements it in a helper process, and package p11test wraps any implementation to
+// inject faults.
 //
-// Everything above the seam speaks in sessions and object handles of PKCS#11 v2.40. Moving the module into a child
-// process means one more implementation of Module, and nothing above it changes.
+// The interface uses PKCS#11 v2.40 sessions and object handles.
 package p11

@@ -15,7 +15,7 @@ type Library struct {
 	reserved unsafe.Pointer // C memory that lives as long as the process, or nil
 }
 
-// calls keeps miekg's type out of the exported fields: only the methods that Module names are for use.
+// calls embeds the miekg/pkcs11 context without exporting it as a field. Use only the methods in Module.
 type calls struct{ *pkcs11.Ctx }
 
 var _ Module = (*Library)(nil)
@@ -56,7 +56,7 @@ func (l *Library) Initialize() error {
 	return l.Ctx.Initialize(pkcs11.InitializeWithReserved(l.reserved))
 }
 
-// GetMechanismList returns the types only.
+// GetMechanismList returns the slot's mechanism types.
 func (l *Library) GetMechanismList(slot uint) ([]uint, error) {
 	list, err := l.Ctx.GetMechanismList(slot)
 	types := make([]uint, len(list))
@@ -71,7 +71,7 @@ func (l *Library) GetMechanismInfo(slot, mechanism uint) (pkcs11.MechanismInfo, 
 	return l.Ctx.GetMechanismInfo(slot, []*pkcs11.Mechanism{pkcs11.NewMechanism(mechanism, nil)})
 }
 
-// InitToken is C_InitToken. miekg/pkcs11 takes PINs as strings, which cannot be overwritten.
+// InitToken calls C_InitToken. miekg/pkcs11 takes PINs as strings, which cannot be zeroized.
 func (l *Library) InitToken(slot uint, soPIN []byte, label string) error {
 	return l.Ctx.InitToken(slot, string(soPIN), label)
 }
@@ -91,7 +91,7 @@ func (l *Library) Login(s pkcs11.SessionHandle, userType uint, pin []byte) error
 	return l.Ctx.Login(s, userType, string(pin))
 }
 
-// maxFind is how many handles one C_FindObjects may give.
+// maxFind is the number of handles requested per C_FindObjects call.
 const maxFind = 64
 
 // Find returns the handles of all objects that match.
@@ -152,7 +152,7 @@ func (l *Library) WrapKey(s pkcs11.SessionHandle, m Mechanism, wrapping, key pkc
 	return l.Ctx.WrapKey(s, m.list(), wrapping, key)
 }
 
-// UnwrapKey is C_UnwrapKey. miekg/pkcs11 panics on an empty blob; no wrapped key is empty.
+// UnwrapKey calls C_UnwrapKey. It rejects an empty wrapped key, on which miekg/pkcs11 panics.
 func (l *Library) UnwrapKey(s pkcs11.SessionHandle, m Mechanism, unwrapping pkcs11.ObjectHandle, wrapped []byte,
 	a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	if len(wrapped) == 0 {

@@ -2,16 +2,16 @@ package p11
 
 import "github.com/miekg/pkcs11"
 
-// gcmTagBits is the length of every tag of AES-GCM here.
+// gcmTagBits is the AES-GCM tag length.
 const gcmTagBits = 128
 
-// list returns the mechanism as miekg/pkcs11 takes it, for all but GCM.
+// list converts a non-GCM mechanism to the form that miekg/pkcs11 expects.
 func (m Mechanism) list() []*pkcs11.Mechanism {
 	list, _ := m.listGCM()
 	return list
 }
 
-// listGCM returns the parameters of GCM too, which the caller frees after the operation; nil for other mechanisms.
+// listGCM is like list but also returns the GCM parameters, if any, which the caller must free after the operation.
 func (m Mechanism) listGCM() (list []*pkcs11.Mechanism, gcm *pkcs11.GCMParams) {
 	var parameters any
 	switch {

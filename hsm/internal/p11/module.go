@@ -4,15 +4,15 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// Module is a PKCS#11 module, in this process or another one. Its methods are the C_ functions of PKCS#11 v2.40 section 5
-// with the same names and rules, apart from those documented here. Arguments and results are plain values without pointers
-// into the memory of the module's process. Errors are pkcs11.Error (a CKR code), possibly wrapped.
+// Module is a PKCS#11 module in this or another process. Unless documented otherwise, its methods behave like the C_
+// functions of the same name in PKCS#11 v2.40 section 5. Arguments and results are plain values with no pointers into
+// the module's memory. Errors are, or wrap, a pkcs11.Error (CKR code).
 //
-// Goroutines may share a Module, but not a session. Nobody may call anything while Initialize or Finalize runs: most modules
-// crash the process when they are finalised during a call.
+// A Module is safe for concurrent use, but a session is not. No other call may run during Initialize or Finalize,
+// because most modules crash if they are finalized during a call.
 type Module interface {
 	Initialize() error
-	// Finalize is C_Finalize. After it the module may be initialised again.
+	// Finalize calls C_Finalize. The module may then be initialized again.
 	Finalize() error
 
 	GetInfo() (pkcs11.Info, error)
@@ -29,7 +29,7 @@ type Module interface {
 	Login(s pkcs11.SessionHandle, userType uint, pin []byte) error
 	Logout(s pkcs11.SessionHandle) error
 
-	// Find is C_FindObjectsInit, C_FindObjects until it gives no more, and C_FindObjectsFinal in every case.
+	// Find calls C_FindObjectsInit, repeats C_FindObjects until no results remain, and always calls C_FindObjectsFinal.
 	Find(s pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error)
 	GetAttributeValue(s pkcs11.SessionHandle, o pkcs11.ObjectHandle, a []*pkcs11.Attribute) ([]*pkcs11.Attribute, error)
 	SetAttributeValue(s pkcs11.SessionHandle, o pkcs11.ObjectHandle, a []*pkcs11.Attribute) error
@@ -45,10 +45,10 @@ type Module interface {
 		pkcs11.ObjectHandle, error)
 	DeriveKey(s pkcs11.SessionHandle, m Mechanism, base pkcs11.ObjectHandle, a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error)
 
-	// Sign is C_SignInit and C_Sign, Encrypt and Decrypt are their likes. When the first of the two fails, the error is an
-	// InitError: the token has not seen the data.
+	// Sign calls C_SignInit and C_Sign; Encrypt and Decrypt work the same way. If the Init call fails, the error is an
+	// InitError, meaning that the HSM has not seen the data.
 	Sign(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error)
-	// Encrypt writes the nonce that was used to m.GCM, because some tokens take one of their own.
+	// Encrypt stores the nonce that was used in m.GCM, because some HSMs generate their own.
 	Encrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, plaintext []byte) ([]byte, error)
 	Decrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, ciphertext []byte) ([]byte, error)
 	GenerateRandom(s pkcs11.SessionHandle, n int) ([]byte, error)
@@ -64,7 +64,7 @@ type Mechanism struct {
 	ECDH      *pkcs11.ECDH1DeriveParams
 }
 
-// GCM has the parameters of CKM_AES_GCM. The tag is as long as it can be, 128 bits.
+// GCM holds the CKM_AES_GCM parameters. The tag is always 128 bits.
 type GCM struct{ Nonce, AAD []byte }
 
 // InitError is the failure of C_SignInit, C_EncryptInit or C_DecryptInit.

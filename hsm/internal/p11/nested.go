@@ -43,8 +43,8 @@ import (
 // attributeSize is the size of CK_ATTRIBUTE in bytes: type, pointer and length, 8 each.
 const attributeSize = 24
 
-// Nested returns an attribute of a type whose value is a template (PKCS#11 v2.40 section 4.9.1), for instance
-// CKA_UNWRAP_TEMPLATE. Its value is the template as plain bytes: type, length and value of each row, numbers of 8 bytes.
+// Nested returns an attribute whose value is a template (PKCS#11 v2.40 section 4.9.1), such as CKA_UNWRAP_TEMPLATE.
+// Each entry is serialized as an 8-byte type, an 8-byte length and the value.
 func Nested(typ uint, template []*pkcs11.Attribute) *pkcs11.Attribute {
 	b := []byte{}
 	for _, a := range template {
@@ -59,10 +59,11 @@ func isNested(typ uint) bool {
 	return typ == pkcs11.CKA_WRAP_TEMPLATE || typ == pkcs11.CKA_UNWRAP_TEMPLATE || typ == pkcs11.CKA_DERIVE_TEMPLATE
 }
 
-// nestInC turns what Nested made into what C_ functions take. Call free once the call that was given the result has returned.
+// nestInC converts an attribute created by Nested to its C representation. The caller must call free after the PKCS#11
+// call returns.
 //
-// miekg/pkcs11 copies the bytes of an attribute's value to C memory and no further. Here these bytes become a CK_ATTRIBUTE
-// array whose pointers already lead to C memory, so no Go pointer is handed over and the garbage collector has no part in it.
+// miekg/pkcs11 makes only a shallow copy of attribute values. The value is therefore built as a CK_ATTRIBUTE array that
+// already points to C memory, so no Go pointer is passed to C.
 func nestInC(template []*pkcs11.Attribute) (converted []*pkcs11.Attribute, free func(), err error) {
 	i := slices.IndexFunc(template, func(a *pkcs11.Attribute) bool { return isNested(a.Type) })
 	if i < 0 {
@@ -83,7 +84,7 @@ func nestInC(template []*pkcs11.Attribute) (converted []*pkcs11.Attribute, free 
 		return nil, nil, pkcs11.Error(pkcs11.CKR_HOST_MEMORY)
 	}
 	for i, a := range rows {
-		// A pointer to the first byte; for an empty value memcpy copies nothing from a valid address.
+		// memcpy needs a valid address even for an empty value.
 		value := a.Value
 		if len(value) == 0 {
 			value = []byte{0}
@@ -98,8 +99,8 @@ func nestInC(template []*pkcs11.Attribute) (converted []*pkcs11.Attribute, free 
 	return converted, func() { C.cs_free(array, n) }, nil
 }
 
-// NestedShape is one row of a nested template as a token reports it: the type of the attribute and the length of its
-// value in bytes. The values themselves cannot be asked for through miekg/pkcs11, which passes no buffers for them.
+// NestedShape is the type and value length of one attribute in a nested template. The value cannot be read, because
+// miekg/pkcs11 passes no buffer for it.
 type NestedShape struct {
 	Type   uint
 	Length uint

@@ -14,26 +14,27 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Config says which module runs in the child process, and how.
+// Config configures the PKCS#11 helper process.
 type Config struct {
 	Module     string // path of the library
 	Parameters string // for p11.Load
 	// Env holds environment variables, as KEY=value, that override or extend those the child inherits.
 	Env []string
-	// Timeout bounds each call. When one takes longer the process is killed, which ends all others too. Slow calls may take slowFactor times as
-	// long, and the others wait for them.
+	// Timeout limits each call. When a call times out, the process is killed and all running calls fail. Slow calls get
+	// slowFactor times as long, and other calls wait for them.
 	Timeout time.Duration
 	// Log receives what the module writes to its standard output and error.
 	Log *slog.Logger
-	// Redact has the PINs, which no line of the log may have. They are read until Finalize returns.
+	// Redact lists PINs that must not appear in the log. They must remain valid until Finalize returns.
 	Redact []secret.Bytes
-	// OnExit, if set, is called when the process ends between Initialize and Finalize, with the cause.
+	// OnExit, if set, is called with the cause when the process exits between Initialize and Finalize.
 	OnExit func(error)
 }
 
 const slowFactor = 12
 
-// slow reports whether a call may take long: it makes key pairs, or reaches an HSM over the network, a member of which may be dead.
+// slow reports whether a call may take long because it generates a key pair or connects to a network HSM, some of whose
+// members may be unreachable.
 func (c call) slow() bool {
 	switch c {
 	case callLoad, callInitialize, callLogin, callInitToken, callSetPIN, callGenerateKeyPair:
@@ -43,20 +44,20 @@ func (c call) slow() bool {
 	}
 }
 
-// Client is a p11.Module in a child process, which lives from Initialize to Finalize. Goroutines may share it under the rules of
-// p11.Module. When the process has ended every call fails with a LostError until the next Initialize.
+// Client implements p11.Module in a helper process that runs from Initialize to Finalize. It has the concurrency rules
+// of p11.Module. After the process exits, every call fails with a LostError until the next Initialize.
 type Client struct {
 	config  Config
-	process atomic.Pointer[process] // nil when there is none
+	process atomic.Pointer[process] // nil if not running
 }
 
 var _ p11.Module = (*Client)(nil)
 
-// New returns a client without a process.
+// New returns a Client. Initialize starts its process.
 func New(c Config) *Client { return &Client{config: c} }
 
-// LostError means that the child process ended during a call or before it. Like a removed device it has
-// CKR_CRYPTOKI_NOT_INITIALIZED in its chain.
+// LostError means that the helper process exited before or during a call. It wraps CKR_CRYPTOKI_NOT_INITIALIZED, so it
+// is handled like a removed device.
 type LostError struct{ Cause error }
 
 func (e *LostError) Error() string { return e.Cause.Error() }
@@ -64,7 +65,7 @@ func (e *LostError) Unwrap() []error {
 	return []error{pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED), e.Cause}
 }
 
-// LoadError means that the child process cannot load the library.
+// LoadError means that the helper process failed to start or to load the library.
 type LoadError struct{ Cause error }
 
 func (e *LoadError) Error() string { return e.Cause.Error() }
@@ -91,7 +92,7 @@ func (c *Client) Initialize() error {
 	return nil
 }
 
-// Finalize calls C_Finalize and ends the process. One that has ended already is no error.
+// Finalize calls C_Finalize and stops the process. It succeeds if the process has already exited.
 func (c *Client) Finalize() error {
 	p := c.process.Swap(nil)
 	if p == nil {
@@ -107,14 +108,15 @@ func (c *Client) Finalize() error {
 	return err
 }
 
-// Kill ends the process at once, whatever it does. Calls that run fail, and the module is lost as if it had crashed.
+// Kill kills the process immediately. Running calls fail as if the module had crashed.
 func (c *Client) Kill(cause error) {
 	if p := c.process.Load(); p != nil {
 		p.terminate(cause)
 	}
 }
 
-// Busy reports whether a slow call runs, or did so less than d ago. Many modules answer nobody else meanwhile.
+// Busy reports whether a slow call is running or finished less than d ago. Many modules block other calls during a slow
+// one.
 func (c *Client) Busy(d time.Duration) bool {
 	p := c.process.Load()
 	if p == nil {
@@ -125,7 +127,7 @@ func (c *Client) Busy(d time.Duration) bool {
 	return p.slowWithin(d)
 }
 
-// PID returns the id of the process, zero when there is none.
+// PID returns the helper's process ID, or zero if it is not running.
 func (c *Client) PID() int {
 	if p := c.process.Load(); p != nil {
 		return p.pid
@@ -133,7 +135,7 @@ func (c *Client) PID() int {
 	return 0
 }
 
-// Signal sends a signal to the process, as somebody else might.
+// Signal sends a signal to the helper process, to simulate an external fault.
 func (c *Client) Signal(s syscall.Signal) error {
 	if pid := c.PID(); pid != 0 {
 		return syscall.Kill(pid, s)

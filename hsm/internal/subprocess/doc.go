@@ -1,6 +1,6 @@
-// Package subprocess runs a PKCS#11 module in a process of its own, so that nothing a vendor's library does can take the daemon down:
-// a module that crashes, hangs or answers nonsense ends its process and fails the calls that ran.
+// Package subprocess runs a PKCS#11 module in a helper process to isolate the daemon from the vendor's library. If the
+// module crashes, hangs or sends a malformed reply, only the helper process and the running calls fail.
 //
-// Client implements p11.Module and speaks to the child over a socket pair; the child is this same program, started again. A PIN goes
-// the same way as every argument of a call.
+// Client implements p11.Module over a socket pair to the helper, which is the current executable started again. PINs
+// are sent over the socket like any other argument.
 package subprocess

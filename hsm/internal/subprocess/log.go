@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// maxLine is how much of a line of the module comes into the log.
+	// maxLine is the maximum logged length of a line of module output.
 	maxLine = 500
-	// maxPIN is how long a PIN may be to be found where a line is cut.
+	// maxPIN is the longest PIN that is still detected when it crosses the truncation point.
 	maxPIN = 256
-	// Lines above this rate are left out and counted.
+	// Lines above this rate are dropped and counted.
 	linesPerSecond = 5
 	lineBurst      = 50
 )
 
-// logLines takes what the module writes into the log, line by line, until the process has ended.
+// logLines logs the module's output line by line until the process exits.
 func logLines(from io.ReadCloser, c *Config) {
-	defer func() { _ = from.Close() }()             // all was read
-	in := bufio.NewReaderSize(from, maxLine+maxPIN) // so that a PIN that begins in what is logged is there whole
+	defer func() { _ = from.Close() }()             // read-only pipe
+	in := bufio.NewReaderSize(from, maxLine+maxPIN) // includes all of a PIN that starts in the logged part
 	allowed := rate.NewLimiter(linesPerSecond, lineBurst)
 	skipped := 0
 	for {

@@ -11,26 +11,26 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// arguments tell a program that it is the child.
+// arguments is the command line that selects helper mode.
 var arguments = []string{"hsm", "serve-module"}
 
-// socket is the descriptor that the child speaks through.
+// socket is the helper's file descriptor for the connection to the daemon.
 const socket = 3
 
-// Any program with this package can be the child. That is decided here, before the packages of the daemon are initialised, because
-// they would take ten times as long and several times the memory of all that the child needs.
+// init turns any binary that imports this package into the helper when it is started with arguments. It runs before the
+// daemon's packages are initialized, which would take ten times as long and several times as much memory.
 func init() {
 	if len(os.Args) != 3 || !slices.Equal(os.Args[1:], arguments) {
 		return
 	}
-	// The main goroutine is bound to its thread during initialisation, which would slow each call.
+	// The main goroutine is locked to its thread during initialization, which would slow every call.
 	go func() { os.Exit(run()) }()
 	select {}
 }
 
 func run() int {
-	// A signal to the whole process group or unit is for the parent, which still needs the token to shut down.
-	// Programs that the module starts would inherit signals that are ignored, not those that nobody looks at.
+	// Survive signals sent to the process group or unit, because the parent needs the HSM during shutdown. Catch them
+	// instead of ignoring them, since processes started by the module would inherit ignored signals.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	debug.SetTraceback("none")
 	err := syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})
@@ -45,7 +45,7 @@ func run() int {
 		fmt.Fprintln(os.Stderr, "this command is for the daemon itself")
 		return 2
 	}
-	syscall.CloseOnExec(socket) // for programs that the module starts
+	syscall.CloseOnExec(socket) // keep it from processes that the module starts
 	s := newServer(os.NewFile(socket, "daemon"), func(path, parameters string) (p11.Module, error) { return p11.Load(path, parameters) })
 	if err := s.serve(); err != nil {
 		fmt.Fprintln(os.Stderr, "serve the PKCS#11 module:", err)

@@ -17,54 +17,54 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// process is one life of the child.
+// process is one instance of the helper process.
 type process struct {
 	pid      int
 	conn     *os.File
 	out      sender
 	kill     func()
 	onExit   func(error)
-	expected atomic.Bool   // nobody needs to know that it ends
-	exited   chan struct{} // closed when nothing of the process is left
-	output   io.Closer     // what it writes; nil if nobody reads that
-	logDone  chan struct{} // closed when nobody reads that any more
-	callers  sync.Pool     // of *caller
+	expected atomic.Bool   // the exit is intentional, so onExit is not called
+	exited   chan struct{} // closed when the process has been reaped
+	output   io.Closer     // stdout and stderr; nil if not logged
+	logDone  chan struct{} // closed when logging stops
+	callers  sync.Pool     // of *pendingCall
 
-	in *bufio.Reader // belongs to the caller whose turn it is to read
+	in *bufio.Reader // owned by the current reader
 
 	mu           sync.Mutex
 	lastNumber   uint64
-	calls        map[uint64]*pendingCall // that have no reply yet
-	reading      bool                    // somebody has the turn
+	calls        map[uint64]*pendingCall // calls awaiting a reply
+	reading      bool                    // a caller is acting as the reader
 	lastSlowCall time.Time               // when the last slow call returned
-	cause        error                   // why the process ended
+	cause        error                   // why the process exited
 }
 
-// pendingCall is a call that awaits its reply. One of them reads for all and then gives the turn to another one.
-// Reading blocks a thread, as a call to the module in this process does: that takes a third of the time of the way
-// through Go's poller.
+// pendingCall is a call that awaits its reply. One waiting caller acts as the reader for all calls and then hands that
+// role to another. The read blocks an OS thread, like an in-process module call, which takes a third of the time of
+// using Go's network poller.
 type pendingCall struct {
 	number  uint64
-	waiting bool        // it can take the turn
-	replies chan []byte // a reply; nil when it is its turn, or the process ended
-	slow    bool        // its call may take long
+	waiting bool        // ready to become the reader
+	replies chan []byte // the reply; nil means become the reader, or the process exited
+	slow    bool        // see call.slow
 	timeout time.Duration
-	timer   *time.Timer // calls overdue after limit
+	timer   *time.Timer // calls onTimeout after timeout
 }
 
-// newProcess returns a process that is spoken to through conn and ended by kill.
+// newProcess returns a process that communicates over conn and is stopped by kill.
 func newProcess(conn *os.File, kill func(), onExit func(error)) *process {
 	return &process{conn: conn, out: sender{to: conn}, in: bufio.NewReaderSize(conn, bufferSize), kill: kill, onExit: onExit,
 		exited: make(chan struct{}), calls: map[uint64]*pendingCall{}}
 }
 
-// start runs this program again as the child, and returns once it runs.
+// start starts the current executable as the helper process.
 func start(c *Config) (*process, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = theirs.Close() }() // the child has its own
+	defer func() { _ = theirs.Close() }() // the helper has its own copy
 	output, say, err := os.Pipe()
 	if err != nil {
 		return nil, errors.Join(err, ours.Close())
@@ -74,10 +74,10 @@ func start(c *Config) (*process, error) {
 	command.Env = append(os.Environ(), c.Env...)
 	command.ExtraFiles = []*os.File{theirs}
 	command.Stdout, command.Stderr = say, say
-	p := newProcess(ours, func() { _ = command.Process.Kill() }, c.OnExit) // a process that has ended is no error
+	p := newProcess(ours, func() { _ = command.Process.Kill() }, c.OnExit) // the process may already have exited
 	started := make(chan error)
 	go func() {
-		// The child gets its signal when the thread ends that started it, so this one stays until the child has ended.
+		// Pdeathsig fires when the starting thread exits, so keep this thread until the helper exits.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := command.Start()
@@ -99,7 +99,7 @@ func start(c *Config) (*process, error) {
 	return p, nil
 }
 
-// log takes what the process writes into the log until stop.
+// log forwards the helper's output to the log until stop is called.
 func (p *process) log(output io.ReadCloser, c *Config) {
 	p.output, p.logDone = output, make(chan struct{})
 	go func() {
@@ -108,7 +108,8 @@ func (p *process) log(output io.ReadCloser, c *Config) {
 	}()
 }
 
-// socketPair returns a connection for this process, and its other end to pass on. Neither is for Go's poller.
+// socketPair returns the daemon's and the helper's ends of a connection. Both are blocking and bypass Go's network
+// poller.
 func socketPair() (ours, theirs *os.File, err error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -121,7 +122,8 @@ func socketPair() (ours, theirs *os.File, err error) {
 	return os.NewFile(uintptr(pair[0]), "module"), os.NewFile(uintptr(pair[1]), "daemon"), nil // #nosec G115 -- descriptors
 }
 
-// call sends a request and waits for its reply, slowFactor times as long if it is slow. The reply is never nil.
+// call sends a request and waits up to limit for the reply, or slowFactor times as long for a slow call. The reply is
+// never nil.
 func (p *process) call(r *request, limit time.Duration) (*reply, error) {
 	c, _ := p.callers.Get().(*pendingCall)
 	if c == nil {
@@ -146,7 +148,7 @@ func (p *process) call(r *request, limit time.Duration) (*reply, error) {
 	return a, a.err()
 }
 
-// exchange returns the message that answers a request, or why the process ended.
+// exchange sends a request and returns the reply message, or the cause of the process's exit.
 func (p *process) exchange(c *pendingCall, r *request) ([]byte, error) {
 	p.mu.Lock()
 	if p.cause != nil {
@@ -180,8 +182,8 @@ func (p *process) exchange(c *pendingCall, r *request) ([]byte, error) {
 	return p.read(number)
 }
 
-// onTimeout ends the process because a call has not returned in time. While a slow one runs others get more: many modules work on one call at
-// a time.
+// onTimeout kills the process when a call is overdue. It extends the timeout while a slow call is running, because many
+// modules handle one call at a time.
 func (p *process) onTimeout(c *pendingCall) {
 	p.mu.Lock()
 	waits := p.cause == nil && p.calls[c.number] == c
@@ -195,7 +197,7 @@ func (p *process) onTimeout(c *pendingCall) {
 	}
 }
 
-// slowWithin reports whether a slow call runs, or did so less than d ago. The caller holds mu.
+// slowWithin reports whether a slow call is running or finished less than d ago. The caller must hold p.mu.
 func (p *process) slowWithin(d time.Duration) bool {
 	for _, c := range p.calls {
 		if c.slow {
@@ -205,14 +207,14 @@ func (p *process) slowWithin(d time.Duration) bool {
 	return time.Since(p.lastSlowCall) < d
 }
 
-// exitCause returns why the process ended, nil while it has not.
+// exitCause returns why the process exited, or nil if it is running.
 func (p *process) exitCause() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.cause
 }
 
-// read hands out replies until the one to this call comes, and then gives the turn to another caller.
+// read dispatches replies until the one for this call arrives, and then hands the reader role to another caller.
 func (p *process) read(number uint64) ([]byte, error) {
 	for {
 		n, message, err := readFrame(p.in)
@@ -236,12 +238,12 @@ func (p *process) read(number uint64) ([]byte, error) {
 		}
 		select {
 		case c.replies <- message:
-		default: // it was told that the process ended, and may be gone
+		default: // the caller was already notified of the exit
 		}
 	}
 }
 
-// handOffRead gives the turn to somebody who waits. Without one the next caller takes it.
+// handOffRead passes the reader role to a waiting caller, or leaves it for the next one.
 func (p *process) handOffRead() {
 	for _, c := range p.calls {
 		if c.waiting && p.cause == nil {
@@ -252,12 +254,13 @@ func (p *process) handOffRead() {
 	p.reading = false
 }
 
-// protocolError ends a process that does not answer as it should, and returns why it ended: by itself, if it did so before.
+// protocolError kills the process after a communication failure and returns the exit cause. If the process had already
+// exited, that cause takes precedence.
 func (p *process) protocolError(err error) error {
 	if !errors.Is(err, errFrame) {
 		p.kill()
 		select {
-		case <-p.exited: // end was told how
+		case <-p.exited: // terminate has recorded the exit status
 		case <-time.After(exitTimeout):
 		}
 	}
@@ -265,7 +268,7 @@ func (p *process) protocolError(err error) error {
 	return p.exitCause()
 }
 
-// err returns the error that the other side had.
+// err returns the error in the reply, if any.
 func (r *reply) err() (err error) {
 	switch {
 	case r.code != pkcs11.CKR_OK:
@@ -281,7 +284,7 @@ func (r *reply) err() (err error) {
 	return err
 }
 
-// terminate kills the process and fails every call. The first cause counts.
+// terminate kills the process and fails every call. Only the first cause is kept.
 func (p *process) terminate(cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -290,14 +293,14 @@ func (p *process) terminate(cause error) {
 	}
 	p.cause = cause
 	p.kill()
-	// Whoever reads notices this, also when a process that the module started keeps the other end open.
+	// Shutdown unblocks the reader even if a process started by the module holds the other end open.
 	if raw, err := p.conn.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) }) // #nosec G115 -- a descriptor
 	}
 	for _, c := range p.calls {
 		select {
 		case c.replies <- nil:
-		default: // it has the turn
+		default: // the caller is the reader
 		}
 	}
 	if p.onExit != nil && !p.expected.Load() {
@@ -305,10 +308,10 @@ func (p *process) terminate(cause error) {
 	}
 }
 
-// exitTimeout is how long the end of a process that was killed is waited for. A driver can hold it longer.
+// exitTimeout limits the wait for a killed process, which a kernel driver can keep alive.
 const exitTimeout = time.Second
 
-// stop ends the process and waits until nothing of it is left. No call may run. Afterwards Config.Redact is not read any more.
+// stop kills the process and waits for it to exit. No call may be running. Config.Redact is not read after stop returns.
 func (p *process) stop() {
 	p.expected.Store(true)
 	p.terminate(errors.New("the PKCS#11 module was finalized"))
@@ -316,11 +319,11 @@ func (p *process) stop() {
 	case <-p.exited:
 	case <-time.After(exitTimeout):
 	}
-	_ = p.conn.Close() // nothing is lost with it
+	_ = p.conn.Close() // no data is pending
 	if p.output != nil {
 		select {
 		case <-p.logDone:
-		case <-time.After(exitTimeout): // a program that the module started keeps the other end open
+		case <-time.After(exitTimeout): // a process started by the module holds the pipe open
 			_ = p.output.Close()
 			<-p.logDone
 		}

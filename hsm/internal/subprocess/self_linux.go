@@ -8,21 +8,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// selfCommand returns the command that runs this very program, also after its file was replaced. The child dies with its parent and
-// inherits no descriptor, not even one that this process inherited.
+// selfCommand returns a command that runs the current executable, even if its file was replaced. The child is killed
+// when its parent exits and inherits no stray file descriptors.
 func selfCommand() *exec.Cmd {
-	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // all that Go opened is marked already
+	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // for inherited descriptors; Go already marks its own
 	c := exec.Command("/proc/self/exe", arguments...)
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return c
 }
 
-// harden keeps the PIN and the module's keys out of core files, swap space and the reach of other processes.
+// harden keeps the PIN and the module's keys out of core dumps and swap, and prevents other processes from reading them.
 func harden() error {
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return err
 	}
-	// Only a process that may lock any amount can do without the risk of running out of it.
+	// Lock memory only if the limit can be lifted, or allocations could fail.
 	unlimited := unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}
 	if unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unlimited) == nil {
 		_ = unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT)

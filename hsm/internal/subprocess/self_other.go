@@ -8,7 +8,7 @@ import (
 )
 
 func selfCommand() *exec.Cmd {
-	path, _ := os.Executable()              // without it the start fails
+	path, _ := os.Executable()              // on error, starting the command fails
 	return exec.Command(path, arguments...) // #nosec G204 -- this program
 }
 

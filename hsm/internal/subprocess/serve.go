@@ -15,32 +15,32 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// server answers the calls of a connection with a module.
+// server runs in the helper process and dispatches requests to the module.
 type server struct {
 	load   func(path, parameters string) (p11.Module, error)
-	module p11.Module // nil before callLoad, which comes alone
+	module p11.Module // nil until callLoad, which is never concurrent with other calls
 
 	out   sender
-	ended chan error // why somebody stopped, once
+	ended chan error // receives the first worker's exit error
 
-	// Whoever has the turn reads requests from in.
+	// readMu guards in.
 	readMu         sync.Mutex
 	in             *bufio.Reader
-	fastMechanisms sync.Map     // mechanisms whose last signature did not take long
-	idle           atomic.Int32 // those who wait for the turn
+	fastMechanisms sync.Map     // mechanisms whose last signature took less than inlineCallLimit
+	idle           atomic.Int32 // workers waiting for readMu
 }
 
 func newServer(conn *os.File, load func(path, parameters string) (p11.Module, error)) *server {
 	return &server{load: load, in: bufio.NewReaderSize(conn, bufferSize), out: sender{to: conn}, ended: make(chan error, 1)}
 }
 
-// serve answers requests until the other side closes the connection or sends what it should not.
+// serve handles requests until the daemon closes the connection or sends a malformed message.
 func (s *server) serve() error {
 	go s.work()
 	return <-s.ended
 }
 
-// work answers one request after the other, and ends with the connection.
+// work handles requests until the connection closes.
 func (s *server) work() {
 	var err error
 	for err == nil {
@@ -55,10 +55,11 @@ func (s *server) work() {
 	}
 }
 
-// inlineCallLimit is how long a call may take for which the next request can wait. To wake somebody else who reads it takes as long.
+// inlineCallLimit is the longest call that the reader runs inline. Waking another goroutine to take over reading costs
+// about as much.
 const inlineCallLimit = 50 * time.Microsecond
 
-// next waits for its turn and answers one request. While the module works for it, somebody else has the turn.
+// next reads and handles one request. Another worker takes over reading while the call runs.
 func (s *server) next() error {
 	s.idle.Add(1)
 	s.readMu.Lock()
@@ -79,12 +80,13 @@ func (s *server) next() error {
 	if r.call == callSign && time.Since(begin) < inlineCallLimit {
 		s.fastMechanisms.Store(r.mechanism.Type, true)
 	}
-	clear(message) // it may be a PIN
+	clear(message) // may contain a PIN
 	return s.out.send(number, a)
 }
 
-// read returns the next request, which lies in message, and answers those before it that go quickly. It returns none when replies are
-// left that have to wait for the other side to read: whoever has the turn never does, so that the other side can always write.
+// read returns the next request, which aliases message, after handling any fast signature requests inline. It returns a
+// nil request if replies cannot be flushed without blocking. The reader must never block on a write, so that the daemon
+// can always send.
 func (s *server) read() (number uint64, r *request, message []byte, err error) {
 	added := false
 	for {
@@ -120,7 +122,7 @@ func (s *server) handle(r *request) *reply {
 	return a
 }
 
-// errorReply is the reply for an error.
+// errorReply converts an error to a reply.
 func errorReply(err error) *reply {
 	var code pkcs11.Error
 	var early *p11.InitError
@@ -133,7 +135,7 @@ func errorReply(err error) *reply {
 	return r
 }
 
-// dispatch makes the call and fills in the answer.
+// dispatch calls the module and fills in the reply.
 func (s *server) dispatch(r *request, a *reply) (err error) {
 	m := s.module
 	if m == nil && r.call != callLoad {
@@ -203,7 +205,7 @@ func (s *server) dispatch(r *request, a *reply) (err error) {
 		a.data, err = m.Decrypt(r.session, r.mechanism, r.object, r.data)
 	case callGenerateRandom:
 		a.data, err = m.GenerateRandom(r.session, int(r.number)) // #nosec G115 -- the other side's length
-	case callEnd: // parseRequest refuses it
+	case callEnd: // rejected by parseRequest
 	}
 	return err
 }

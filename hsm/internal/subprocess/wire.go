@@ -20,9 +20,9 @@ import (
 //
 //	length (4) || number (8) || message
 //
-// The length counts the message. A reply has the number of its request, and replies come in any order. All numbers are big-endian: 8
-// bytes, and 4 for the length of a byte string or list. There is one way to write each message. Both ends are the same program, so there
-// is no version.
+// length is the size of the message. A reply carries the number of its request, and replies may arrive in any order.
+// Integers are big-endian and 8 bytes long, except that lengths take 4 bytes. Each message has exactly one encoding.
+// The protocol is unversioned because both ends run the same executable.
 const (
 	frameHeaderBytes = 4 + 8
 	// maxFrame has room for a message and associated data of 16 MiB each, the most that package hsm sends.
@@ -31,7 +31,7 @@ const (
 
 var errFrame = errors.New("malformed message")
 
-// readFrame returns the next message, in memory of its own. io.EOF means that the other side closed the socket between two frames.
+// readFrame returns the next message in a new buffer. io.EOF means that the peer closed the socket between frames.
 func readFrame(r *bufio.Reader) (number uint64, message []byte, err error) {
 	head, err := r.Peek(frameHeaderBytes)
 	if err != nil {
@@ -45,7 +45,7 @@ func readFrame(r *bufio.Reader) (number uint64, message []byte, err error) {
 		return 0, nil, fmt.Errorf("%w: a frame of %d bytes", errFrame, n)
 	}
 	number = binary.BigEndian.Uint64(head[4:])
-	_, _ = r.Discard(frameHeaderBytes) // it is there
+	_, _ = r.Discard(frameHeaderBytes) // already buffered by Peek
 	message = make([]byte, n)
 	if _, err := io.ReadFull(r, message); err != nil {
 		return 0, nil, io.ErrUnexpectedEOF
@@ -55,18 +55,19 @@ func readFrame(r *bufio.Reader) (number uint64, message []byte, err error) {
 
 type message interface{ append([]byte) []byte }
 
-// sender writes the messages of many goroutines to one connection. What they add while one of them writes goes out together.
+// sender writes messages from many goroutines to one connection. Messages added during a write are batched into the
+// next write.
 type sender struct {
 	to *os.File
 
 	mu     sync.Mutex
-	frames []byte // that are not sent yet
+	frames []byte // not yet sent
 
 	writing sync.Mutex
 	spare   []byte
 }
 
-// add leaves a message for the next flush.
+// add queues a message for the next flush.
 func (s *sender) add(number uint64, m message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,7 +78,7 @@ func (s *sender) add(number uint64, m message) {
 	binary.BigEndian.PutUint64(frame[4:], number)
 }
 
-// flush sends what was added, unless somebody else has begun to.
+// flush sends the queued messages, unless another goroutine has already taken them.
 func (s *sender) flush() error {
 	if s.empty() {
 		return nil
@@ -93,8 +94,7 @@ func (s *sender) flush() error {
 	return err
 }
 
-// tryFlush is flush for somebody who must not wait for the other side to read. It reports whether nothing is left; else flush has to be
-// called, which also tells what went wrong.
+// tryFlush is a non-blocking flush. If it returns false, the caller must call flush, which also reports any error.
 func (s *sender) tryFlush() bool {
 	if s.empty() {
 		return true
@@ -124,7 +124,7 @@ func (s *sender) empty() bool {
 	return len(s.frames) == 0
 }
 
-// take returns what was added. Whoever writes may call it.
+// take removes and returns the queued frames. The caller must hold s.writing.
 func (s *sender) take() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +133,7 @@ func (s *sender) take() []byte {
 	return frames
 }
 
-// zeroize leaves nothing of sent messages in memory: there may be a PIN. Whoever writes may call it.
+// zeroize clears sent frames, which may contain a PIN, and recycles the buffer. The caller must hold s.writing.
 func (s *sender) zeroize(frames []byte) {
 	clear(frames)
 	if cap(frames) <= bufferSize {
@@ -146,7 +146,7 @@ func (s *sender) send(number uint64, m message) error {
 	return s.flush()
 }
 
-// bufferSize is what is read at once, and the most memory that is kept for the next message.
+// bufferSize is the read buffer size and the largest write buffer that is reused.
 const bufferSize = 16 << 10
 
 // call is a method of p11.Module.
@@ -186,38 +186,38 @@ const (
 	callEnd // one more than the last
 )
 
-// request is one call. Each call uses the fields that it needs, and leaves the others zero.
+// request holds the arguments of one call. Unused fields are zero.
 type request struct {
 	call      call
 	session   pkcs11.SessionHandle
-	object    pkcs11.ObjectHandle // that is used
-	other     pkcs11.ObjectHandle // that is wrapped
+	object    pkcs11.ObjectHandle // the object or key to use
+	other     pkcs11.ObjectHandle // the key to wrap
 	slot      uint
-	number    uint // flags, a type of user or mechanism, a length
+	number    uint // flags, user type, mechanism type or length
 	mechanism p11.Mechanism
-	data      []byte // a message, a PIN
-	label     []byte // or the next PIN
+	data      []byte // input data or PIN
+	label     []byte // label, module parameters or new PIN
 	template  []*pkcs11.Attribute
-	public    []*pkcs11.Attribute // of the public half of a pair
+	public    []*pkcs11.Attribute // public key template
 }
 
-// reply is the outcome of a call. Each call uses the fields that it needs.
+// reply holds the results of one call. Unused fields are zero.
 type reply struct {
-	code       uint   // CKR code; CKR_OK also goes with an error that has none
-	text       []byte // of such an error
-	initFailed bool   // it is a p11.InitError
+	code       uint   // CKR code; CKR_OK for a non-PKCS#11 error
+	text       []byte // text of a non-PKCS#11 error
+	initFailed bool   // the error is a p11.InitError
 	session    pkcs11.SessionHandle
 	object     pkcs11.ObjectHandle
-	public     pkcs11.ObjectHandle // public half of a pair
+	public     pkcs11.ObjectHandle // public key of a generated key pair
 	numbers    []uint              // slots, mechanisms
 	objects    []pkcs11.ObjectHandle
 	template   []*pkcs11.Attribute
 	data       []byte
 	nonce      []byte
-	structure  []byte // pkcs11.Info and its likes, JSON
+	structure  []byte // JSON encoding of pkcs11.Info or a similar struct
 }
 
-// Which parameters of a mechanism follow.
+// Tags for the type of mechanism parameters that follows.
 const (
 	plainParameter = iota
 	gcmParameters
@@ -356,7 +356,7 @@ func (w *writer) mechanism(m *p11.Mechanism) {
 	}
 }
 
-// parser takes fields off a message. After the first that is cut off or wrong it is bad, and all others are zero.
+// parser reads fields from a message. After a truncated or invalid field, bad is set and later fields read as zero.
 type parser struct {
 	rest []byte
 	bad  bool
@@ -372,7 +372,7 @@ func (p *parser) end() error {
 	return nil
 }
 
-// take returns the next n bytes, without room behind them to append to.
+// take returns the next n bytes, with the capacity limited to n.
 func (p *parser) take(n int) []byte {
 	if p.bad || n > len(p.rest) {
 		p.bad, p.rest = true, nil

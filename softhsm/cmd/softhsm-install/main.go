@@ -1,4 +1,4 @@
-// Command softhsm-install installs SoftHSM2 with the machine's package manager unless it is there. `make deps` runs it.
+// Command softhsm-install installs SoftHSM2 with the system package manager if it is missing. `make deps` runs it.
 package main
 
 import (

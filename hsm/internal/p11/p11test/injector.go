@@ -9,8 +9,8 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// Injector is a Module that passes every call on to another one, and lets a test make chosen calls fail, wait or do
-// something first. Goroutines may share it, also while faults are set.
+// Injector is a Module that forwards calls to another Module and lets a test make selected calls fail, block or run a
+// hook. All methods are safe for concurrent use.
 type Injector struct {
 	next p11.Module
 
@@ -19,12 +19,12 @@ type Injector struct {
 	calls  map[string]int
 }
 
-// Fault is what happens to the calls of one C_ function.
+// Fault describes a failure to inject into one C_ function.
 type Fault struct {
 	Err   error  // returned instead of making the call; nil makes the call
-	After int    // so many calls pass untouched first
-	Times int    // then so many are struck; zero means all
-	Hook  func() // runs before a struck call, and may block
+	After int    // number of calls to let through first
+	Times int    // number of calls to affect; zero means all
+	Hook  func() // runs before an affected call and may block
 }
 
 // NewInjector wraps a Module.
@@ -42,14 +42,14 @@ func (i *Injector) Set(call string, f Fault) {
 	i.faults[call] = append(i.faults[call], &f)
 }
 
-// Clear removes all faults. A Hook that is running goes on.
+// Clear removes all faults. It does not interrupt a running Hook.
 func (i *Injector) Clear() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	clear(i.faults)
 }
 
-// Calls returns how often a call was made or struck.
+// Calls returns the number of calls to a function, including those that a fault affected.
 func (i *Injector) Calls(call string) int {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -87,7 +87,7 @@ func (i *Injector) match(call string) *Fault {
 	return nil
 }
 
-// run0 and run1 make one call unless a fault strikes it.
+// run0 and run1 call f unless an injected fault returns an error.
 func run0(i *Injector, call string, f func() error) error {
 	if err := i.inject(call); err != nil {
 		return err
