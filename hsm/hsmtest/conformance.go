@@ -76,7 +76,7 @@ func restrictions(t *testing.T, r *rawSession) {
 	secrets := []string{hsm.LabelMaster, hsm.LabelWrapPrivate, hsm.LabelWrapSecret}
 	known := aesKey(t, r)
 	if _, err := r.m.WrapKey(r.s, mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD), known, r.hmacKey(make([]byte, 32), true)); err != nil {
-		t.Fatalf("the known key cannot wrap at all, so it shows nothing: %v", err)
+		t.Fatalf("the known key cannot wrap, so the test would prove nothing: %v", err)
 	}
 	for _, label := range hsm.Labels() {
 		h := r.key(label)
@@ -117,7 +117,7 @@ func restrictions(t *testing.T, r *rawSession) {
 		})
 	}
 	for _, label := range secrets[1:] {
-		requireRejected(t, label+" makes a MAC", func() error {
+		requireRejected(t, label+" computes a MAC", func() error {
 			_, err := r.m.Sign(r.s, mechanism(pkcs11.CKM_AES_CMAC), r.key(label), []byte("x"))
 			return err
 		})
@@ -142,9 +142,9 @@ func requireRejected(t *testing.T, what string, f func() error) {
 	var code pkcs11.Error
 	switch {
 	case err == nil:
-		t.Errorf("%s: the token allowed it", what)
+		t.Errorf("%s: the HSM allowed the operation", what)
 	case !errors.As(err, &code) || slices.Contains(failures, code):
-		t.Errorf("%s: not the token's answer: %v", what, err)
+		t.Errorf("%s: expected a rejection by the HSM, got: %v", what, err)
 	}
 }
 
@@ -178,7 +178,7 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 		t.Fatal(err)
 	}
 	if pub.Equal(otherPub) || bytes.Equal(blob, otherBlob) {
-		t.Error("two pairs are the same")
+		t.Error("two generated key pairs are identical")
 	}
 	signer := token.WrappedSigner(pub, blob)
 	for _, h := range []crypto.Hash{crypto.SHA256, crypto.SHA384, crypto.SHA512} {
@@ -193,22 +193,22 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 	}
 	digest := digestOf(crypto.SHA256)
 	if _, err := token.WrappedSigner(pub, otherBlob).Sign(rand.Reader, digest, crypto.SHA256); err == nil {
-		t.Error("the blob of another pair signed")
+		t.Error("signing succeeded with the blob of a different key pair")
 	}
 	for i := range blob {
 		bad := bytes.Clone(blob)
 		bad[i] ^= 1
 		if _, err := token.WrappedSigner(pub, bad).Sign(rand.Reader, digest, crypto.SHA256); err == nil {
-			t.Errorf("a blob with byte %d changed signed", i)
+			t.Errorf("signing succeeded with byte %d of the blob modified", i)
 		}
 	}
 	for _, bad := range [][]byte{nil, blob[:8], blob[:len(blob)-8], append(bytes.Clone(blob), make([]byte, 8)...)} {
 		if _, err := token.WrappedSigner(pub, bad).Sign(rand.Reader, digest, crypto.SHA256); err == nil {
-			t.Errorf("a blob of %d bytes signed", len(bad))
+			t.Errorf("signing succeeded with a %d-byte blob", len(bad))
 		}
 	}
 	if since, down := token.DownSince(); down {
-		t.Fatalf("bad blobs count as an outage since %v", since)
+		t.Fatalf("invalid blobs caused an outage at %v", since)
 	}
 	closeToken()
 
@@ -216,7 +216,7 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 	private, secret := r.key(hsm.LabelWrapPrivate), r.key(hsm.LabelWrapSecret)
 	kwp := mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD)
 	if h, err := r.m.UnwrapKey(r.s, kwp, private, blob, ecTemplate(pkcs11.CKO_PRIVATE_KEY, false, true, false)); err != nil {
-		t.Errorf("the right template: %v", err)
+		t.Errorf("unwrap with a valid template: %v", err)
 	} else {
 		requireRejected(t, "an unwrapped key is read", func() error { _, err := r.value(h, pkcs11.CKA_VALUE); return err })
 		requireRejected(t, "an unwrapped key is wrapped again", func() error {
@@ -232,7 +232,7 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 		"readable secret":  secretTemplate(false, false, true),
 		"permanent secret": secretTemplate(true, true, false),
 	} {
-		requireRejected(t, "a wrapped private key comes back "+name, func() error {
+		requireRejected(t, "a private key is unwrapped with the template: "+name, func() error {
 			_, err := r.m.UnwrapKey(r.s, kwp, private, blob, template)
 			return err
 		})
@@ -242,7 +242,7 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 		t.Fatal(err)
 	}
 	if _, err := r.m.UnwrapKey(r.s, kwp, secret, wrapped, secretTemplate(false, true, false)); err != nil {
-		t.Errorf("a wrapped secret with the right template: %v", err)
+		t.Errorf("unwrap a secret key with a valid template: %v", err)
 	}
 	for name, template := range map[string][]*pkcs11.Attribute{
 		"extractable":  secretTemplate(false, true, true),
@@ -250,7 +250,7 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 		"permanent":    secretTemplate(true, true, false),
 		"as a private": ecTemplate(pkcs11.CKO_PRIVATE_KEY, false, true, false),
 	} {
-		requireRejected(t, "a wrapped secret comes back "+name, func() error {
+		requireRejected(t, "a secret key is unwrapped with the template: "+name, func() error {
 			_, err := r.m.UnwrapKey(r.s, kwp, secret, wrapped, template)
 			return err
 		})
@@ -287,12 +287,12 @@ func operations(t *testing.T, c hsm.Config) {
 		for _, n := range []int{0, 1, 1023, 1024, 1025, 100_000} {
 			b, err := token.Random(t.Context(), n)
 			if err != nil || len(b) != n {
-				t.Errorf("%d bytes asked, %d given, %v", n, len(b), err)
+				t.Errorf("requested %d bytes, got %d: %v", n, len(b), err)
 			}
 		}
 		for _, n := range []int{-1, 1<<20 + 1} {
 			if _, err := token.Random(t.Context(), n); err == nil {
-				t.Errorf("%d bytes were given", n)
+				t.Errorf("a request for %d bytes succeeded", n)
 			}
 		}
 	})
@@ -338,7 +338,7 @@ func byTheMasterKey(t *testing.T, r *rawSession, out, kcv []byte) {
 		t.Error("Expand is not T(1) || T(2) of RFC 5869 section 2.3 under the master key")
 	}
 	if !bytes.Equal(kcv, mac([]byte("cryptoserve/kcv"))[:8]) {
-		t.Error("the key check value is not that of the master key")
+		t.Error("the key check value does not match the master key")
 	}
 }
 
@@ -356,11 +356,11 @@ func expands(t *testing.T, token *hsm.Token) {
 	long := expand([]byte("a"), hsm.MaxExpand)
 	for _, n := range []int{1, 31, 32, 33, 64, 100, 8159} {
 		if !bytes.Equal(expand([]byte("a"), n), long[:n]) {
-			t.Errorf("%d bytes are not the start of more", n)
+			t.Errorf("the %d-byte output is not a prefix of the longer output", n)
 		}
 	}
 	if bytes.Equal(expand([]byte("a"), 32), expand([]byte("b"), 32)) || bytes.Equal(expand(nil, 32), expand([]byte{0}, 32)) {
-		t.Error("another info gives the same key")
+		t.Error("different info yields the same key")
 	}
 	seen := map[string]bool{}
 	for i := 0; i < len(long); i += sha256.Size {
@@ -415,7 +415,7 @@ func runConcurrently(t *testing.T, token *hsm.Token, times int) {
 				case 0, 1:
 					out, xerr := token.Expand(t.Context(), []byte("info"), 64)
 					if err = xerr; err == nil && !bytes.Equal(out.Reveal(), want.Reveal()) {
-						err = errors.New("another key for the same info")
+						err = errors.New("the same info yields a different key")
 					}
 				case 2:
 					_, err = token.Random(t.Context(), 100)

@@ -29,14 +29,14 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 	t.Run("Random", func(t *testing.T) {
 		for _, n := range []int{0, 1, 12, 1025} {
 			if b, err := token.Random(t.Context(), n); err != nil || len(b) != n {
-				t.Errorf("%d bytes asked, %d given, %v", n, len(b), err)
+				t.Errorf("requested %d bytes, got %d: %v", n, len(b), err)
 			}
 		}
 	})
 	t.Run("Refuses", func(t *testing.T) { requireUnsupportedKeysRejected(t, token) })
 	t.Run("Concurrency", func(t *testing.T) { runConcurrently(t, token, 4) })
 	if since, down := token.DownSince(); down {
-		t.Fatalf("the token has been down since %v", since)
+		t.Fatalf("the HSM has been down since %v", since)
 	}
 	closeToken()
 
@@ -54,11 +54,11 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(again.MasterKCV(), kcv) || !pub.Equal(again.NodeSigner().Public()) {
-			t.Error("other keys after the token was opened again")
+			t.Error("the keys changed after reopening the HSM")
 		}
 		digest := digestOf(crypto.SHA256)
 		if signature, err := again.NodeSigner().Sign(rand.Reader, digest, crypto.SHA256); err != nil || !ecdsa.VerifyASN1(pub, digest, signature) {
-			t.Errorf("the node's key signs otherwise: %v", err)
+			t.Errorf("node key signature failed after reopening: %v", err)
 		}
 	})
 	t.Run("KeysStay", func(t *testing.T) {

@@ -51,7 +51,7 @@ func tokenKeys(t *testing.T, c hsm.Config, keys keySelection) {
 		for _, row := range algs.Rows() {
 			if err := token.Supports(row.Name); err != nil {
 				if _, _, gerr := token.GenerateKey(t.Context(), "", row.Name); !errors.Is(gerr, fault.AlgorithmDisallowed) {
-					t.Errorf("%s is not supported (%v), and: %v", row.Name, err, gerr)
+					t.Errorf("%s is unsupported (%v), but GenerateKey returned: %v", row.Name, err, gerr)
 				}
 				continue
 			}
@@ -74,7 +74,7 @@ func tokenKeys(t *testing.T, c hsm.Config, keys keySelection) {
 	t.Run("Import", func(t *testing.T) { i.imports(t, keys) })
 	t.Run("Legacy", i.legacy)
 	if since, down := token.DownSince(); down {
-		t.Fatalf("the token has been down since %v", since)
+		t.Fatalf("the HSM has been down since %v", since)
 	}
 }
 
@@ -120,7 +120,7 @@ func useKey(t *testing.T, token *hsm.Token, row algs.Row, public, blob []byte, k
 			t.Fatal(err)
 		}
 		if got, err := token.DecryptGCM(t.Context(), blob, sealed, []byte("aad")); err != nil || string(got) != "plaintext" {
-			t.Errorf("it came back as %d bytes, %v", len(got), err)
+			t.Errorf("decrypted to %d bytes: %v", len(got), err)
 		}
 		for i := range sealed {
 			bad := bytes.Clone(sealed)
@@ -136,7 +136,7 @@ func useKey(t *testing.T, token *hsm.Token, row algs.Row, public, blob []byte, k
 				t.Fatal(err)
 			}
 			if got, err := token.DecryptOAEP(t.Context(), row.Name, blob, ciphertext, label); err != nil || string(got) != "plaintext" {
-				t.Errorf("it came back as %d bytes, %v", len(got), err)
+				t.Errorf("decrypted to %d bytes: %v", len(got), err)
 			}
 		}
 	default:
@@ -188,7 +188,7 @@ func checkAgreement(t *testing.T, token *hsm.Token, name algs.Name, pub *ecdsa.P
 		}
 		got, err := token.Agree(t.Context(), name, blob, peer.PublicKey().Bytes())
 		if err != nil || !bytes.Equal(got.Reveal(), want) {
-			t.Fatalf("another secret, %v", err)
+			t.Fatalf("shared secret mismatch: %v", err)
 		}
 	}
 }
@@ -213,7 +213,7 @@ func newImporter(t *testing.T, token *hsm.Token) importer {
 	}
 	pub := parsed.(*rsa.PublicKey)
 	if pub.N.BitLen() != 4096 {
-		t.Errorf("a pair of %d bits", pub.N.BitLen())
+		t.Errorf("the import key has %d bits", pub.N.BitLen())
 	}
 	t.Logf("keys are wrapped by RSA-OAEP with %s", hash)
 	return importer{token, pub, pair, hash}
@@ -238,7 +238,7 @@ func (i importer) imports(t *testing.T, keys keySelection) {
 			t.Fatal(err)
 		}
 		if bytes.Contains(blob, key) || len(key) > 64 && bytes.Contains(blob, key[len(key)-32:]) {
-			t.Error("the blob has the key in clear")
+			t.Error("the blob contains the plaintext key")
 		}
 		return spki, blob
 	}
@@ -255,7 +255,7 @@ func (i importer) imports(t *testing.T, keys keySelection) {
 		}
 		if readable := token.Profile().ReadableSecrets; readable != nil && !*readable && strings.HasPrefix(string(name), "EC") {
 			if _, _, err := token.ImportWrapped(t.Context(), "", i.pair, name, i.wrap(t, make([]byte, 32)), nil); !errors.Is(err, fault.AlgorithmDisallowed) {
-				t.Errorf("%s: the token cannot tell the public half, and: %v", name, err)
+				t.Errorf("%s: the HSM cannot compute the public key, but ImportWrapped returned: %v", name, err)
 			}
 			continue
 		}
@@ -277,7 +277,7 @@ func (i importer) imports(t *testing.T, keys keySelection) {
 			}
 			spki, blob := bring(t, name, der)
 			if !bytes.Equal(spki, want) {
-				t.Fatal("another public key")
+				t.Fatal("public key mismatch")
 			}
 			row, _ := algs.Lookup(name)
 			useKey(t, token, row, spki, blob, keys)
@@ -291,7 +291,7 @@ func (i importer) imports(t *testing.T, keys keySelection) {
 			mac := hmac.New(sha256.New, key)
 			mac.Write([]byte("message"))
 			if got, err := token.MAC(t.Context(), algs.HMACSHA256, blob, []byte("message")); err != nil || !hmac.Equal(got, mac.Sum(nil)) {
-				t.Errorf("another MAC with a key of %d bytes, %v", n, err)
+				t.Errorf("MAC mismatch with a %d-byte key: %v", n, err)
 			}
 		}
 		key := make([]byte, 32)
@@ -310,7 +310,7 @@ func (i importer) imports(t *testing.T, keys keySelection) {
 			t.Fatal(err)
 		}
 		if got, err := gcm.Open(nil, sealed[:12], sealed[12:], []byte("aad")); err != nil || string(got) != "message" {
-			t.Errorf("the ciphertext does not open: %v", err)
+			t.Errorf("failed to decrypt: %v", err)
 		}
 	})
 }
@@ -345,12 +345,12 @@ func (i importer) legacy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := i.token.KeepLegacy(t.Context(), gone, otherKCV, i.pair, other); err != nil { // fails if the first key still exists
-		t.Errorf("the object is still there: %v", err)
+		t.Errorf("the object was not deleted: %v", err)
 	}
 	for _, n := range []uint32{1, 2} { // 1 uses the object and 2 uses the blob
 		got, err := i.token.LegacyExpand(t.Context(), n, blob, kcv, []byte("info"), 64)
 		if err != nil || !bytes.Equal(got.Reveal(), want) {
-			t.Errorf("number %d: another key, %v", n, err)
+			t.Errorf("legacy key %d: derived key mismatch: %v", n, err)
 		}
 	}
 }
@@ -370,7 +370,7 @@ func onlyWrapped(t *testing.T, r *rawSession, blobs [][]byte) {
 						template := ecTemplate(class, loose[0], loose[1], loose[2])
 						template[1] = attr(pkcs11.CKA_KEY_TYPE, typ)
 						if _, err := r.m.UnwrapKey(r.s, kwp, r.key(wrapping), blob, template); err == nil {
-							t.Errorf("a blob of %d bytes came back %s", len(blob), what)
+							t.Errorf("a %d-byte blob was unwrapped as %s", len(blob), what)
 						}
 					}
 				}
@@ -380,7 +380,7 @@ func onlyWrapped(t *testing.T, r *rawSession, blobs [][]byte) {
 	h := r.key(hsm.LabelLegacy(1))
 	requireRejected(t, "an imported master key is read", func() error { _, err := r.value(h, pkcs11.CKA_VALUE); return err })
 	requireRejected(t, "an imported master key is wrapped", func() error { _, err := r.m.WrapKey(r.s, kwp, aesKey(t, r), h); return err })
-	requireRejected(t, "an imported master key makes another MAC", func() error {
+	requireRejected(t, "an imported master key signs with another mechanism", func() error {
 		_, err := r.m.Sign(r.s, mechanism(pkcs11.CKM_SHA512_HMAC), h, []byte("x"))
 		return err
 	})

@@ -63,7 +63,7 @@ func openModule(tb testing.TB, m p11.Module, label, pin string) *rawSession {
 		}
 		return r
 	}
-	tb.Fatalf("no token is labelled %q", label)
+	tb.Fatalf("no PKCS#11 token is labeled %q", label)
 	return nil
 }
 
@@ -79,7 +79,7 @@ func (r *rawSession) key(label string) pkcs11.ObjectHandle {
 			return found[0]
 		}
 	}
-	r.Fatalf("no key is labelled %s", label)
+	r.Fatalf("no key is labeled %s", label)
 	return 0
 }
 

@@ -104,7 +104,7 @@ func writeShim(path, module string, rules ...Rule) error {
 var builtShim = sync.OnceValues(func() ([]byte, error) {
 	headers, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/miekg/pkcs11").Output()
 	if err != nil {
-		return nil, fmt.Errorf("find the header files of PKCS#11: %w", err)
+		return nil, fmt.Errorf("find the PKCS#11 headers: %w", err)
 	}
 	dir, err := os.MkdirTemp("", "shim")
 	if err != nil {

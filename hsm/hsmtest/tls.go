@@ -62,7 +62,7 @@ func servesTLS(t *testing.T, c hsm.Config) {
 		t.Fatal(err)
 	}
 	if answer != "hello" || state.Version != tls.VersionTLS13 {
-		t.Errorf("answer %q, TLS version %x", answer, state.Version)
+		t.Errorf("response %q, TLS version %x", answer, state.Version)
 	}
 }
 

@@ -127,7 +127,7 @@ func mustProfiles() []*Profile {
 func decode(text []byte, into any) error {
 	d := yaml.NewDecoder(bytes.NewReader(text), yaml.Strict(), yaml.DisallowUnknownField())
 	if err := d.Decode(into); errors.Is(err, io.EOF) {
-		return errors.New("it is empty")
+		return errors.New("the file is empty")
 	} else if err != nil {
 		return errors.New(yaml.FormatError(err, false, true))
 	}
@@ -152,7 +152,7 @@ func Named(name string) (*Profile, error) {
 		}
 		names = append(names, p.Name)
 	}
-	return nil, fault.New(fault.Malformed, "hsm.Profile", fmt.Sprintf("no profile is named %q; there are %s, or write a file of your own",
+	return nil, fault.New(fault.Malformed, "hsm.Profile", fmt.Sprintf("unknown HSM profile %q; use one of %s, or a custom profile file",
 		name, strings.Join(names, ", ")))
 }
 
@@ -161,10 +161,10 @@ func Parse(text []byte) (*Profile, error) {
 	const op = "hsm.Profile"
 	var p Profile
 	if err := decode(text, &p); err != nil {
-		return nil, fault.Wrap(fault.Malformed, op, "the profile cannot be read: "+err.Error(), nil)
+		return nil, fault.Wrap(fault.Malformed, op, "failed to parse the HSM profile: "+err.Error(), nil)
 	}
 	if err := p.validate(); err != nil {
-		return nil, fault.Wrap(fault.Malformed, op, "the profile is wrong: "+err.Error(), nil)
+		return nil, fault.Wrap(fault.Malformed, op, "invalid HSM profile: "+err.Error(), nil)
 	}
 	return &p, nil
 }
@@ -185,31 +185,32 @@ func (p *Profile) validate() error {
 		bad("name: is required")
 	}
 	if p.Keys != "" && p.Keys != KeysFull && p.Keys != KeysDeriveOnly {
-		bad("keys: %q is neither full nor derive-only", p.Keys)
+		bad("keys: %q must be full or derive-only", p.Keys)
 	}
 	for _, label := range p.Made {
 		if label != LabelMaster && label != LabelNode {
-			bad("made: %q is neither %s nor %s", label, LabelMaster, LabelNode)
+			bad("made: %q must be %s or %s", label, LabelMaster, LabelNode)
 		}
 	}
 	for group, names := range p.Omit {
 		if !slices.Contains([]string{"all", "hmac", "aes", "private", "public"}, group) {
-			bad("omit: %q is none of all, hmac, aes, private, public", group)
+			bad("omit: %q must be all, hmac, aes, private or public", group)
 		}
 		for _, name := range names {
 			if _, known := Omissible[name]; !known {
-				bad("omit: %s is not an attribute that can be left out", name)
+				bad("omit: attribute %s cannot be omitted", name)
 			}
 			if p.Wraps() && (group == "all" || group == "aes") && slices.Contains(wrapOnlyAttributes, name) {
-				bad("omit: %s keeps wrapped keys from being opened in clear; a module without it can only be derive-only", name)
+				bad("omit: %s is required to prevent decryption of wrapped keys; a module without it must be "+
+					"derive-only", name)
 			}
 		}
 	}
 	if p.GCMNonce != "" && p.GCMNonce != NonceFromHSM && p.GCMNonce != "host" {
-		bad("gcm_nonce: %q is neither host nor token", p.GCMNonce)
+		bad("gcm_nonce: %q must be host or token", p.GCMNonce)
 	}
 	if p.Trust != "" && p.Trust != TrustMark && p.Trust != TrustReplace {
-		bad("trust: %q is neither mark nor replace", p.Trust)
+		bad("trust: %q must be mark or replace", p.Trust)
 	}
 	if p.MaxMessage < 0 || p.MaxMessage > 0 && p.MaxMessage < 1024 {
 		bad("max_message: must be at least 1024")

@@ -27,7 +27,7 @@ func Expand(mac func(message []byte) ([]byte, error), info []byte, n int) ([]byt
 		message = append(append(message, info...), byte(i))
 		t, err := mac(message)
 		if err == nil && len(t) != sha256.Size {
-			err = fmt.Errorf("hkdf: the MAC has %d bytes, not %d", len(t), sha256.Size)
+			err = fmt.Errorf("hkdf: MAC is %d bytes, expected %d", len(t), sha256.Size)
 		}
 		if err != nil {
 			clear(t)

@@ -41,7 +41,7 @@ func Load(path, parameters string) (*Library, error) {
 	}
 	ctx := pkcs11.New(resolved)
 	if ctx == nil {
-		return nil, fmt.Errorf("open PKCS#11 module %s: it is not a PKCS#11 library for this machine", path)
+		return nil, fmt.Errorf("open PKCS#11 module %s: not a PKCS#11 library for this platform", path)
 	}
 	l := &Library{calls: &calls{ctx}}
 	if parameters != "" {

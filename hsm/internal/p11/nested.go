@@ -72,7 +72,7 @@ func nestInC(template []*pkcs11.Attribute) (converted []*pkcs11.Attribute, free 
 	var rows []pkcs11.Attribute
 	for b := template[i].Value; len(b) > 0; {
 		if len(b) < 16 || uint64(len(b)-16) < binary.NativeEndian.Uint64(b[8:]) {
-			return nil, nil, fmt.Errorf("the nested template 0x%X is cut off", template[i].Type)
+			return nil, nil, fmt.Errorf("nested template 0x%X is truncated", template[i].Type)
 		}
 		end := 16 + binary.NativeEndian.Uint64(b[8:])
 		rows = append(rows, pkcs11.Attribute{Type: uint(binary.NativeEndian.Uint64(b)), Value: b[16:end]})

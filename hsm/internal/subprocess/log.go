@@ -42,9 +42,9 @@ func logLines(from io.ReadCloser, c *Config) {
 		case !allowed.AllowN(time.Now(), 1):
 			skipped++
 		case hidden:
-			c.Log.Warn("the PKCS#11 module wrote a line with the PIN, which was left out")
+			c.Log.Warn("suppressed PKCS#11 module output that contains the PIN")
 		default:
-			c.Log.Warn("the PKCS#11 module says", "line", string(line), "cut", cut, "lines_left_out", skipped)
+			c.Log.Warn("PKCS#11 module output", "line", string(line), "cut", cut, "lines_left_out", skipped)
 			skipped = 0
 		}
 		if err != nil {

@@ -38,17 +38,17 @@ func run() int {
 		err = harden()
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "protect the memory of the PKCS#11 module:", err)
+		fmt.Fprintln(os.Stderr, "failed to protect the PKCS#11 helper process's memory:", err)
 		return 1
 	}
 	if kind, err := syscall.GetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_TYPE); err != nil || kind != syscall.SOCK_STREAM {
-		fmt.Fprintln(os.Stderr, "this command is for the daemon itself")
+		fmt.Fprintln(os.Stderr, "this is an internal command that only the daemon may run")
 		return 2
 	}
 	syscall.CloseOnExec(socket) // keep it from processes that the module starts
 	s := newServer(os.NewFile(socket, "daemon"), func(path, parameters string) (p11.Module, error) { return p11.Load(path, parameters) })
 	if err := s.serve(); err != nil {
-		fmt.Fprintln(os.Stderr, "serve the PKCS#11 module:", err)
+		fmt.Fprintln(os.Stderr, "PKCS#11 helper process failed:", err)
 		return 1
 	}
 	return 0

@@ -86,13 +86,13 @@ func start(c *Config) (*process, error) {
 			return
 		}
 		if err = command.Wait(); err == nil {
-			err = errors.New("it returned")
+			err = errors.New("exit status 0")
 		}
-		p.terminate(fmt.Errorf("the process of the PKCS#11 module ended: %w", err))
+		p.terminate(fmt.Errorf("the PKCS#11 helper process exited: %w", err))
 		close(p.exited)
 	}()
 	if err := <-started; err != nil {
-		return nil, errors.Join(fmt.Errorf("start a process for the PKCS#11 module: %w", err), ours.Close(), output.Close())
+		return nil, errors.Join(fmt.Errorf("start the PKCS#11 helper process: %w", err), ours.Close(), output.Close())
 	}
 	p.pid = command.Process.Pid
 	p.log(output, c)
@@ -115,7 +115,7 @@ func socketPair() (ours, theirs *os.File, err error) {
 	defer syscall.ForkLock.RUnlock()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make a socket for the PKCS#11 module: %w", err)
+		return nil, nil, fmt.Errorf("create a socket for the PKCS#11 helper process: %w", err)
 	}
 	syscall.CloseOnExec(pair[0])
 	syscall.CloseOnExec(pair[1])
@@ -193,7 +193,7 @@ func (p *process) onTimeout(c *pendingCall) {
 	}
 	p.mu.Unlock()
 	if waits && !more {
-		p.terminate(errors.New("a call to the PKCS#11 module did not return in time, so its process was ended"))
+		p.terminate(errors.New("a PKCS#11 call timed out, so the helper process was killed"))
 	}
 }
 
@@ -234,7 +234,7 @@ func (p *process) read(number uint64) ([]byte, error) {
 		}
 		p.mu.Unlock()
 		if c == nil {
-			return nil, p.protocolError(fmt.Errorf("%w: a reply to nobody", errFrame))
+			return nil, p.protocolError(fmt.Errorf("%w: reply to an unknown request", errFrame))
 		}
 		select {
 		case c.replies <- message:
@@ -264,7 +264,7 @@ func (p *process) protocolError(err error) error {
 		case <-time.After(exitTimeout):
 		}
 	}
-	p.terminate(fmt.Errorf("the process of the PKCS#11 module broke off: %w", err))
+	p.terminate(fmt.Errorf("communication with the PKCS#11 helper process failed: %w", err))
 	return p.exitCause()
 }
 

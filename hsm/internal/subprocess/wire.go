@@ -245,7 +245,7 @@ func parseRequest(b []byte) (*request, error) {
 	p := parser{rest: b}
 	r := &request{}
 	if c := p.number(); c == 0 || c >= uint(callEnd) {
-		return nil, fmt.Errorf("%w: there is no call %d", errFrame, c)
+		return nil, fmt.Errorf("%w: unknown call %d", errFrame, c)
 	} else {
 		r.call = call(c) // #nosec G115 -- a small number, see above
 	}
@@ -367,7 +367,7 @@ func (p *parser) end() error {
 		return errFrame
 	}
 	if len(p.rest) > 0 {
-		return fmt.Errorf("%w: %d bytes too many", errFrame, len(p.rest))
+		return fmt.Errorf("%w: %d trailing bytes", errFrame, len(p.rest))
 	}
 	return nil
 }
