@@ -131,7 +131,7 @@ func (t *Token) generate(s *session, sp *keySpec) ([]pkcs11.ObjectHandle, error)
 
 // vendorKeyError is the error for a missing key that the profile reserves for the vendor utility.
 func vendorKeyError(p *Profile, label string) error {
-	fix := cmp.Or(p.Mend, "create it with the vendor utility")
+	fix := cmp.Or(p.Advice, "create it with the vendor utility")
 	if strings.HasPrefix(label, profile.MasterPrefix) {
 		fix = strings.ReplaceAll(fix, LabelMaster, label)
 	}

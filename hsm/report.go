@@ -257,7 +257,7 @@ func (r *Report) writeVerdict(b *strings.Builder) {
 	default:
 		say("profile: save the following lines to a file and set hsm.profile to its path\n\n%s", v.Profile)
 	}
-	if fix := r.profile.Mend; fix != "" {
+	if fix := r.profile.Advice; fix != "" {
 		say("vendor setup: %s", fix)
 	}
 }

@@ -62,7 +62,7 @@ func TestVendorKeyIsRequiredForEveryGeneration(t *testing.T) {
 	t.Parallel()
 	r := newTokenWith(t, "luna")
 	profile := *r.module.profile
-	profile.Made, profile.Mend = []string{LabelMaster}, "addkey --label=cs-master-1"
+	profile.Made, profile.Advice = []string{LabelMaster}, "addkey --label=cs-master-1"
 	r.module.profile = &profile
 	r.faults.Set("C_GenerateKey", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_FUNCTION_NOT_SUPPORTED)})
 	for _, generation := range []uint32{2, 11, 21} {

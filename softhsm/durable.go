@@ -66,7 +66,7 @@ func syncTree(root string, pass ...error) error {
 }
 
 // restoreEmptyFiles restores files that a power failure left empty from their backups, and returns their paths.
-func (s *Store) restoreEmptyFiles() (mended []string, err error) {
+func (s *Store) restoreEmptyFiles() (restored []string, err error) {
 	err = s.eachToken(func(object, backup string) error {
 		info, err := os.Stat(object)
 		if err != nil || info.Size() > 0 {
@@ -80,11 +80,11 @@ func (s *Store) restoreEmptyFiles() (mended []string, err error) {
 			err = replace(object, raw)
 		}
 		if err == nil {
-			mended = append(mended, object)
+			restored = append(restored, object)
 		}
 		return err
 	})
-	return mended, err
+	return restored, err
 }
 
 // eachToken calls f with the paths of each token's token.object file and its backup.

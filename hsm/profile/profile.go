@@ -62,7 +62,7 @@ type Profile struct {
 	// Parameters is the default pReserved argument of C_Initialize.
 	Parameters string `yaml:"parameters,omitempty"`
 	// Advice tells the operator how to work around the module's limitations with the vendor's utilities.
-	Mend string `yaml:"mend,omitempty"`
+	Advice string `yaml:"mend,omitempty"`
 }
 
 // Level describes which keys an HSM can hold.
