@@ -420,7 +420,7 @@ paths:
             schema: { $ref: "#/components/schemas/OpenMessageKeyRequest" }
       responses:
         "200":
-          description: The key, without a head.
+          description: The message key. The head member is omitted.
           headers: *audited
           content:
             application/json:
@@ -7583,7 +7583,7 @@ components:
         access_token: { type: string, maxLength: 8192 }
     TokenVerifyResponse:
       type: object
-      description: Names the application only if the access token is valid.
+      description: The application's details are present only if the access token is valid.
       additionalProperties: false
       required: [valid]
       properties:
@@ -7844,7 +7844,7 @@ components:
         name: { type: string }
         preset: { type: string }
         display_name: { type: string }
-        login_path: { type: string, pattern: ^/auth/login/, description: Where a browser starts the sign-in. }
+        login_path: { type: string, pattern: ^/auth/login/, description: The path at which a browser starts the sign-in. }
     ProvidersResponse:
       type: object
       additionalProperties: false
@@ -8341,7 +8341,7 @@ components:
           description: Overrides the tenant's waiting period, down to the minimum in the node's configuration.
     MinimumVersion:
       type: object
-      description: Disables the versions with lower numbers; 0 disables none.
+      description: A minimum key version. Lower versions cannot be used.
       additionalProperties: false
       required: [version]
       properties:
@@ -8850,7 +8850,7 @@ components:
           description: Confirms the deletion of a master key that another cluster created, or may have.
         abandon:
           type: boolean
-          description: Retires it without deleting anything. If no node has the key, records may still need it.
+          description: Retires the generation without deleting it. If no node has the key, dependent records may remain.
     MasterKeys:
       type: object
       additionalProperties: false
@@ -8897,7 +8897,7 @@ components:
             When the generation was retired and nodes began deleting it from their HSMs. Absent if it is not retired.
         abandoned:
           type: boolean
-          description: Whether it was retired without being deleted. retired_at without active_at is a canceled rotation.
+          description: Whether the generation was retired without deletion. retired_at without active_at marks a canceled rotation.
         key_versions:
           type: integer
           minimum: 0
@@ -8969,7 +8969,7 @@ components:
       required: [address_rate, subject_rate, context_rate, approvals, destroy_wait_days, revision]
       properties:
         <<: *settings
-        reason: { type: string, maxLength: 512, description: Shown to the approvers. }
+        reason: { type: string, maxLength: 512, description: The reason for the change; shown to the approvers. }
     Rate:
       type: object
       description: An average number of requests per second and a burst size. A rate of 0 means no limit.

@@ -154,7 +154,7 @@ components:
             ceremony.pem whose shares the custodians already hold, or "none, I accept the loss".
     SetupPlace:
       type: object
-      description: The facts about the host that the setup questions depend on.
+      description: Host information that the setup questions depend on.
       additionalProperties: false
       required: [host, data_dir, said]
       properties:
@@ -183,7 +183,7 @@ components:
         notes: { $ref: "#/components/schemas/AnswerNotes" }
     FirstRunRecord:
       type: object
-      description: The setup record, to be printed and kept. It is shown only once.
+      description: The setup record to print and store. It is shown only once.
       additionalProperties: false
       required: [node, name, cluster, made_at, server, ca, master_kcv, fips, backups, custodians, owners, notes]
       properties:
