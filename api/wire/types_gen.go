@@ -1501,7 +1501,7 @@ type TokenVerifyRequest struct {
 
 // TokenVerifyResponse is the response of POST /api/v1/auth/verify.
 //
-// Names the application only if the access token is valid.
+// The application's details are present only if the access token is valid.
 type TokenVerifyResponse struct {
 	Valid       bool     `json:"valid"`
 	AppID       string   `json:"app_id,omitempty"`
@@ -1751,7 +1751,7 @@ type Provider struct {
 	Name        string `json:"name"`
 	Preset      string `json:"preset"`
 	DisplayName string `json:"display_name"`
-	// Where a browser starts the sign-in.
+	// The path at which a browser starts the sign-in.
 	LoginPath string `json:"login_path"`
 }
 
@@ -2145,7 +2145,7 @@ type DestroyRequest struct {
 // MinimumVersion is the request body of PUT /api/v1/contexts/{context}/minimum-version, and is used by other
 // operations.
 //
-// Disables the versions with lower numbers; 0 disables none.
+// A minimum key version. Lower versions cannot be used.
 type MinimumVersion struct {
 	// The minimum version number. 0 allows all versions.
 	Version uint32 `json:"version"`
@@ -2692,7 +2692,7 @@ type RetireMasterKeyRequest struct {
 	LoseBackups bool `json:"lose_backups,omitempty"`
 	// Confirms the deletion of a master key that another cluster created, or may have.
 	DeleteInherited bool `json:"delete_inherited,omitempty"`
-	// Retires it without deleting anything. If no node has the key, records may still need it.
+	// Retires the generation without deleting it. If no node has the key, dependent records may remain.
 	Abandon bool `json:"abandon,omitempty"`
 }
 
@@ -2726,7 +2726,7 @@ type MasterKey struct {
 	// When the generation was retired and nodes began deleting it from their HSMs. Absent if it is not retired. An RFC
 	// 3339 time.
 	RetiredAt string `json:"retired_at,omitempty"`
-	// Whether it was retired without being deleted. retired_at without active_at is a canceled rotation.
+	// Whether the generation was retired without deletion. retired_at without active_at marks a canceled rotation.
 	Abandoned bool `json:"abandoned,omitempty"`
 	// The number of key versions that depend on this generation.
 	KeyVersions int `json:"key_versions"`
@@ -2810,7 +2810,7 @@ type ApprovalRule struct {
 // ChangeSettingsRequest is the request body of PUT /api/v1/settings.
 type ChangeSettingsRequest struct {
 	Settings
-	// Shown to the approvers.
+	// The reason for the change; shown to the approvers.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -2842,7 +2842,7 @@ type FirstRun struct {
 
 // SetupPlace is the response of GET /api/v1/setup.
 //
-// The facts about the host that the setup questions depend on.
+// Host information that the setup questions depend on.
 type SetupPlace struct {
 	Host    string `json:"host"`
 	DataDir string `json:"data_dir"`
@@ -2867,7 +2867,7 @@ type AnswerNote struct {
 
 // FirstRunRecord is the response of POST /api/v1/setup.
 //
-// The setup record, to be printed and kept. It is shown only once.
+// The setup record to print and store. It is shown only once.
 type FirstRunRecord struct {
 	Node    string `json:"node"`
 	Name    string `json:"name"`
