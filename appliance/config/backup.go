@@ -20,28 +20,40 @@ import (
 
 // BackupConfig lists the backup targets. All nodes of a cluster should list the same targets.
 type BackupConfig struct {
+	// Targets lists the backup targets, which should be the same on all nodes. Each has either `directory` or `s3`.
+	// Default: none; `DATA_DIR/backups` after initial setup.
 	Targets []BackupTargetConfig `yaml:"targets"`
 }
 
 // BackupTargetConfig is a backup target: a directory or an S3 bucket.
 type BackupTargetConfig struct {
+	// Name identifies the target in commands: 1 to 63 characters from a-z, 0-9 and hyphens. Required.
 	Name string `yaml:"name"`
-	// Directory is an absolute path. It must exist, and keep its marker file once it is in use: see backup.Marker.
-	Directory string    `yaml:"directory,omitempty"`
-	S3        *S3Config `yaml:"s3,omitempty"`
+	// Directory is the absolute path of a backup directory, which must exist unless it is inside the data directory.
+	// Once in use, it must keep its marker file, `.cryptoserve-backup-target`.
+	Directory string `yaml:"directory,omitempty"`
+	// S3 configures a bucket on an S3-compatible server.
+	S3 *S3Config `yaml:"s3,omitempty"`
 }
 
 // S3Config is a bucket on an S3-compatible server.
 type S3Config struct {
-	Endpoint string `yaml:"endpoint"` // https://host[:port]
-	Region   string `yaml:"region,omitempty"`
-	Bucket   string `yaml:"bucket"`
-	Prefix   string `yaml:"prefix,omitempty"`
-	// AccessKey is the id of the key; the file holds the key itself.
-	AccessKey     string `yaml:"access_key"`
+	// Endpoint is the URL of the server, in the form `https://HOST[:PORT]`. Required.
+	Endpoint string `yaml:"endpoint"`
+	// Region is the region used to sign requests. Default: `us-east-1`.
+	Region string `yaml:"region,omitempty"`
+	// Bucket is the name of the bucket. Required.
+	Bucket string `yaml:"bucket"`
+	// Prefix is prepended to the name of each backup object.
+	Prefix string `yaml:"prefix,omitempty"`
+	// AccessKey is the access key ID. Required.
+	AccessKey string `yaml:"access_key"`
+	// SecretKeyFile is the absolute path of a secret file with the secret access key. Required.
 	SecretKeyFile string `yaml:"secret_key_file"`
-	PathStyle     bool   `yaml:"path_style,omitempty"` // https://host/bucket
-	CAFile        string `yaml:"ca_file,omitempty"`    // PEM; empty is the system's
+	// PathStyle selects path-style addressing (`https://HOST/BUCKET`) instead of virtual-hosted addressing.
+	PathStyle bool `yaml:"path_style,omitempty"`
+	// CAFile is the absolute path of the PEM CA certificates that verify the server. Default: system roots.
+	CAFile string `yaml:"ca_file,omitempty"`
 }
 
 var targetName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)

@@ -9,12 +9,12 @@ import (
 
 // ClusterConfig configures the connection to the other nodes.
 type ClusterConfig struct {
-	// Listen is the address of the cluster port, host:port; conventionally port 8444. Empty means that no other node
-	// can join.
+	// Listen is the host:port of the cluster port, conventionally 8444. If unset, no other node can join.
 	Listen string `yaml:"listen"`
-	// Advertise is the address that the other nodes dial, host:port; empty means Listen, which must name one host then.
+	// Advertise is the host:port that other nodes dial. Required if `cluster.listen` is a wildcard address. Default:
+	// `cluster.listen`.
 	Advertise string `yaml:"advertise"`
-	// Name is what people call the node; empty means the name of the host.
+	// Name is the node's display name, at most 64 characters. Default: the hostname.
 	Name string `yaml:"name"`
 }
 

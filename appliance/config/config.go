@@ -19,36 +19,43 @@ const Version = 1
 //
 // The field comments of Config and its sections are published in docs/reference/configuration.md.
 type Config struct {
+	// Version is the version of the file format. It must be 1.
 	Version int `yaml:"version"`
-	// DataDir holds the Raft log, snapshots and the audit log. It belongs to one node.
+	// DataDir is the absolute path of the data directory, which holds the node identity, the Raft log and snapshots.
+	// Each node needs its own.
 	DataDir string `yaml:"data_dir"`
-	// Listen is the address of the API, host:port.
+	// Listen is the host:port of the API and the console.
 	Listen string `yaml:"listen"`
-	// Proxies are the addresses and networks of the proxies in front of this node, such as 10.0.0.7 or 10.1.0.0/16.
-	// What they say in X-Forwarded-For is taken for the client's address; empty is nobody. Name only proxies that end
-	// TLS and add the client's address themselves: behind one that passes connections through, or in a network with
-	// clients in it, everybody chooses their address.
+	// Proxies lists the IP addresses and CIDR ranges of trusted reverse proxies, whose X-Forwarded-For header supplies
+	// the client address. List only proxies that terminate TLS and set the header themselves: a pass-through proxy, or
+	// a range that includes clients, lets clients forge their address.
 	Proxies []string `yaml:"proxies,omitempty"`
-	// Names are the DNS names and addresses that the API certificate is good for, besides the host part of
-	// Listen. Empty means localhost.
+	// Names lists the DNS names and IP addresses for the API certificate. The host part of `listen` is added
+	// automatically. Default: `[localhost]`.
 	Names []string `yaml:"names"`
-	// Cluster is how this node works with others; empty is a cluster of one that nobody can join.
+	// Cluster configures the connection to the other nodes. Without this section the node is standalone.
 	Cluster ClusterConfig `yaml:"cluster"`
-	// Backup is where backups go; empty is nowhere.
+	// Backup configures where backups are stored.
 	Backup BackupConfig `yaml:"backup"`
-	TLS    TLSConfig    `yaml:"tls"`
-	HSM    HSMConfig    `yaml:"hsm"`
-	Audit  AuditConfig  `yaml:"audit"`
-	Keys   KeysConfig   `yaml:"keys"`
-	FIPS   FIPSConfig   `yaml:"fips"`
-	Log    LogConfig    `yaml:"log"`
-	// Metrics is where Prometheus reads how the node is; docs/reference/metrics.md.
+	// TLS configures TLS for the API.
+	TLS TLSConfig `yaml:"tls"`
+	// HSM selects the HSM and configures access to it.
+	HSM HSMConfig `yaml:"hsm"`
+	// Audit configures audit log storage, retention and forwarding.
+	Audit AuditConfig `yaml:"audit"`
+	// Keys configures the data key cache and key destruction.
+	Keys KeysConfig `yaml:"keys"`
+	// FIPS controls the use of algorithms that are not FIPS-approved.
+	FIPS FIPSConfig `yaml:"fips"`
+	// Log configures the node's log, which is written to standard error as JSON lines.
+	Log LogConfig `yaml:"log"`
+	// Metrics configures the Prometheus endpoint. See docs/reference/metrics.md.
 	Metrics MetricsConfig `yaml:"metrics,omitempty"`
-	// Limits is how much callers may hold; docs/reference/limits.md says what each is for.
+	// Limits sets the node's resource limits, shared by all callers. See docs/reference/limits.md.
 	Limits LimitsConfig `yaml:"limits,omitempty"`
-	// SignIn names the identity providers; none means that people sign in with passwords only.
+	// SignIn configures single sign-on and passkeys. See docs/operate/sso.md.
 	SignIn SignInConfig `yaml:"sign_in"`
-	// ShutdownTimeout bounds how long a stop waits for running requests; 0 means 30 s.
+	// ShutdownTimeout limits how long a stopping node waits for in-flight requests.
 	ShutdownTimeout time.Duration `yaml:"shutdown_timeout"`
 
 	file string // path of the configuration file
@@ -56,24 +63,25 @@ type Config struct {
 
 // AuditConfig configures audit log storage, retention and forwarding. These settings cannot be changed through the API.
 type AuditConfig struct {
-	// Dir is the folder of the segments; empty means audit below DataDir.
+	// Dir is the absolute path of the audit log directory. Default: `DATA_DIR/audit`.
 	Dir string `yaml:"dir"`
-	// Durability is strict (a record is on disk before its operation answers) or relaxed (a power cut can lose 50 ms).
+	// Durability is `strict` (each record is on disk before the response is sent) or `relaxed` (a power loss can lose
+	// the last 50 ms of records).
 	Durability string `yaml:"durability"`
-	// SegmentBytes is the size of a segment, which is written in advance; 0 means 64 MiB.
+	// SegmentBytes is the size of a preallocated log segment, at least 4194304. Default: `67108864` (64 MiB).
 	SegmentBytes int64 `yaml:"segment_bytes"`
-	// Searchable is how long segments stay plain text; then they are packed, and before when the disk gets full. 0 is
-	// for ever.
+	// Searchable is how long segments stay uncompressed. They are compressed sooner if the disk fills up. 0 disables
+	// compression by age. Default: `0`; `90d` after initial setup.
 	Searchable time.Duration `yaml:"searchable"`
-	// Keep is how long segments are kept at all; then they are removed, with a signed last word. 0 is for ever. Less
-	// than a day is for development, as for KeysConfig.DestroyMinimum.
+	// Keep is how long segments are retained. Deleted segments are covered by a signed retention statement. 0 keeps all
+	// records; less than 24h requires `hsm.softhsm_dir`. Default: `0`; `400d` after initial setup.
 	Keep time.Duration `yaml:"keep"`
-	// Witnesses cosign the log beside the other nodes.
+	// Witnesses lists external witnesses that cosign the audit log, in addition to the other nodes.
 	Witnesses []WitnessConfig `yaml:"witnesses,omitempty"`
-	// Public has the API show checkpoints and tiles of all logs to everybody, without a token: hashes, and how many
-	// records there are.
+	// Public serves the checkpoints and tiles of all audit logs without authentication. They reveal hashes and record
+	// counts.
 	Public bool `yaml:"public,omitempty"`
-	// Sinks are collectors that get a copy of each record.
+	// Sinks lists the collectors that receive a copy of each audit record. See docs/operate/audit-forwarding.md.
 	Sinks []SinkConfig `yaml:"sinks,omitempty"`
 }
 
@@ -85,10 +93,12 @@ const (
 
 // KeysConfig configures the data key cache and the waiting period for key destruction.
 type KeysConfig struct {
-	Cached int           `yaml:"cached"` // 0 means 10,000
-	Idle   time.Duration `yaml:"idle"`   // 0 means 15 min
-	// DestroyMinimum is the least waiting period of the destruction of a key version; absent means seven days. Less
-	// than a day is for development: it needs a directory of SoftHSM2 tokens.
+	// Cached is the maximum number of data keys cached in memory. Default: `10000`.
+	Cached int `yaml:"cached"`
+	// Idle is how long an unused data key stays cached. Default: `15m`.
+	Idle time.Duration `yaml:"idle"`
+	// DestroyMinimum is the minimum waiting period before a key version is destroyed. Less than 24h requires
+	// `hsm.softhsm_dir`. Default: `7d`.
 	DestroyMinimum *time.Duration `yaml:"destroy_minimum"`
 }
 
@@ -105,10 +115,9 @@ func (c *KeysConfig) MinimumDestroyWait() time.Duration {
 
 // FIPSConfig controls the use of algorithms that are not FIPS-approved.
 type FIPSConfig struct {
-	// Mode is disabled (the default), preferred (approved algorithms are chosen where the appliance may choose, and it
-	// warns of others) or enabled (others are refused, and the node starts only with a frozen Go Cryptographic Module
-	// in its FIPS mode). The environment variable FIPS_MODE stands for an absent value, and may not contradict a
-	// present one.
+	// Mode is `disabled`, `preferred` (choose approved algorithms where possible and warn about others) or `enabled`
+	// (reject other algorithms, and require a frozen Go Cryptographic Module in FIPS mode). The environment variable
+	// `FIPS_MODE` applies if this key is unset and must match it otherwise. Default: `disabled`.
 	Mode string `yaml:"mode"`
 }
 
@@ -137,9 +146,13 @@ func (c *FIPSConfig) EffectiveMode() (algs.Mode, error) {
 
 // LimitsConfig sets the node's resource limits, shared by all callers. Zero selects the default.
 type LimitsConfig struct {
-	Connections        int   `yaml:"connections,omitempty"`          // 4096
-	Streams            int   `yaml:"streams,omitempty"`              // 256
-	RequestMemoryBytes int64 `yaml:"request_memory_bytes,omitempty"` // 201326592, 192 MiB
+	// Connections is the maximum number of open API connections, at least 16. Default: `4096`.
+	Connections int `yaml:"connections,omitempty"`
+	// Streams is the maximum number of concurrent streaming operations, at least 4. Default: `256`.
+	Streams int `yaml:"streams,omitempty"`
+	// RequestMemoryBytes is the memory available to in-flight requests, at least 67108864. Default: `201326592` (192
+	// MiB).
+	RequestMemoryBytes int64 `yaml:"request_memory_bytes,omitempty"`
 }
 
 // minRequestMemory is enough for two maximum-size requests plus the reserve for administrators.
@@ -159,7 +172,8 @@ func (c *LimitsConfig) validate() error {
 
 // LogConfig configures the node's log, which is written to standard error as JSON lines.
 type LogConfig struct {
-	Level string `yaml:"level"` // debug, info, warn or error; empty means info
+	// Level is the minimum log level: `debug`, `info`, `warn` or `error`.
+	Level string `yaml:"level"`
 }
 
 const (

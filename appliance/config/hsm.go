@@ -19,30 +19,31 @@ import (
 
 // HSMConfig selects the HSM and configures access to it.
 type HSMConfig struct {
-	// Module is the path of the PKCS#11 library. Empty finds SoftHSM2.
+	// Module is the path of the PKCS#11 library. Default: the installed SoftHSM2.
 	Module string `yaml:"module"`
-	// Profile is what is special about the module: the name of a profile that is built in, or the absolute path of a
-	// file. Empty chooses one by the maker of the module. docs/operate/hsms.md has the list and the form of a file.
+	// Profile describes the module's capabilities and quirks: the name of a built-in profile, or the absolute path of a
+	// profile file. See docs/operate/hsms.md. Default: chosen by the module's manufacturer ID.
 	Profile string `yaml:"profile,omitempty"`
-	// Parameters is the string that the module wants in C_Initialize, as NSS does; most want none.
+	// Parameters is a string passed to `C_Initialize`. Few modules need one; NSS does.
 	Parameters string `yaml:"parameters,omitempty"`
-	// TokenLabel is the label of the token; there must be exactly one with it.
+	// TokenLabel is the label of the PKCS#11 token, 1 to 32 characters. Exactly one token must have this label.
 	TokenLabel string `yaml:"token_label"`
-	// PINFile holds the user PIN on one line. Only its owner may read it.
+	// PINFile is a secret file with the user PIN. If no PIN is configured, the node starts sealed. Default: the systemd
+	// credential `token.pin`.
 	PINFile string `yaml:"pin_file"`
-	// SOPINFile holds the PIN of the security officer, in the same form. Only a node that lets other tokens have the
-	// keys of the cluster needs it; it may be absent.
+	// SOPINFile is a secret file with the security officer PIN, which is needed only to wrap the cluster's keys for
+	// another HSM or for custodians. Default: the systemd credential `token.so-pin`.
 	SOPINFile string `yaml:"so_pin_file"`
-	// SoftHSMDir is a directory of SoftHSM2 tokens made by this program; empty with any other module.
+	// SoftHSMDir is the directory of a SoftHSM2 token that the node creates and manages. Leave it unset for any other
+	// HSM.
 	SoftHSMDir string `yaml:"softhsm_dir"`
-	// Sessions is the size of the session pool; 0 means 8.
+	// Sessions is the size of the PKCS#11 session pool, at most 1024. Default: `8`.
 	Sessions int `yaml:"sessions"`
-	// Wait bounds how long an operation waits for a session; 0 means 2 s.
+	// Wait limits how long an operation waits for a free session. Default: `2s`.
 	Wait time.Duration `yaml:"wait"`
-	// ProbeInterval is the time between two health checks of the token; 0 means 1 s.
+	// ProbeInterval is the interval between HSM health checks. Default: `1s`.
 	ProbeInterval time.Duration `yaml:"probe_interval"`
-	// Grace is how long cached keys go on serving after the token stopped answering; absent means 60 s, 0 refuses at
-	// once.
+	// Grace is how long cached keys remain usable during an HSM outage. 0 rejects requests immediately.
 	Grace *time.Duration `yaml:"grace"`
 
 	// owner is the UID that owns the identity file if settings were read from it. That user could have chosen Module.

@@ -11,10 +11,11 @@ import (
 
 // MetricsConfig configures the Prometheus endpoint, which is served over HTTPS with the API certificate.
 type MetricsConfig struct {
-	// Listen is the address, host:port; empty is nowhere.
+	// Listen is the host:port of the metrics endpoint, which uses HTTPS with the API certificate. If unset, metrics are
+	// disabled.
 	Listen string `yaml:"listen,omitempty"`
-	// TokenFile holds what Prometheus brings as a bearer token, on one line. Only its owner may read it. It may be
-	// absent if Listen is an address that only this machine reaches.
+	// TokenFile is a secret file with the bearer token that scrapers must present. Required unless `metrics.listen` is
+	// a loopback address.
 	TokenFile string `yaml:"token_file,omitempty"`
 }
 

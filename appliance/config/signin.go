@@ -18,40 +18,47 @@ import (
 
 // SignInConfig configures single sign-on and passkeys.
 type SignInConfig struct {
-	// BaseURL is what browsers reach the API under, such as https://keys.example.org. Providers send people back to
-	// BaseURL/auth/callback/NAME. It is needed with a provider, and for passkeys, which are made for its DNS name.
-	BaseURL   string           `yaml:"base_url"`
+	// BaseURL is the URL at which browsers reach the appliance, such as `https://keys.example.org`. Providers redirect
+	// to `BASE_URL/auth/callback/NAME`, and passkeys are bound to its DNS name. Required for providers and passkeys.
+	BaseURL string `yaml:"base_url"`
+	// Providers lists the identity providers.
 	Providers []ProviderConfig `yaml:"providers"`
 }
 
 // ProviderConfig configures an identity provider.
 type ProviderConfig struct {
-	// Name stands in paths: lower-case letters, digits and hyphens, at most 32.
+	// Name identifies the provider in URLs: up to 32 lowercase letters, digits and hyphens. Required.
 	Name string `yaml:"name"`
-	// Preset is github, google, azure, okta or oidc.
+	// Preset is the provider type: `github`, `google`, `azure`, `okta` or `oidc`. Required.
 	Preset string `yaml:"preset"`
-	// Issuer is for okta and oidc, and for github the address of a GitHub Enterprise server; TenantID is for azure.
-	Issuer   string `yaml:"issuer"`
+	// Issuer is the issuer URL for `okta` and `oidc`, or the URL of a GitHub Enterprise server for `github`.
+	Issuer string `yaml:"issuer"`
+	// TenantID is the GUID of the organization's Azure tenant. Required for `azure`.
 	TenantID string `yaml:"tenant_id"`
-	// CAFile holds the certificates, in PEM, that the provider's certificate leads to; empty means the system's.
-	CAFile   string `yaml:"ca_file"`
+	// CAFile is the path of the PEM CA certificates that verify the provider. Default: system roots.
+	CAFile string `yaml:"ca_file"`
+	// ClientID is the OAuth client ID. Required.
 	ClientID string `yaml:"client_id"`
-	// ClientSecretFile holds the client secret on one line. Only its owner may read it.
-	ClientSecretFile string   `yaml:"client_secret_file"`
-	Scopes           []string `yaml:"scopes"`
-	// AllowedDomains, unless empty, lets in only people with a verified e-mail address at exactly one of these.
+	// ClientSecretFile is a secret file with the OAuth client secret. Required.
+	ClientSecretFile string `yaml:"client_secret_file"`
+	// Scopes lists OAuth scopes to request in addition to those needed to identify the user.
+	Scopes []string `yaml:"scopes"`
+	// AllowedDomains restricts login to users with a verified email address in one of these domains. Subdomains do not
+	// match.
 	AllowedDomains []string `yaml:"allowed_domains"`
-	// GroupsClaim is the claim with a person's groups, or a dotted path such as realm_access.roles; RoleMapping gives
-	// roles to their members. With a mapping the provider alone decides about the roles of its people, at each sign-in.
-	GroupsClaim string              `yaml:"groups_claim"`
+	// GroupsClaim is the claim that lists a user's groups, or a dotted path such as `realm_access.roles`.
+	GroupsClaim string `yaml:"groups_claim"`
+	// RoleMapping maps group names to roles. If it is set, the provider alone determines its users' roles, at each
+	// login.
 	RoleMapping map[string][]string `yaml:"role_mapping"`
-	// DefaultRoles are for those to whom the mapping gives nothing. Empty means that they need an invitation.
+	// DefaultRoles lists the roles of users who get none from `role_mapping`. If it is empty, those users need an
+	// invitation.
 	DefaultRoles []string `yaml:"default_roles"`
-	// ApplianceRoles lets the provider give the roles operator, auditor and backup too.
+	// ApplianceRoles allows the provider to assign the operator, auditor and backup roles.
 	ApplianceRoles bool `yaml:"appliance_roles"`
-	// Tenant is the name of the tenant that its people belong to.
+	// Tenant is the name of the tenant that the provider's users belong to. Required.
 	Tenant string `yaml:"tenant"`
-	// Organisations, unless empty, lets in only members of one of these GitHub organisations.
+	// Organisations restricts login to members of one of these GitHub organizations.
 	Organisations []string `yaml:"organisations"`
 }
 

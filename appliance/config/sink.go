@@ -20,29 +20,34 @@ import (
 
 // SinkConfig configures the forwarding of audit records to a collector. See docs/operate/audit-forwarding.md.
 type SinkConfig struct {
-	// Name is 1 to 63 of a-z, 0-9 and hyphens. What the collector has is stored under it, so another name sends all
-	// records again.
+	// Name identifies the sink: 1 to 63 characters from a-z, 0-9 and hyphens. The delivery position is stored under
+	// this name, so renaming a sink resends all records. Required.
 	Name string `yaml:"name"`
-	Kind string `yaml:"kind"` // relp, https, syslog or file
-	// Format is native (the line of the log; also when empty), ecs or ocsf.
+	// Kind is the transport: `relp`, `https`, `syslog` or `file`. Required.
+	Kind string `yaml:"kind"`
+	// Format is the record format: `native` (the audit log line), `ecs` or `ocsf`. Default: `native`.
 	Format string `yaml:"format,omitempty"`
-	// Address is host:port, for relp and syslog; URL is for https, and Path for file.
+	// Address is the collector's host:port, for `relp` and `syslog`.
 	Address string `yaml:"address,omitempty"`
-	URL     string `yaml:"url,omitempty"`
-	Path    string `yaml:"path,omitempty"`
-	// Body is how batches look, for https: lines (also when empty), elasticsearch, splunk or loki.
+	// URL is the collector's URL, for `https`.
+	URL string `yaml:"url,omitempty"`
+	// Path is the absolute path of the output file, for `file`. It must be outside the data and audit directories.
+	Path string `yaml:"path,omitempty"`
+	// Body is the batch encoding for `https`: `lines`, `elasticsearch`, `splunk` or `loki`. Default: `lines`.
 	Body string `yaml:"body,omitempty"`
-	// Unencrypted sends without TLS.
+	// Unencrypted disables TLS for `relp` and `syslog`.
 	Unencrypted bool `yaml:"unencrypted,omitempty"`
-	// CAFile holds the certificates, in PEM, that the collector's leads to; empty is the system's.
+	// CAFile is the absolute path of the PEM CA certificates that verify the collector. Default: system roots.
 	CAFile string `yaml:"ca_file,omitempty"`
-	// CertificateFile and KeyFile are what the node shows to the collector, in PEM.
+	// CertificateFile is the absolute path of a PEM client certificate for mTLS.
 	CertificateFile string `yaml:"certificate_file,omitempty"`
-	KeyFile         string `yaml:"key_file,omitempty"`
-	// TokenFile holds what stands in the header Authorization behind TokenScheme, which is Bearer when empty.
-	TokenFile   string `yaml:"token_file,omitempty"`
+	// KeyFile is the absolute path of the PEM private key for the client certificate.
+	KeyFile string `yaml:"key_file,omitempty"`
+	// TokenFile is a secret file with the credential for the Authorization header, for `https`.
+	TokenFile string `yaml:"token_file,omitempty"`
+	// TokenScheme is the scheme of the Authorization header. Default: `Bearer`.
 	TokenScheme string `yaml:"token_scheme,omitempty"`
-	// HMACKeyFile holds the key with which batches are signed.
+	// HMACKeyFile is a secret file with the HMAC key that signs each batch, for `https`.
 	HMACKeyFile string `yaml:"hmac_key_file,omitempty"`
 }
 

@@ -10,15 +10,15 @@ import (
 
 // TLSConfig configures TLS for the API.
 type TLSConfig struct {
-	// Allow12 lets clients use TLS 1.2 with AEAD cipher suites; otherwise only TLS 1.3 is spoken.
+	// Allow12 allows TLS 1.2 with AEAD cipher suites. Otherwise only TLS 1.3 is accepted.
 	Allow12 bool `yaml:"allow_tls12"`
-	// ClientCertificates is off (the default), or request: clients are asked for a certificate, and an application
-	// whose record has its key needs no token then.
+	// ClientCertificates is `off` or `request`. With `request`, an application can authenticate with a client
+	// certificate for its registered key instead of an access token. Default: `off`.
 	ClientCertificates string `yaml:"client_certificates"`
-	// CertificateFile holds the certificate that clients see, in PEM with its intermediates. Absent, it is what
-	// 'cryptoserved certificate install' has stored, or else one of the cluster's own CA.
+	// CertificateFile is the path of the PEM server certificate and its intermediates. If it is unset, the node uses
+	// the certificate from `cryptoserved certificate install`, or else one from the cluster CA.
 	CertificateFile string `yaml:"certificate_file,omitempty"`
-	// KeyFile holds its private key in PEM. Absent, it is the key of the node in its token.
+	// KeyFile is the path of the PEM private key for `tls.certificate_file`. Default: the node key in the HSM.
 	KeyFile string `yaml:"key_file,omitempty"`
 }
 

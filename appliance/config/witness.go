@@ -20,11 +20,12 @@ import (
 
 // WitnessConfig is an external witness that cosigns audit log checkpoints (c2sp.org/tlog-witness).
 type WitnessConfig struct {
-	// Key is its verifier key, NAME+ID+BASE64.
+	// Key is the witness's verifier key, in the form `NAME+ID+BASE64`. Required.
 	Key string `yaml:"key"`
-	// URL is what stands before /add-checkpoint.
-	URL    string `yaml:"url"`
-	CAFile string `yaml:"ca_file,omitempty"` // PEM; empty is the system's
+	// URL is the witness's base URL, without `/add-checkpoint`. Required.
+	URL string `yaml:"url"`
+	// CAFile is the absolute path of the PEM CA certificates that verify the witness. Default: system roots.
+	CAFile string `yaml:"ca_file,omitempty"`
 }
 
 func witnessProblems(witnesses []WitnessConfig) (problems []error) {
