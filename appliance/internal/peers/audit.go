@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -96,19 +95,18 @@ func (a *AuditLogs) Lines(ctx context.Context, id string, q audit.LinesQuery) (l
 }
 
 // LastRecords returns the number of the last record in each member's log, by node. It omits members that do not
-// respond. A member that reports no record counts as having as many as this node.
+// respond. An empty log counts as 0.
 func (a *AuditLogs) LastRecords(ctx context.Context) map[string]uint64 {
 	nodes := a.peers.nodes()
 	extents := fanOut(nodes, func(m Member) *audit.Extent {
-		local := a.local.Status().Durable
 		if m.ID == a.peers.nodeID {
-			return &audit.Extent{Last: local}
+			return &audit.Extent{Last: a.local.Status().Durable}
 		}
 		remote, err := methodExtent.Call(ctx, a.peers, m, timeSpan{})
 		if err != nil {
 			return nil
 		}
-		return &audit.Extent{Last: cmp.Or(remote.Last, local)}
+		return &remote
 	})
 	last := map[string]uint64{}
 	for i, extent := range extents {
