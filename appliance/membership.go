@@ -91,7 +91,7 @@ func (n *node) servePeers() {
 	n.auditLogs = n.peers.ServeAuditLog(n.audit)
 	n.signer = auditing.NewSigner(auditing.SignerConfig{
 		Identity: n.identity, Dir: n.cfg.Dir(), Audit: n.audit, HSM: n.hsm, Cluster: n.openedCluster.Load,
-		Peers: n.peers, Witnesses: n.cfg.Audit.Witnesses, Log: n.log,
+		Peers: n.peers, Witnesses: n.cfg.Audit.Witnesses, Log: n.peerLog(),
 	})
 	peers.MethodSeal.Handle(n.peers, n.handleSeal)
 	peers.MethodShutdown.Handle(n.peers, n.handleShutdown)

@@ -1,0 +1,53 @@
+package appliance
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"time"
+)
+
+// devStartupPeriod is how long after its start a development node expects its peers to be starting or joining too.
+const devStartupPeriod = time.Minute
+
+// peerLog returns the logger for components that contact other nodes. During devStartupPeriod, a development node logs
+// failures to reach a peer at the info level. A production node logs them unchanged.
+func (n *node) peerLog() *slog.Logger {
+	if !n.dev {
+		return n.log
+	}
+	return slog.New(startupHandler{n.log.Handler(), time.Now().Add(devStartupPeriod)})
+}
+
+// startupHandler lowers records about a peer to the info level until a deadline.
+type startupHandler struct {
+	slog.Handler
+	until time.Time
+}
+
+// Handle implements slog.Handler.
+func (h startupHandler) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level > slog.LevelInfo && r.Time.Before(h.until) && namesPeer(&r) {
+		if r.Level = slog.LevelInfo; !h.Enabled(ctx, r.Level) {
+			return nil
+		}
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+// WithAttrs implements slog.Handler.
+func (h startupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return startupHandler{h.Handler.WithAttrs(attrs), h.until}
+}
+
+// namesPeer reports whether a record is about a Raft peer, or is a warning about a member that acts as an audit log
+// witness. Errors from the audit log signer do not count.
+func namesPeer(r *slog.Record) bool {
+	for a := range r.Attrs {
+		if a.Key == "peer" || a.Key == "target" ||
+			a.Key == "witness" && r.Level == slog.LevelWarn && strings.HasPrefix(a.Value.String(), "cryptoserve/") {
+			return true
+		}
+	}
+	return false
+}
