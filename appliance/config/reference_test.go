@@ -1,0 +1,207 @@
+package config
+
+import (
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+var updateReference = flag.Bool("update-reference", false, "rewrite docs/reference/configuration.md")
+
+const referencePage = "../docs/reference/configuration.md"
+
+const referenceIntro = `# Configuration reference
+
+<!-- Generated from the field comments in appliance/config by 'make generate'. Do not edit. -->
+
+A node reads one YAML file, given with ´--config FILE´. Unknown keys are errors. Validate a file with
+´cryptoserved config check FILE´.
+
+- **Precedence:** the file overrides the settings saved by initial setup, which override the defaults below.
+- **Reload:** ´systemctl reload cryptoserve´ (SIGHUP) applies the keys marked "yes". If any other key has changed, the
+  reload applies nothing and the node must be restarted.
+- **Durations** are numbers with the unit ´d´, ´h´, ´m´ (minutes) or ´s´, such as ´400d´ or ´1h30m´.
+- A **secret file** contains a single line and must be accessible only to its owner (mode 0600).
+- ´[]´ in a key stands for each entry of a list.
+`
+
+// TestConfigurationReference fails if the reference page is stale or a key has no description.
+func TestConfigurationReference(t *testing.T) {
+	r := &reference{t: t, docs: fieldDocs(t)}
+	r.WriteString(strings.ReplaceAll(referenceIntro, "´", "`"))
+	defaults := reflect.ValueOf(Default())
+	var sections []reflect.StructField
+	r.WriteString("\n## Top-level keys\n" + tableHeader)
+	for _, f := range settings(defaults.Type()) {
+		if f.Type.Kind() == reflect.Struct {
+			sections = append(sections, f)
+			continue
+		}
+		r.addKey("", defaults, f, reloads(f.Index))
+	}
+	for _, section := range sections {
+		text, _ := r.describe(defaults.Type(), section)
+		fmt.Fprintf(r, "\n## %s\n\n%s\n%s", keyName(section), text, tableHeader)
+		for _, f := range settings(section.Type) {
+			index := []int{section.Index[0], f.Index[0]}
+			r.addKey(keyName(section)+".", defaults.FieldByIndex(section.Index), f, reloads(index))
+		}
+	}
+	if *updateReference && !t.Failed() {
+		if err := os.WriteFile(referencePage, []byte(r.String()), 0o644); err != nil { // #nosec G306 -- a page of the manual
+			t.Fatal(err)
+		}
+	}
+	if page, err := os.ReadFile(referencePage); err != nil || string(page) != r.String() {
+		t.Errorf("%s is stale; run 'make generate' (read error: %v)", referencePage, err)
+	}
+}
+
+const tableHeader = "\n| Key | Type | Default | Reload | Description |\n|---|---|---|---|---|\n"
+
+// reference builds the reference page.
+type reference struct {
+	strings.Builder
+	t    *testing.T
+	docs map[string]string // by Type.Field
+}
+
+// addKey adds the row for a field of parent, followed by the rows of any nested keys.
+func (r *reference) addKey(prefix string, parent reflect.Value, f reflect.StructField, reload string) {
+	key := prefix + keyName(f)
+	text, fallback := r.describe(parent.Type(), f)
+	if value := parent.FieldByIndex(f.Index); !value.IsZero() || f.Type.Kind() == reflect.Bool {
+		if fallback != "" {
+			r.t.Errorf("%s: remove the default from the comment; it is taken from Default()", key)
+		}
+		fallback = "`" + strings.Replace(fmt.Sprint(reflect.Indirect(value)), "m0s", "m", 1) + "`"
+	}
+	fmt.Fprintf(r, "| `%s` | %s | %s | %s | %s |\n", key, r.typeName(f.Type), fallback, reload, text)
+
+	nested := f.Type
+	if nested.Kind() == reflect.Slice {
+		key += "[]"
+	}
+	if nested.Kind() == reflect.Slice || nested.Kind() == reflect.Pointer {
+		nested = nested.Elem()
+	}
+	if nested.Kind() == reflect.Struct {
+		for _, inner := range settings(nested) {
+			r.addKey(key+".", reflect.Zero(nested), inner, reload)
+		}
+	}
+}
+
+var pagePath = regexp.MustCompile(`docs/(\w+/[\w-]+\.md)`)
+
+// describe converts a field comment of the form "Name is TEXT. Default: VALUE." to a description and a default.
+func (r *reference) describe(parent reflect.Type, f reflect.StructField) (text, fallback string) {
+	text, ok := strings.CutPrefix(r.docs[parent.Name()+"."+f.Name], f.Name+" ")
+	if !ok {
+		r.t.Errorf("%s.%s needs a doc comment that starts with its name", parent.Name(), f.Name)
+		return "", ""
+	}
+	text, fallback, _ = strings.Cut(strings.TrimPrefix(text, "is "), " Default: ")
+	text = pagePath.ReplaceAllString(text, "[$1](../$1)")
+	return strings.ToUpper(text[:1]) + text[1:], strings.TrimSuffix(fallback, ".")
+}
+
+func (r *reference) typeName(t reflect.Type) string {
+	if t == reflect.TypeFor[time.Duration]() {
+		return "duration"
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		return r.typeName(t.Elem())
+	case reflect.Slice:
+		return "list of " + r.typeName(t.Elem()) + "s"
+	case reflect.Map:
+		return "map to " + r.typeName(t.Elem())
+	case reflect.Struct:
+		return "object"
+	case reflect.String:
+		return "string"
+	case reflect.Bool:
+		return "boolean"
+	case reflect.Int, reflect.Int64:
+		return "integer"
+	default:
+		r.t.Errorf("no name for the type %s", t)
+		return ""
+	}
+}
+
+// reloads changes one field of a Config and reports whether RestartRequired accepts the change, as "yes" or "no".
+func reloads(index []int) string {
+	var before, after Config
+	switch v := reflect.ValueOf(&after).Elem().FieldByIndex(index); v.Kind() {
+	case reflect.String:
+		v.SetString("changed")
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+	default:
+		v.SetInt(1)
+	}
+	if len(before.RestartRequired(&after)) > 0 {
+		return "no"
+	}
+	return "yes"
+}
+
+// settings returns the fields of a struct that the YAML decoder fills.
+func settings(t reflect.Type) (fields []reflect.StructField) {
+	for _, f := range reflect.VisibleFields(t) {
+		if f.IsExported() {
+			fields = append(fields, f)
+		}
+	}
+	return fields
+}
+
+func keyName(f reflect.StructField) string {
+	name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+	return name
+}
+
+// fieldDocs returns the doc comments of this package's struct fields, each on one line, by Type.Field.
+func fieldDocs(t *testing.T) map[string]string {
+	t.Helper()
+	paths, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	docs := map[string]string{}
+	for _, path := range paths {
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			spec, ok := node.(*ast.TypeSpec)
+			if !ok {
+				continue
+			}
+			if s, ok := spec.Type.(*ast.StructType); ok {
+				for _, f := range s.Fields.List {
+					for _, name := range f.Names {
+						docs[spec.Name.Name+"."+name.Name] = strings.Join(strings.Fields(f.Doc.Text()), " ")
+					}
+				}
+			}
+		}
+	}
+	return docs
+}
