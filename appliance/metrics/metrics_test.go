@@ -37,7 +37,7 @@ func TestPage(t *testing.T) {
 // markdownTable returns the table in Markdown.
 func markdownTable() string {
 	var b strings.Builder
-	b.WriteString("| metric | kind | labels | what it says |\n|---|---|---|---|\n")
+	b.WriteString("| metric | kind | labels | description |\n|---|---|---|---|\n")
 	for _, m := range table {
 		labels := ""
 		if len(m.Labels) > 0 {

@@ -1,7 +1,8 @@
-# Alerts for a CryptoServe cluster. Prometheus reads the nodes as the job "cryptoserve": appliance/docs/reference/metrics.md.
+# Prometheus alerts for a CryptoServe cluster. They expect the scrape job "cryptoserve"; see
+# appliance/docs/reference/metrics.md.
 #
-# What a node finds by itself it decides in one place (appliance/finding); these rules only pass it on. Each alert has a heading in
-# appliance/docs/runbooks/alerts.md, to which its runbook_url leads: put the address of your copy of the documents in front.
+# Most rules only forward a finding that the node evaluates (appliance/finding). Each runbook_url points to a heading in
+# appliance/docs/runbooks/alerts.md; prefix it with the URL of your copy of the manual.
 groups:
   - name: cryptoserve-records
     rules:
@@ -32,16 +33,16 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "A node does not answer"
-          description: "Prometheus cannot read its metrics: the process or the machine is down, the node is sealed or has not started yet, or the network between them is."
+          summary: "A node is unreachable"
+          description: "Prometheus cannot scrape the node. The process, host or network is down, or the node is sealed or still starting."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenodedown
       - alert: CryptoServeNoLeader
         expr: sum by (job) (cryptoserve_raft_is_leader) == 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "No node leads"
-          description: "Nothing can be changed. Nodes stop serving two seconds after they lost the leader."
+          summary: "The cluster has no leader"
+          description: "Writes fail, and nodes stop serving two seconds after losing the leader."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenoleader
       - alert: CryptoServeTokenSlow
         expr: >-
@@ -50,8 +51,8 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "The token is ten times as slow as in the week before"
-          description: "Keys that are not in memory, and those that never leave the token, wait for it."
+          summary: "HSM latency is ten times that of the previous week"
+          description: "Requests that need an uncached or HSM-protected key are delayed."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservetokenslow
       - alert: CryptoServeErrorBudget
         expr: >-
@@ -60,8 +61,8 @@ groups:
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "Too many requests fail by the fault of the nodes"
-          description: "At this rate, failures of a month at 99.9 % are used up within days."
+          summary: "The server error rate is high"
+          description: "At this rate, the monthly error budget for 99.9% availability runs out within days."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveerrorbudget
       - alert: CryptoServeTooManyRefusals
         expr: >-
@@ -70,32 +71,32 @@ groups:
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: "Ten times as many requests as usual are denied"
-          description: "Somebody tries ciphertexts, tokens or contexts that are not theirs, or a program was changed and uses the wrong ones."
+          summary: "Denied requests are at ten times the usual rate"
+          description: "An attacker may be probing ciphertexts, access tokens or contexts, or a client is misconfigured."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservetoomanyrefusals
       - alert: CryptoServeDecryptBudgetUsed
         expr: cryptoserve_decrypt_budget_used_ratio > 0.95
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "An application has used up its budget for decryption"
-          description: "Either somebody decrypts with a stolen token, or the budget is too small for its work. It is refused until the window of the budget has passed."
+          summary: "An application has nearly exhausted its decryption budget"
+          description: "Its access token may be stolen, or the budget is too small. Once the budget is exhausted, decryption is denied until the window passes."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedecryptbudgetused
       - alert: CryptoServeKeyBudgetLow
         expr: cryptoserve_key_budget_used_ratio > 0.9
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "A key has encrypted nearly as many messages as one key may"
-          description: "The nodes make the next version at 0.8 by themselves, and could not. At 1 they refuse to encrypt with it."
+          summary: "A key is close to its message limit"
+          description: "Automatic rotation at 80% of the limit has failed. At 100% the key can no longer encrypt."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekeybudgetlow
       - alert: CryptoServeTokenDown
         expr: cryptoserve_finding{code="hsm-unavailable"} == 1
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "The token does not answer"
-          description: "Keys that are in use go on serving for hsm.grace, a minute unless configured; then the node refuses."
+          summary: "The HSM is unavailable"
+          description: "Cached keys remain usable for hsm.grace (one minute by default). After that the node rejects requests."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservetokendown
       - alert: CryptoServeAuditBlocked
         expr: cryptoserve_finding{code="audit-unavailable"} == 1
@@ -103,15 +104,15 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Audit records cannot be written"
-          description: "The node refuses operations, or will when the current segment is full."
+          description: "The node rejects operations, or will once the current audit segment is full."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditblocked
       - alert: CryptoServeNodeStale
         expr: cryptoserve_finding{code="stale-replica"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A node has no contact with the majority"
-          description: "It refuses nearly everything, since rights may have been taken away meanwhile."
+          summary: "A node cannot reach a quorum"
+          description: "The node rejects almost all requests, because it may have missed revocations."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenodestale
       - alert: CryptoServeSplitBrain
         expr: cryptoserve_finding{code="split-brain"} == 1
@@ -125,83 +126,83 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "Changes cannot be recorded"
-          description: "Encrypt and decrypt go on; nobody can rotate a key, take a right away or sign in."
+          summary: "Writes cannot be committed"
+          description: "Encryption and decryption continue, but key rotation, revocation and login fail."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenowrites
       - alert: CryptoServeNoMajority
         expr: cryptoserve_finding{code="no-majority"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "Too few nodes are healthy to agree on changes"
-          description: "Nodes without a majority stop serving after two seconds."
+          summary: "The cluster has lost quorum"
+          description: "Nodes stop serving two seconds after losing quorum."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenomajority
       - alert: CryptoServeOneMoreFailureStopsWrites
         expr: cryptoserve_finding{code="no-spare-node"} == 1
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "One more failure stops writes"
-          description: "All is served, but nothing may fail any more."
+          summary: "The cluster has no failure tolerance left"
+          description: "Service is unaffected, but one more node failure causes quorum loss."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveonemorefailurestopswrites
       - alert: CryptoServeDataDiskFull
         expr: cryptoserve_finding{code="data-disk-full"} == 1
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "The disk of the data directory is nearly full"
-          description: "When it is full the node records no changes."
+          summary: "The data disk is nearly full"
+          description: "The node cannot commit writes once the disk is full."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedatadiskfull
       - alert: CryptoServeAuditDiskFilling
         expr: cryptoserve_finding{code="audit-disk-filling"} == 1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "The disk of the audit log is full in less than three weeks"
-          description: "When it is full the node refuses operations."
+          summary: "The audit disk will be full within three weeks"
+          description: "The node rejects operations once the disk is full."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditdiskfilling
       - alert: CryptoServeAuditLogChanged
         expr: cryptoserve_finding{code="audit-log-changed"} == 1
         labels: {severity: page}
         annotations:
-          summary: "The audit log of a node was put back to an older copy, cut, or written anew"
-          description: "The log does not go on from what the other nodes or a witness had signed."
+          summary: "An audit log was rolled back, truncated or rewritten"
+          description: "The log is inconsistent with a checkpoint that other nodes or a witness cosigned."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditlogchanged
       - alert: CryptoServeAuditLogUnsigned
         expr: cryptoserve_finding{code="audit-log-unsigned"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "The audit log of a node is not signed or cosigned any more"
-          description: "Nobody would notice if it was changed."
+          summary: "An audit log has not been signed or sufficiently cosigned for five minutes"
+          description: "Changes to recent records would go undetected."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditlogunsigned
       - alert: CryptoServeAuditSinkBehind
         expr: cryptoserve_finding{code="audit-sink-behind"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "A collector lacks audit records"
-          description: "They wait in the audit log, past audit.keep, too. Only when its disk is nearly full they go all the same."
+          summary: "Audit forwarding is behind"
+          description: "Undelivered records are kept beyond audit.keep unless the audit disk is nearly full."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditsinkbehind
       - alert: CryptoServeAuditSinkGap
         expr: cryptoserve_finding{code="audit-sink-gap"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "A collector will never get some audit records"
-          description: "They were removed from the log before it had them, or it refuses them."
+          summary: "A collector has permanently missed audit records"
+          description: "The records were deleted before delivery, or the collector rejected them."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditsinkgap
       - alert: CryptoServeRecordsPutBack
         expr: cryptoserve_finding{code="records-put-back"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "A node started with an older copy of its records"
-          description: "Other nodes gave it what was missing. Two nodes at a time would have lost changes."
+          summary: "A node started from rolled-back data"
+          description: "Other nodes supply the missing writes, but rolling back two nodes at once can lose writes."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserverecordsputback
       - alert: CryptoServeBackupFailed
         expr: cryptoserve_finding{code="backup-failed"} == 1
         labels: {severity: ticket}
         annotations:
           summary: "The last scheduled backup or rehearsal failed"
-          description: "A restore would lose what came after the last good one."
+          description: "A restore would lose all writes since the last successful backup."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservebackupfailed
       - alert: CryptoServeBackupMissing
         expr: cryptoserve_finding{code="backup-missing"} == 1
@@ -216,7 +217,7 @@ groups:
         for: 20m
         labels: {severity: ticket}
         annotations:
-          summary: "Keys in use are in no backup"
+          summary: "Some keys in use are not in any backup"
           description: "Data encrypted with them is unrecoverable if the cluster is lost."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekeysnotbackedup
       - alert: CryptoServeBackupFutureDated
@@ -230,24 +231,24 @@ groups:
         expr: cryptoserve_finding{code="backup-late"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "A scheduled backup or rehearsal is late"
-          description: "No node has made it, although it is due."
+          summary: "A scheduled backup or rehearsal is overdue"
+          description: "No node has completed the scheduled run."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservebackuplate
       - alert: CryptoServeCertificateEnds
         expr: cryptoserve_finding{code="certificate-ends"} == 1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "A certificate ends"
-          description: "One could not be renewed, your company's CA has to issue the next one, or programs still trust only the former cluster CA."
+          summary: "A certificate expires soon"
+          description: "Automatic renewal failed, an external certificate is due for renewal, or clients may still trust only the previous cluster CA certificate."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservecertificateends
       - alert: CryptoServeMasterKeyMissing
         expr: cryptoserve_finding{code="master-key-missing"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "A token lacks a master key"
-          description: "The node cannot use keys under it. If no other node has the key, do not restart any node."
+          summary: "An HSM is missing a master key"
+          description: "The node cannot use keys that depend on it. If no other node has the master key, do not restart any node."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservemasterkeymissing
       - alert: CryptoServeMasterKeyRotationStalled
         expr: cryptoserve_finding{code="master-key-rotation-stalled"} == 1
@@ -255,52 +256,52 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A master key rotation is stalled"
-          description: "The previous master key is still active. Status names the node and the cause."
+          description: "The previous master key is still active."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservemasterkeyrotationstalled
       - alert: CryptoServeConfigurationNotTaken
         expr: cryptoserve_finding{code="configuration-not-taken"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "A node did not take its changed configuration, or the certificate for its clients"
-          description: "It goes on with the one before, and may not start with a new configuration."
+          summary: "A node failed to load its new configuration or API certificate"
+          description: "The node is still using the previous one and may fail to restart with the new configuration."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveconfigurationnottaken
       - alert: CryptoServeRestartNeeded
         expr: cryptoserve_finding{code="restart-needed"} == 1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "A node runs another program than the one that is installed"
-          description: "What the installed program mends is not mended until the node restarts."
+          summary: "A node is not running the installed version"
+          description: "Fixes in the installed version take effect only after a restart."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserverestartneeded
       - alert: CryptoServeAccessRecovered
         expr: cryptoserve_finding{code="access-recovered"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "Access was recovered on the machine of a node"
-          description: "Somebody was invited without an administrator."
+          summary: "Access recovery was used on a node's host"
+          description: "An invitation was created without an administrator."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveaccessrecovered
       - alert: CryptoServeSlowDisk
         expr: cryptoserve_finding{code="slow-disk"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Writing to the log of the cluster is slow"
-          description: "When a write takes a second, the leader changes, and changes wait."
+          summary: "Raft log writes are slow"
+          description: "A write that takes a second causes a leader change, which delays other writes."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveslowdisk
       - alert: CryptoServeClockUntrusted
         expr: cryptoserve_finding{code="clock-untrusted"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "The clock of a node is not trusted"
-          description: "Deletions follow running time only, and backups are not pruned. Correct or confirm the clock."
+          summary: "A node's clock is more than 24 hours from the time it can verify"
+          description: "Only uptime counts toward the deletion of keys, tenants and audit records, and backups are not pruned."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveclockuntrusted
       - alert: CryptoServeClockSkew
         expr: cryptoserve_finding{code="clock-skew"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "The clocks of the nodes differ"
-          description: "Certificates, tokens and the times in the audit log depend on them; the lease does not."
+          summary: "Node clocks differ by more than a second"
+          description: "Certificates, access tokens and audit timestamps depend on the clock. Leases do not."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveclockskew

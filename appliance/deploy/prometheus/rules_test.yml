@@ -75,7 +75,7 @@ tests:
         eval_time: 21m
         exp_samples:
           - {labels: '{alertname="CryptoServeKeysNotBackedUp"}', value: 1}
-  - name: nothing found, nothing wrong
+  - name: no findings raise no alerts
     interval: 1m
     input_series:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-unavailable"}', values: '0x60'}
@@ -114,7 +114,7 @@ tests:
       - {series: 'cryptoserve_refusals_total{job="cryptoserve", code="forbidden"}', values: '0+600x60'}
     promql_expr_test:
       - {expr: 'ALERTS', eval_time: 1h, exp_samples: []}
-  - name: a node is down and nobody leads
+  - name: a node is down and there is no leader
     interval: 1m
     input_series:
       - {series: 'up{job="cryptoserve", instance="a"}', values: '1 1 0x10'}
@@ -126,7 +126,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="CryptoServeNodeDown", instance="a"}', value: 1}
           - {labels: '{alertname="CryptoServeNoLeader"}', value: 1}
-  - name: three nodes change over to another program, one after the other
+  - name: rolling upgrade of three nodes
     interval: 1m
     input_series:
       - {series: 'up{job="cryptoserve", instance="a"}', values: '1x2 0 1x60'}
@@ -140,7 +140,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", instance="c", code="no-spare-node"}', values: '0x2 1 0x2 1 0x60'}
     promql_expr_test:
       - {expr: 'max_over_time(count(ALERTS{alertstate="firing"})[1h:1m])', eval_time: 1h, exp_samples: []}
-  - name: a node was forgotten after the package was updated
+  - name: a node was not restarted after a package upgrade
     interval: 1m
     input_series:
       - {series: 'cryptoserve_finding{job="cryptoserve", instance="a", code="restart-needed"}', values: '1x5 0x60'}
@@ -163,7 +163,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="CryptoServeDecryptBudgetUsed"}', value: 1}
           - {labels: '{alertname="CryptoServeKeyBudgetLow"}', value: 1}
-  - name: one request in twenty fails by the fault of the nodes
+  - name: 5% of requests fail with server errors
     interval: 1m
     input_series:
       - {series: 'cryptoserve_http_requests_total{job="cryptoserve"}', values: '0+6000x70'}
@@ -173,7 +173,7 @@ tests:
         eval_time: 1h
         exp_samples:
           - {labels: '{alertname="CryptoServeErrorBudget"}', value: 1}
-  - name: somebody tries ciphertexts
+  - name: a caller probes ciphertexts
     interval: 5m
     input_series:
       - {series: 'cryptoserve_refusals_total{job="cryptoserve", code="decrypt-failed"}', values: '0+30x290 38700+30000x30'}
@@ -183,7 +183,7 @@ tests:
         eval_time: 25h
         exp_samples:
           - {labels: '{alertname="CryptoServeTooManyRefusals"}', value: 1}
-  - name: the token gets slow
+  - name: HSM latency rises
     interval: 1m
     input_series:
       - {series: 'cryptoserve_hsm_operation_duration_seconds_bucket{job="cryptoserve", instance="a", op="Expand", le="0.001"}', values: '0+60x300 18000x60'}
