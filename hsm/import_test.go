@@ -60,7 +60,7 @@ func TestImportPair(t *testing.T) {
 func isBadWrapped(err error) bool {
 	var f *fault.Error
 	return errors.As(err, &f) && f.Kind == fault.Malformed && len(f.Fields) == 1 && f.Fields[0].Name == "wrapped_key" &&
-		f.Detail == "it is not a key of this algorithm that was wrapped for this import"
+		f.Detail == "the wrapped key is invalid; check that it matches the algorithm and was wrapped for this import"
 }
 
 func pkcs8(tb testing.TB, key any) []byte {
@@ -496,7 +496,7 @@ func TestLegacyThatCannotBeKept(t *testing.T) {
 		t.Errorf("%d objects are left", n)
 	}
 	r.faults.Set("C_DestroyObject", p11test.Fault{After: 4, Times: 1, Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)})
-	if _, _, err := r.ImportLegacy(t.Context(), 1, p.blob, p.wrap(t, make([]byte, 32))); !strings.Contains(err.Error(), "may be left with cs-legacy-1") {
+	if _, _, err := r.ImportLegacy(t.Context(), 1, p.blob, p.wrap(t, make([]byte, 32))); !strings.Contains(err.Error(), "delete cs-legacy-1") {
 		t.Errorf("an object that stays: %v", err)
 	}
 	r.faults.Clear()
@@ -553,7 +553,7 @@ func TestLegacyObjectIsProved(t *testing.T) {
 	if got, err := r.LegacyExpand(t.Context(), 1, blob, kcv, nil, 32); err != nil || !bytes.Equal(got.Reveal(), want.Reveal()) {
 		t.Errorf("beside a well-made object of another deployment: %v", err)
 	}
-	if r.log.count("not the imported key") == 0 {
+	if r.log.count("does not match the imported key") == 0 {
 		t.Error("the log does not tell")
 	}
 }

@@ -69,8 +69,8 @@ func TestLoginIsNotTriedOnALockedToken(t *testing.T) {
 		says  string
 	}{
 		{"locked", pkcs11.CKF_USER_PIN_LOCKED | pkcs11.CKF_USER_PIN_INITIALIZED, "locked"},
-		{"final try", pkcs11.CKF_USER_PIN_FINAL_TRY | pkcs11.CKF_USER_PIN_INITIALIZED, "locks the token"},
-		{"no user PIN", 0, "no user PIN"},
+		{"final try", pkcs11.CKF_USER_PIN_FINAL_TRY | pkcs11.CKF_USER_PIN_INITIALIZED, "would lock"},
+		{"no user PIN", 0, "not initialized"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

@@ -139,7 +139,7 @@ func TestLoadRefusesTwoObjectsOfOneLabel(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	if err := r.Load(t.Context()); !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "2 objects labelled "+LabelMaster) {
+	if err := r.Load(t.Context()); !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "2 objects labeled "+LabelMaster) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -176,7 +176,7 @@ func TestLoadNamesTheWrongAttribute(t *testing.T) {
 				})
 				err := r.Load(t.Context())
 				if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), sp.label) ||
-					!strings.Contains(err.Error(), a.name+":") {
+					!strings.Contains(err.Error(), "wrong "+a.name+";") {
 					t.Errorf("got %v", err)
 				}
 			})
@@ -200,7 +200,7 @@ func TestLoadRefusesOtherTemplatesAndMechanisms(t *testing.T) {
 		{"no unwrap template", func(sp *keySpec) { sp.private.unwrap = nil }, "CKA_UNWRAP_TEMPLATE"},
 		{"short unwrap template", func(sp *keySpec) { sp.private.unwrap = sp.private.unwrap[:3] }, "CKA_UNWRAP_TEMPLATE"},
 		{"unwrap template of the other class", func(sp *keySpec) { sp.private.unwrap = unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY) },
-			"does not keep to CKA_UNWRAP_TEMPLATE"},
+			"does not enforce CKA_UNWRAP_TEMPLATE"},
 		{"another mechanism", func(sp *keySpec) {
 			sp.private.attributes = replaced(sp.private.attributes, pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(pkcs11.CKM_AES_ECB))
 		}, "CKA_ALLOWED_MECHANISMS"},

@@ -76,9 +76,9 @@ func TestReceiveRefusesWrongTransfers(t *testing.T) {
 		{"unknown hash", func(tr *Transfer) { tr.OAEPHash = "MD5" }, fault.Malformed, "hash"},
 		{"short blob", func(tr *Transfer) { tr.WrapSecret = tr.WrapSecret[:511] }, fault.Malformed, LabelWrapSecret + " has 511 bytes"},
 		{"no blob", func(tr *Transfer) { tr.Master = nil }, fault.Malformed, LabelMaster + " has 0 bytes"},
-		{"damaged master", func(tr *Transfer) { tr.Master = damaged(tr.Master) }, fault.Malformed, LabelMaster + " of the transfer"},
-		{"damaged third", func(tr *Transfer) { tr.WrapSecret = damaged(tr.WrapSecret) }, fault.Malformed, LabelWrapSecret + " of the transfer"},
-		{"for another token", func(tr *Transfer) { tr.Master = transferTemplate.other }, fault.Malformed, "not wrapped for"},
+		{"damaged master", func(tr *Transfer) { tr.Master = damaged(tr.Master) }, fault.Malformed, "transferred key " + LabelMaster},
+		{"damaged third", func(tr *Transfer) { tr.WrapSecret = damaged(tr.WrapSecret) }, fault.Malformed, "transferred key " + LabelWrapSecret},
+		{"for another token", func(tr *Transfer) { tr.Master = transferTemplate.other }, fault.Malformed, "cannot be unwrapped"},
 		{"wrapping keys swapped", func(tr *Transfer) {
 			tr.WrapPrivate, tr.WrapSecret = tr.WrapSecret, tr.WrapPrivate
 		}, fault.Conflict, LabelWrapPrivate},
@@ -351,7 +351,7 @@ func TestAdoptKeys(t *testing.T) {
 	r.cfg.NodeLabel = "cs-node-b"
 	r.open(t)
 	provisioned, err := r.Provisioned(t.Context())
-	if provisioned || !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "no cs-node-b") {
+	if provisioned || !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "no node key cs-node-b") {
 		t.Errorf("Provisioned: %v, %v", provisioned, err)
 	}
 	if err := r.AdoptKeys(t.Context(), KCVs{kcvs.Master, kcvs.WrapSecret, kcvs.WrapPrivate}); !errors.Is(err, ErrOtherMaster) {
@@ -392,7 +392,7 @@ func TestAdoptKeys(t *testing.T) {
 	// A copied token: whose cs-node this is cannot be told.
 	r.cfg.NodeLabel = LabelNode
 	err = r.open(t).AdoptKeys(t.Context(), kcvs)
-	if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "label of its own") {
+	if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "unique key label") {
 		t.Errorf("another node's key: %v", err)
 	}
 	destroyLabel(t, r, LabelWrapSecret)

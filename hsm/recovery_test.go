@@ -61,10 +61,10 @@ func TestInvariant05TokenDirectoryGoesAndComesBack(t *testing.T) {
 			}
 		}
 	}
-	if n := r.log.count("token is down"); n != 2 {
+	if n := r.log.count("HSM is unavailable"); n != 2 {
 		t.Errorf("%d records that the token is down, not 2", n)
 	}
-	if n := r.log.count("token is back"); n != 2 {
+	if n := r.log.count("HSM recovered"); n != 2 {
 		t.Errorf("%d records that the token is back, not 2", n)
 	}
 }

@@ -46,7 +46,7 @@ func TestProbe(t *testing.T) {
 	if err != nil || int(n) != text.Len() {
 		t.Errorf("wrote %d of %d bytes: %v", n, text.Len(), err)
 	}
-	for _, part := range []string{testLabel, LabelMaster, "SHA256_HMAC", "sign verify", "PKCS#11 2.40", "keys of RSA-PSS-4096"} {
+	for _, part := range []string{testLabel, LabelMaster, "SHA256_HMAC", "sign verify", "PKCS#11 2.40", "RSA-PSS-4096 keys"} {
 		if !strings.Contains(text.String(), part) {
 			t.Errorf("the text has no %q:\n%s", part, text.String())
 		}
@@ -94,7 +94,7 @@ func TestProbeTellsWhatIsMissing(t *testing.T) {
 		}
 	}
 	var text strings.Builder
-	if _, err := report.WriteTo(&text); err != nil || !strings.Contains(text.String(), "cannot be kept in this token: it has no AES_CMAC") {
+	if _, err := report.WriteTo(&text); err != nil || !strings.Contains(text.String(), "lacks AES_CMAC") {
 		t.Errorf("%v:\n%s", err, text.String())
 	}
 }

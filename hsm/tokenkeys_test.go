@@ -197,7 +197,7 @@ func TestDecryptOAEP(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	r := newToken(t)
-	if _, _, err := r.generateKind(t.Context(), "test", "", oaepSHA1(true)); err == nil || !strings.Contains(err.Error(), "ignores the label") &&
+	if _, _, err := r.generateKind(t.Context(), "test", "", oaepSHA1(true)); err == nil || !strings.Contains(err.Error(), "ignores the RSA-OAEP label") &&
 		!errors.Is(err, errKeyMismatch) && classOf(err) != classUnspecific {
 		t.Errorf("a token that ignores labels passed as one that does not: %v", err)
 	}

@@ -301,7 +301,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 	if left := giver.has(t, LabelJoin); len(left) > 0 {
 		t.Errorf("the giver keeps %v", left)
 	}
-	if giver.log.count("token is down") > 0 {
+	if giver.log.count("HSM is unavailable") > 0 {
 		t.Error("the token was down")
 	}
 	giverBlob, giverMAC := wrappedMAC(t, giver)
@@ -451,9 +451,9 @@ func TestTransferRefusesJoinKeys(t *testing.T) {
 		{"nothing", "SubjectPublicKeyInfo", nil, SHA1},
 		{"no key", "SubjectPublicKeyInfo", []byte("no key"), SHA1},
 		{"more behind it", "SubjectPublicKeyInfo", append(bytes.Clone(hostJoinKey()), 0), SHA1},
-		{"EC", "another algorithm", spki(&ec.PublicKey), SHA1},
-		{"2048 bits", "4096 bits", spki(&short.PublicKey), SHA1},
-		{"even modulus", "4096 bits", spki(&rsa.PublicKey{N: new(big.Int).Sub(good.N, big.NewInt(1)), E: good.E}), SHA1},
+		{"EC", "wrong algorithm", spki(&ec.PublicKey), SHA1},
+		{"2048 bits", "modulus", spki(&short.PublicKey), SHA1},
+		{"even modulus", "modulus", spki(&rsa.PublicKey{N: new(big.Int).Sub(good.N, big.NewInt(1)), E: good.E}), SHA1},
 		{"exponent 3", "exponent", spki(&rsa.PublicKey{N: good.N, E: 3}), SHA1},
 		{"even exponent", "exponent", spki(&rsa.PublicKey{N: good.N, E: 65538}), SHA1},
 		{"hash", "SHA-256", hostJoinKey(), "MD5"},
@@ -520,8 +520,8 @@ func TestTransferFailsHalfWay(t *testing.T) {
 			return nil
 		}, "0 objects"},
 		{"the third key", "C_WrapKey", p11test.Fault{Err: full, After: 3, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
-		{"the token is gone for a moment", "C_WrapKey", p11test.Fault{Err: gone, After: 2, Times: 1}, officer, "may be left"},
-		{"the join key stays", "C_DestroyObject", p11test.Fault{Err: full, Times: 1}, officer, "may be left"},
+		{"the token is gone for a moment", "C_WrapKey", p11test.Fault{Err: gone, After: 2, Times: 1}, officer, "may remain"},
+		{"the join key stays", "C_DestroyObject", p11test.Fault{Err: full, Times: 1}, officer, "may remain"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -537,7 +537,7 @@ func TestTransferFailsHalfWay(t *testing.T) {
 			}
 			r.faults.Clear()
 			r.waitUp(t)
-			if strings.Contains(c.says, "may be left") {
+			if strings.Contains(c.says, "may remain") {
 				if left := r.has(t, LabelJoin); len(left) == 0 {
 					t.Error("the error says that a join key may be left, and none is")
 				}

@@ -88,8 +88,8 @@ func TestTrustRefusesOtherObjects(t *testing.T) {
 		edit func([]attribute) []attribute
 		says string
 	}{
-		{"another key", add(attribute{typ: pkcs11.CKA_MODULUS, want: other.N.Bytes()}), "another fingerprint"},
-		{"another exponent", add(attribute{typ: pkcs11.CKA_PUBLIC_EXPONENT, want: []byte{1, 0, 3}}), "another fingerprint"},
+		{"another key", add(attribute{typ: pkcs11.CKA_MODULUS, want: other.N.Bytes()}), "fingerprint mismatch"},
+		{"another exponent", add(attribute{typ: pkcs11.CKA_PUBLIC_EXPONENT, want: []byte{1, 0, 3}}), "fingerprint mismatch"},
 		{"a weak exponent", add(attribute{typ: pkcs11.CKA_PUBLIC_EXPONENT, want: []byte{3}}), "public exponent"},
 		{"a short key", add(attribute{typ: pkcs11.CKA_MODULUS, want: other.N.Bytes()[:256]}), "2048 bits"},
 		{"it verifies", add(attribute{typ: pkcs11.CKA_VERIFY, want: true}), "CKA_VERIFY"},

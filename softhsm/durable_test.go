@@ -48,7 +48,7 @@ func TestInterruptedLoginIsRepaired(t *testing.T) {
 	if err != nil || !bytes.Equal(raw, []byte("token")) {
 		t.Fatalf("the file holds %q, %v", raw, err)
 	}
-	if m := again.Mended(); len(m) != 1 || m[0] != object {
+	if m := again.Restored(); len(m) != 1 || m[0] != object {
 		t.Errorf("mended %q", m)
 	}
 }
@@ -66,8 +66,8 @@ func TestIntactFilesAreNotRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	raw, err := os.ReadFile(object)
-	if err != nil || string(raw) != "newer" || len(again.Mended()) != 0 {
-		t.Fatalf("the file holds %q, mended %q, %v", raw, again.Mended(), err)
+	if err != nil || string(raw) != "newer" || len(again.Restored()) != 0 {
+		t.Fatalf("the file holds %q, mended %q, %v", raw, again.Restored(), err)
 	}
 	if err := again.Sync(); err != nil {
 		t.Fatal(err)

@@ -104,8 +104,8 @@ func Remove(dir string) error {
 	return nil
 }
 
-// Mended returns the files that Open restored from backups.
-func (s *Store) Mended() []string { return s.restored }
+// Restored returns the files that Open restored from backups.
+func (s *Store) Restored() []string { return s.restored }
 
 // withTokenDir returns the configuration with the given token directory, and whether that changed it.
 func withTokenDir(conf, tokens string) (string, bool) {

@@ -62,7 +62,7 @@ func TestProbeOfVendors(t *testing.T) {
 				t.Fatalf("as an unknown module: %+v, refused %v", report.Verdict, report.Refused)
 			}
 			_, own, _ := strings.Cut(text, "hsm.profile\n\n")
-			own, _, _ = strings.Cut(own, "vendor's tools:")
+			own, _, _ = strings.Cut(own, "vendor setup:")
 			var err error
 			if c.Profile, err = hsm.ParseProfile([]byte(own)); err != nil {
 				t.Fatalf("the profile that was printed: %v\n%s", err, text)
@@ -94,7 +94,7 @@ func TestRefusedAttributesAreNamed(t *testing.T) {
 			c.Module = Shim(t, soft.Module, Renumbers(rfc5649, kwp), lacks(typ, typeInvalid))
 			report, text := probe(t, c)
 			if !slices.ContainsFunc(report.Refused, func(r hsm.Refusal) bool { return r.What == name && r.Answer == "CKR_ATTRIBUTE_TYPE_INVALID" }) ||
-				!strings.Contains(text, "refused: "+name+" of ") {
+				!strings.Contains(text, "rejected: "+name+" for key ") {
 				t.Errorf("refused %v:\n%s", report.Refused, text)
 			}
 			for _, r := range report.Refused {
@@ -106,7 +106,7 @@ func TestRefusedAttributesAreNamed(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := token.Provision(t.Context()); err == nil || !strings.Contains(err.Error(), "the token refuses "+name+" of cs-") {
+			if err := token.Provision(t.Context()); err == nil || !strings.Contains(err.Error(), "rejects "+name+" for key cs-") {
 				t.Errorf("the start says %v", err)
 			}
 			if err := token.Close(t.Context()); err != nil {
@@ -131,7 +131,7 @@ func TestProbeSaysWhyATokenIsNotUsable(t *testing.T) {
 			c := SoftHSM(t)
 			c.Module = Shim(t, c.Module, rule)
 			report, text := probe(t, c)
-			if report.Verdict.Keys != "" || !strings.Contains(text, "verdict: not usable: "+what+" cannot be had: ") {
+			if report.Verdict.Keys != "" || !strings.Contains(text, "verdict: not usable: key "+what+" is not supported: ") {
 				t.Errorf("got %+v\n%s", report.Verdict, text)
 			}
 		})

@@ -97,7 +97,7 @@ func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 		}
 		return nil
 	}
-	for _, path := range store.Mended() {
+	for _, path := range store.Restored() {
 		m.log.Warn("restored SoftHSM2 file that a power loss left empty", "file", path)
 	}
 	return func() error {

@@ -34,7 +34,7 @@ var testKey = sync.OnceValue(func() *rsa.PrivateKey {
 // isBadKey tells whether an error is the one answer for what does not unwrap.
 func isBadKey(err error) bool {
 	var f *fault.Error
-	return errors.As(err, &f) && f.Kind == fault.Malformed && f.Detail == "it is not a key that was wrapped for this import" &&
+	return errors.As(err, &f) && f.Kind == fault.Malformed && f.Detail == "the wrapped key is invalid; check that it was wrapped for this import" &&
 		len(f.Fields) == 1 && f.Fields[0].Name == "wrapped_key"
 }
 

@@ -88,8 +88,8 @@ func TestFramesRefuse(t *testing.T) {
 		"cut in a frame":       {stream[:len(stream)-1], k, "aad", "frame 3 ", 3},
 		"cut in a length":      {join(head, f[0], f[1][:3]), k, "aad", "frame 1 ", 1},
 		"only a head":          {head, k, "aad", "frame 0 ", 0},
-		"cut head":             {head[:5], k, "aad", "beginning", 0},
-		"an impossible length": {join(head, []byte{0xff, 0xff, 0xff, 0xff}), k, "aad", "impossible length", 0},
+		"cut head":             {head[:5], k, "aad", "header", 0},
+		"an impossible length": {join(head, []byte{0xff, 0xff, 0xff, 0xff}), k, "aad", "invalid length", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			content, err := readFrames(bytes.NewReader(c.stream), c.key, c.associated)

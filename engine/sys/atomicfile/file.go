@@ -21,7 +21,7 @@ type Options struct {
 	// Inherit gives the new file the mode, and on Linux the owner, of the file that it replaces. If that is not
 	// permitted, Commit overwrites the old file in place, which is not atomic.
 	Inherit bool
-	// Unnamed stages the file without a name where the file system supports it (O_TMPFILE), so that a killed process
+	// Unnamed stages an anonymous file (O_TMPFILE) where the file system supports it, so that a killed process
 	// leaves nothing behind.
 	Unnamed bool
 	// TempPath stages the file at a fixed path, so that the next attempt reuses what a killed process left behind.

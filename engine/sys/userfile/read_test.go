@@ -21,8 +21,8 @@ func TestWhatIsNoFileIsNamed(t *testing.T) {
 		limit int
 		want  string
 	}{
-		{dir, 5, "it is a folder"}, {filepath.Join(dir, "none"), 5, "no such file"}, {file, 4, "more than the 4 bytes allowed"}, {file, 5, ""},
-		{"/dev/zero", 100_000, "more than the 100000 bytes allowed"},
+		{dir, 5, "is a directory"}, {filepath.Join(dir, "none"), 5, "no such file"}, {file, 4, "limit of 4 bytes"}, {file, 5, ""},
+		{"/dev/zero", 100_000, "limit of 100000 bytes"},
 	} {
 		data, err := userfile.Read(t.Context(), c.name, c.limit)
 		if c.want == "" && (err != nil || string(data) != "12345") || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {

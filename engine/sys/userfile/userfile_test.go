@@ -146,23 +146,23 @@ func TestJSONRefusesWhatWouldBeLost(t *testing.T) {
 		Data  []byte  `json:"data"`
 	}
 	for text, want := range map[string]string{
-		"{\n \"rate\": {\"per_secnd\": 1}}":     `line 2, byte 11: "per_secnd" is no known name here`,
-		"{\"name\": \"x\",\n\n\"rate\": null}":  `line 3, byte 9: "rate": null`,
-		"{\"name\":\n 5}":                       `line 2, byte 2: "name" must be a text`,
-		"{\"rate\": {\"per_second\": -1}}":      `"rate.per_second" must be a whole number from 0`,
-		"{\"rate\": {\"per_second\": \"10\"}}":  `"rate.per_second" must be a whole number from 0`,
-		"{\"data\": \"%%\"}":                    `"data" must be a text in standard base64`,
-		"{\"name\": \"x\",\n\"name\": \"y\"}":   `line 2, byte 1: "name" is there twice`,
-		"{\"name\": \"x\",\n}":                  `line 1, byte 13: there is a comma too many`,
-		"{\"name\": \"x\"":                      `ends too early`,
-		"{\n\u201cname\u201d: \"x\"}":           `line 2, byte 1: JSON wants the plain quotation mark " here`,
+		"{\n \"rate\": {\"per_secnd\": 1}}":     `line 2, byte 11: unknown field "per_secnd"`,
+		"{\"name\": \"x\",\n\n\"rate\": null}":  `line 3, byte 9: "rate": must not be null`,
+		"{\"name\":\n 5}":                       `line 2, byte 2: "name" must be a string`,
+		"{\"rate\": {\"per_second\": -1}}":      `"rate.per_second" must be a non-negative integer`,
+		"{\"rate\": {\"per_second\": \"10\"}}":  `"rate.per_second" must be a non-negative integer`,
+		"{\"data\": \"%%\"}":                    `"data" must be a standard base64`,
+		"{\"name\": \"x\",\n\"name\": \"y\"}":   `line 2, byte 1: duplicate field "name"`,
+		"{\"name\": \"x\",\n}":                  `line 1, byte 13: unexpected comma`,
+		"{\"name\": \"x\"":                      `unexpected end`,
+		"{\n\u201cname\u201d: \"x\"}":           `line 2, byte 1: JSON requires the plain quotation mark " here`,
 		"{} {}":                                 `line 1, byte 4`,
-		"nonsense":                              `line 1, byte 2: this is not JSON`,
-		"null":                                  `it is null`,
-		"[]":                                    `it must be an object`,
-		"  \n":                                  `there is nothing in it`,
-		"{\"name\": \"secret\" # comment\n}":    `JSON has no comments`,
-		"{\"name\": \"x\", \"id\": \"secret\"}": `"id" is no known name`,
+		"nonsense":                              `line 1, byte 2: invalid JSON`,
+		"null":                                  `value must not be null`,
+		"[]":                                    `value must be an object`,
+		"  \n":                                  `is empty`,
+		"{\"name\": \"secret\" # comment\n}":    `comments`,
+		"{\"name\": \"x\", \"id\": \"secret\"}": `unknown field "id"`,
 	} {
 		var s settings
 		err := userfile.JSON([]byte(text), &s)
@@ -201,10 +201,10 @@ func TestBase64OfEachForm(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                     "empty",
 		"QUJD\nQU*D":           "line 2, byte 3: the input is not base64",
-		"QUJDQ":                "not base64 to its end",
+		"QUJDQ":                "truncated",
 		"\xff\xff":             "not base64",
-		`{"plaintext":"QUJD"}`: "JSON without ciphertext",
-		`{"ciphertext":"QU`:    "begins like JSON",
+		`{"plaintext":"QUJD"}`: "no field ciphertext",
+		`{"ciphertext":"QU`:    "not valid JSON",
 	} {
 		if got, err := userfile.Base64([]byte(text), "ciphertext"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v, want %s", text, got, err, want)

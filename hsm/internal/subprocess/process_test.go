@@ -187,7 +187,7 @@ func TestLinesOfTheModule(t *testing.T) {
 		strings.Repeat("y", maxLine-len(pin)/2) + pin + " across the cut\nlast"
 	logLines(io.NopCloser(strings.NewReader(text)), &Config{Log: slog.New(slog.NewTextHandler(&log, nil)),
 		Redact: []secret.Bytes{{}, secret.New([]byte(pin)), secret.New([]byte(soPIN))}})
-	for _, want := range []string{`line="one line" cut=false`, "line=" + strings.Repeat("x", maxLine) + " cut=true", "line=last", "left out"} {
+	for _, want := range []string{`line="one line" cut=false`, "line=" + strings.Repeat("x", maxLine) + " cut=true", "line=last", "contains the PIN"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q", want)
 		}

@@ -9,13 +9,13 @@ die() { echo "$(basename "$0"): $*" >&2; exit 1; }
 
 [ $# -ge 2 ] || die "usage: $(basename "$0") up|down DIR"
 verb=$1 dir=$(realpath -m "$2")
-case $dir in *[!a-zA-Z0-9/._-]*) die "the name of the folder may have letters, digits and . _ - only" ;; esac
+case $dir in *[!a-zA-Z0-9/._-]*) die "the directory name may contain only letters, digits and . _ -" ;; esac
 if [ "$verb" = up ]; then
 	mkdir -p "$dir"
 	[ -z "$(ls -A "$dir")" ] || die "$dir is not empty" # down deletes all of it
 	touch "$dir/.token"
 else
-	[ -e "$dir/.token" ] || die "$dir was not made by this script"
+	[ -e "$dir/.token" ] || die "$dir was not created by this script"
 fi
 
 # packages PACKAGE... unpacks Debian packages into a folder and sets root and libs. Nothing is installed: no user, group or
@@ -27,7 +27,7 @@ packages() {
 	for p; do [ -e "$root/.have/$p" ] || missing="$missing $p"; done
 	if [ "$missing" ]; then
 		mkdir -p "$root/.new"
-		(cd "$root/.new" && apt-get -qq -o APT::Sandbox::User="$(id -un)" download $missing >&2) || die "these packages cannot be had:$missing"
+		(cd "$root/.new" && apt-get -qq -o APT::Sandbox::User="$(id -un)" download $missing >&2) || die "failed to download packages:$missing"
 		for p in "$root"/.new/*.deb; do dpkg-deb -x "$p" "$root"; done
 		rm -r "$root/.new"
 		for p in $missing; do touch "$root/.have/$p"; done
@@ -46,7 +46,7 @@ port() {
 # listens waits until a server has made its socket.
 listens() {
 	for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do [ -S "$1" ] && return || sleep 0.1; done
-	die "the server does not start: $(cat "$dir/server.log")"
+	die "the server failed to start: $(cat "$dir/server.log")"
 }
 
 # stop ends the process whose number is in a file, if it still is the program of that name.
@@ -65,4 +65,4 @@ all() {
 remove() { rm -rf --one-file-system "$dir"; }
 
 # tool runs pkcs11-tool (package opensc) and shows what it said only when it fails.
-tool() { ${run:-} pkcs11-tool "$@" >"$dir/tool.log" 2>&1 || { cat "$dir/tool.log" >&2; die "the token could not be made"; }; }
+tool() { ${run:-} pkcs11-tool "$@" >"$dir/tool.log" 2>&1 || { cat "$dir/tool.log" >&2; die "failed to initialize the PKCS#11 token"; }; }

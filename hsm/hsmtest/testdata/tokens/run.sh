@@ -3,7 +3,7 @@
 # The modules are unpacked into TOKENS_CACHE (.cache/tokens), not installed; what they need of the system is installed by root.
 set -eu
 if ! grep -qs '^VERSION_CODENAME=bookworm' /etc/os-release; then
-	echo "NOTHING RAN: the packages are those of Debian 12" >&2
+	echo "NOTHING RAN: these tests require Debian 12" >&2
 	exit 0
 fi
 if [ "$(id -u)" = 0 ] && ! apt-cache show swtpm >/dev/null 2>&1; then
@@ -52,6 +52,6 @@ if [ $# = 0 ]; then
 	PKCS11_PIN=1234 go test -trimpath -vet=off -count=1 -tags realtoken -run '^TestThreeModules$' ../../appliance/test/drills || failed="$failed cluster"
 	end
 fi
-printf '\nwhat hsm probe said, and what then worked:\n'
+printf '\nhsm probe verdicts and test results:\n'
 sed -n 's/^.*: verdict on /  /p' "$work/all"
 [ -z "$failed" ] || { echo "failed:$failed" >&2; exit 1; }
