@@ -43,12 +43,12 @@ func TestChainOutsideOfTheLog(t *testing.T) {
 	}{
 		"a byte":        {changed(20, "success", "succesS"), 20, "does not match its hash"},
 		"cut":           {changed(299, "\"}\n", ""), 299, "does not match its hash"},
-		"removed":       {slices.Delete(slices.Clone(whole), 20, 22), 20, "each from 21 to 22 is missing"},
-		"twice":         {slices.Insert(slices.Clone(whole), 20, whole[3]), 20, "record 4 stands here"},
-		"written anew":  {slices.Replace(slices.Clone(whole), 20, 21, forged(whole[20])), 21, "does not go on"},
-		"a header":      {append([]string{header(t)}, whole...), 0, "not a line"},
-		"nothing":       {[]string{""}, 0, "not a line"},
-		"hash withheld": {append(slices.Clone(some[:1]), `{"v":1,"seq":2,"hash":"ab"}`+"\n"), 1, "not a line"},
+		"removed":       {slices.Delete(slices.Clone(whole), 20, 22), 20, "missing records 21 to 22"},
+		"twice":         {slices.Insert(slices.Clone(whole), 20, whole[3]), 20, "record 4 is out of order"},
+		"written anew":  {slices.Replace(slices.Clone(whole), 20, 21, forged(whole[20])), 21, "does not chain"},
+		"a header":      {append([]string{header(t)}, whole...), 0, "not a valid audit record"},
+		"nothing":       {[]string{""}, 0, "not a valid audit record"},
+		"hash withheld": {append(slices.Clone(some[:1]), `{"v":1,"seq":2,"hash":"ab"}`+"\n"), 1, "not a valid audit record"},
 	} {
 		if i, err := checkChain(test.lines); i != test.at || err == nil || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("%s: line %d: %v", name, i, err)
@@ -82,7 +82,7 @@ func TestChainOfAnotherNode(t *testing.T) {
 		line := appendRecordStart(nil, uint64(i+1), 0, new(hexOf(c.prev)))
 		line = appendBody(line, node, testStart, sample())
 		line, _ = appendHash(line, 0, new([hashHex]byte))
-		if _, err := c.Next(line); (err != nil) != (i == 1) || err != nil && (errors.Is(err, ErrBrokenChain) || fmt.Sprint(err) != "it is a record of node node-2") {
+		if _, err := c.Next(line); (err != nil) != (i == 1) || err != nil && (errors.Is(err, ErrBrokenChain) || fmt.Sprint(err) != "another node, node-2") {
 			t.Errorf("%s: %v", node, err)
 		}
 	}

@@ -56,7 +56,7 @@ func TestVerifyDoubtsAForeignStatement(t *testing.T) {
 		t.Errorf("another key:\n%s", r)
 	}
 	cfg, _ = foreignLog(t, func(s *Statement) { s.Removed.Sequence = 1 << 63 })
-	if r, err = Verify(cfg.Dir); err != nil || !strings.Contains(r.String(), "no log reaches") {
+	if r, err = Verify(cfg.Dir); err != nil || !strings.Contains(r.String(), "out of range") {
 		t.Errorf("a huge number: %v\n%s", err, r)
 	}
 }
@@ -84,7 +84,7 @@ func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 			check(t, os.WriteFile(filepath.Join(cfg.Dir, statementName), statement, 0o600))
 			for range 2 {
 				k := workerAt(t, l, key, 4000, nil)
-				if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), "is not the one that had been closed") {
+				if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), "differs from the one signed") {
 					t.Errorf("got %v", err)
 				}
 				if k.statement.Removed != nil {

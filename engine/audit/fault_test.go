@@ -63,7 +63,7 @@ func TestDiskErrorLatches(t *testing.T) {
 				if d.writes.Load() != writes || d.syncs.Load() != syncs {
 					t.Error("the disk was used after it had failed")
 				}
-				if strings.Count(out.String(), "audit log failed") != 1 {
+				if strings.Count(out.String(), "audit log write failed") != 1 {
 					t.Errorf("logged: %s", &out)
 				}
 
@@ -156,7 +156,7 @@ func fullDisk(t *testing.T, cfg Config, occupy, release func()) {
 		t.Errorf("only %d records went into two segments", ordinary)
 	}
 	s := l.Status()
-	if !s.SpareMissing || s.Latched || s.BytesLeft > 1<<10 || !strings.Contains(s.Reason, "free space under "+cfg.Dir) {
+	if !s.SpareMissing || s.Latched || s.BytesLeft > 1<<10 || !strings.Contains(s.Reason, "free up space in "+cfg.Dir) {
 		t.Errorf("status %+v", s)
 	}
 	admin, err := appendUntilRefused(l, true)
@@ -171,7 +171,7 @@ func fullDisk(t *testing.T, cfg Config, occupy, release func()) {
 	}
 	mustClose(t, l)
 	mustVerify(t, cfg.Dir, ordinary+admin+10, ordinary+admin+10)
-	if !strings.Contains(out.String(), "no spare audit segment") || !strings.Contains(out.String(), "made again") {
+	if !strings.Contains(out.String(), "failed to allocate next audit segment") || !strings.Contains(out.String(), "after earlier failure") {
 		t.Errorf("logged: %s", &out)
 	}
 }

@@ -49,7 +49,7 @@ func TestForecast(t *testing.T) {
 		refs, err := listSegments(cfg.Dir)
 		check(t, err)
 		check(t, k.forecast(refs))
-		if days := l.Status().DaysLeft; days < tt.from || days > tt.to || strings.Count(out.String(), "gets full") != tt.warnings {
+		if days := l.Status().DaysLeft; days < tt.from || days > tt.to || strings.Count(out.String(), "filling up") != tt.warnings {
 			t.Errorf("%d bytes free: %d days, logged %s", tt.free, days, &out)
 		}
 	}
@@ -64,7 +64,7 @@ func TestForecast(t *testing.T) {
 	check(t, err)
 	check(t, k.forecast(refs))
 	check(t, k.forecast(refs))
-	if days := l.Status().DaysLeft; days > 21 || strings.Count(out.String(), "gets full") != 1 {
+	if days := l.Status().DaysLeft; days > 21 || strings.Count(out.String(), "filling up") != 1 {
 		t.Errorf("%d days, logged %s", days, &out)
 	}
 }

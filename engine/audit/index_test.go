@@ -222,7 +222,7 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 	check(t, os.WriteFile(path, other, 0o600))
 	x.find(t, Query{RequestID: "r-1", Limit: 1})
 	x.index(t)
-	if again, err := os.ReadFile(path); err != nil || bytes.Equal(again, other) || !strings.Contains(x.logged.String(), "made anew") {
+	if again, err := os.ReadFile(path); err != nil || bytes.Equal(again, other) || !strings.Contains(x.logged.String(), "rebuilding corrupt") {
 		t.Errorf("the index was not made anew: %v\n%s", err, &x.logged)
 	}
 	check(t, os.Remove(path))
@@ -277,7 +277,7 @@ func TestIndexOnAFullDisk(t *testing.T) {
 		for x.keeper.indexer.next(t.Context()) {
 		}
 	}
-	if n := strings.Count(x.logged.String(), "cannot be made"); n != 1 {
+	if n := strings.Count(x.logged.String(), "failed to build"); n != 1 {
 		t.Errorf("the log says %d times that there are no indexes", n)
 	}
 	if got := x.find(t, Query{RequestID: "r-3", Limit: 1}); !slices.Equal(got, []uint64{3}) {

@@ -264,7 +264,7 @@ func TestTooManyItems(t *testing.T) {
 	before, writes := l.Status(), d.writes.Load()
 	r := manyOf(MaxItems + 1)
 	_, err := l.Append(r)
-	if fault.Of(err) != fault.Internal || !strings.Contains(err.Error(), "the record has 1001 items, 1000 are allowed") {
+	if fault.Of(err) != fault.Internal || !strings.Contains(err.Error(), "1001 items") {
 		t.Fatalf("Append: %v", err)
 	}
 	if s := l.Status(); s.Sequence != before.Sequence || s.BytesLeft != before.BytesLeft || d.writes.Load() != writes {

@@ -313,7 +313,7 @@ func TestDirectoryOfAnotherNode(t *testing.T) {
 	cfg := smallConfig(t)
 	mustClose(t, mustOpen(t, cfg))
 	cfg.Node = "node-2"
-	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "belongs to node node-1, this is node node-2") {
+	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "belongs to node node-1, but this is node node-2") {
 		t.Errorf("got %v", err)
 	}
 }

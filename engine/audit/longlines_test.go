@@ -204,7 +204,7 @@ func TestOpenCutsATornLongLine(t *testing.T) {
 			t.Errorf("%v\n%s", err, r)
 		}
 		l := mustOpen(t, cfg)
-		if !strings.Contains(out.String(), "was missing, its rest was cut") {
+		if !strings.Contains(out.String(), "discarded torn write") {
 			t.Errorf("logged %q", &out)
 		}
 		if got := mustAppend(t, l, 1).Sequence; got != 2 {

@@ -341,7 +341,7 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	check(t, err)
 	rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5] = bytes.Replace(l[5], []byte("app_0"), []byte("app_1"), 1); return l })
 	k := workerAt(t, l, newKey(t), 4000, nil)
-	if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), refs[1].name()+" is past its time") {
+	if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), refs[1].name()+" has expired") {
 		t.Fatalf("got %v", err)
 	}
 	if removed := k.statement.Removed; removed == nil || removed.Sequence != refs[1].first-1 {
@@ -357,7 +357,7 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	verified(t, cfg.Dir, l.Status().Sequence)
 }
 
-// A record that came late keeps its segment until it is past its time itself, and no longer.
+// A record that came late keeps its segment until it has expired itself, and no longer.
 func TestLateRecordKeepsItsSegment(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -376,7 +376,7 @@ func TestLateRecordKeepsItsSegment(t *testing.T) {
 	now = due.Add(time.Minute)
 	check(t, k.runOnce(t.Context()))
 	if k.statement.Removed == nil {
-		t.Error("it stays although all of it is past its time")
+		t.Error("it stays although all of it has expired")
 	}
 }
 

@@ -123,7 +123,7 @@ func TestOpenCutsATornTail(t *testing.T) {
 			t.Fatalf("cut at %d: %q was left behind the end", cut, rest)
 		}
 		whole := cut == lastTwo || cut == seg.starts[len(seg.starts)-1]
-		if warningLevel := strings.Contains(out.String(), "was missing, its rest was cut"); warningLevel == whole {
+		if warningLevel := strings.Contains(out.String(), "discarded torn write"); warningLevel == whole {
 			t.Errorf("cut at %d: logged %q", cut, &out)
 		}
 		l = mustOpen(t, cfg)
@@ -227,7 +227,7 @@ func TestOpenWithAnEmptyNewestSegment(t *testing.T) {
 	t.Run("gap", func(t *testing.T) {
 		cfg, last := newLog(t)
 		check(t, os.WriteFile(filepath.Join(cfg.Dir, segmentName(last+2)), empty, 0o600))
-		if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "the records between are missing") {
+		if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "the records in between are missing") {
 			t.Errorf("got %v", err)
 		}
 	})

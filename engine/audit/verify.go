@@ -74,7 +74,7 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "first:    %d\nlast:     %d\nhash:     %s\n", r.First, r.Last, hex.EncodeToString(r.LastHash[:]))
 	}
 	if r.Unfinished > 0 {
-		fmt.Fprintf(&b, "unfinished: the last %d bytes, at offset %d of %s, are an incomplete write that never became durable\n",
+		fmt.Fprintf(&b, "unfinished: the last %d bytes, at offset %d of %s, are an incomplete write that was not acknowledged as durable\n",
 			r.Unfinished, r.UnfinishedAt, r.UnfinishedFile)
 	}
 	b.WriteString(r.Statement.text())

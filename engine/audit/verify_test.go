@@ -45,51 +45,51 @@ func restamp(line []byte) []byte {
 var tampers = []tamper{
 	{"byte changed", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5] = bytes.Replace(l[5], []byte("app_0"), []byte("app_1"), 1); return l })
-	}, "not the line that was written", 1},
+	}, "does not match its hash", 1},
 	{"byte changed and hash made to fit", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte {
 			l[5] = restamp(bytes.Replace(l[5], []byte("app_0"), []byte("app_1"), 1))
 			return l
 		})
-	}, "does not continue the line before", 1},
+	}, "does not chain", 1},
 	{"byte removed", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5] = l[5][1:]; return l })
-	}, "not the line that was written", 1},
+	}, "does not match its hash", 1},
 	{"byte added", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5] = append([]byte(" "), l[5]...); return l })
-	}, "not the line that was written", 1},
+	}, "does not match its hash", 1},
 	{"line removed", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { return slices.Delete(l, 5, 6) })
-	}, "the records between are missing", 1},
+	}, "the records in between are missing", 1},
 	{"lines swapped", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5], l[6] = l[6], l[5]; return l })
-	}, "the records between are missing", 1},
+	}, "the records in between are missing", 1},
 	{"line repeated", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { return slices.Insert(l, 6, l[5]) })
-	}, "copied, moved or brought in", 1},
+	}, "duplicated, moved or inserted", 1},
 	{"line made up and put in", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte {
 			return slices.Insert(l, 6, restamp(bytes.Replace(l[6], []byte("app_0"), []byte("app_1"), 1)))
 		})
-	}, "copied, moved or brought in", 1},
+	}, "duplicated, moved or inserted", 1},
 	{"text put in", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { return slices.Insert(l, 6, []byte("hello\n")) })
-	}, "not a line of this log", 1},
+	}, "the line is malformed", 1},
 	{"zeros over a line", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5] = make([]byte, len(l[5])); return l })
-	}, "not a line of this log", 1},
+	}, "the line is malformed", 1},
 	{"zeros over whole sectors", func(t *testing.T, _ string, refs []segmentRef) {
 		b, err := os.ReadFile(refs[3].path)
 		check(t, err)
 		clear(b[1024:2048])
 		check(t, os.WriteFile(refs[3].path, b, 0o600))
-	}, "not a line of this log", 3},
+	}, "the line is malformed", 3},
 	{"end of a middle segment cut off", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { return l[:len(l)-1] })
 	}, "are missing before this segment", 2},
 	{"middle segment cut inside a line", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { n := len(l) - 1; l[n] = l[n][:100]; return l })
-	}, "unfinished, in a segment that is not the newest", 1},
+	}, "incomplete line in a segment that is not the newest", 1},
 	{"middle segment emptied", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func([][]byte) [][]byte { return nil })
 	}, "the segment is empty", 1},
@@ -104,10 +104,10 @@ var tampers = []tamper{
 		check(t, os.Rename(refs[1].path, tmp))
 		check(t, os.Rename(refs[2].path, refs[1].path))
 		check(t, os.Rename(tmp, refs[2].path))
-	}, "its file name says", 1},
+	}, "the file name has", 1},
 	{"segment renamed", func(t *testing.T, dir string, refs []segmentRef) {
 		check(t, os.Rename(refs[1].path, filepath.Join(dir, segmentName(refs[1].first+1))))
-	}, "its file name says", 1},
+	}, "the file name has", 1},
 	{"segment of another node", func(t *testing.T, _ string, refs []segmentRef) {
 		other := smallConfig(t)
 		other.Node = "node-2"
@@ -120,23 +120,23 @@ var tampers = []tamper{
 	}, "the line belongs to node node-2", 1},
 	{"header removed", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { return l[1:] })
-	}, "does not begin with its header", 1},
+	}, "does not start with a header", 1},
 	{"header in the middle", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[1], func(l [][]byte) [][]byte { return slices.Insert(l, 5, l[0]) })
-	}, "a segment header inside a segment", 1},
+	}, "unexpected header", 1},
 	{"text behind the end", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[3], func(l [][]byte) [][]byte { return append(l, []byte("hello")) })
-	}, "not a line of this log", 3},
+	}, "the line is malformed", 3},
 	{"last line changed", func(t *testing.T, _ string, refs []segmentRef) {
 		rewrite(t, refs[3], func(l [][]byte) [][]byte {
 			n := len(l) - 1
 			l[n] = bytes.Replace(l[n], []byte("app_0"), []byte("app_1"), 1)
 			return l
 		})
-	}, "not the line that was written", 3},
+	}, "does not match its hash", 3},
 	{"everything overwritten", func(t *testing.T, _ string, refs []segmentRef) {
 		check(t, os.WriteFile(refs[1].path, bytes.Repeat([]byte("x\n\x00"), 5000), 0o600))
-	}, "not a line of this log", 1},
+	}, "the line is malformed", 1},
 }
 
 func fourSegments(t *testing.T) (string, []segmentRef) {
@@ -206,7 +206,7 @@ func TestVerifyStopsAfterManyFindings(t *testing.T) {
 		seg.bytes[seg.starts[i]+100] ^= 1
 	}
 	s, found := scanned(t, seg.bytes)
-	if len(found) != maxFindings+1 || !strings.Contains(found[maxFindings].Problem, "too much is wrong") || !s.at.unknown {
+	if len(found) != maxFindings+1 || !strings.Contains(found[maxFindings].Problem, "too many findings") || !s.at.unknown {
 		t.Errorf("%d findings, the last: %v", len(found), found[len(found)-1])
 	}
 }
@@ -217,7 +217,7 @@ func TestVerifyDoesNotSeeACutEnd(t *testing.T) {
 	rewrite(t, refs[3], func(l [][]byte) [][]byte { return l[:len(l)-1] })
 	r, err := Verify(dir)
 	check(t, err)
-	if !r.OK() || !strings.Contains(r.String(), "cannot show records that were cut off at the end") {
+	if !r.OK() || !strings.Contains(r.String(), "cannot reveal truncation") {
 		t.Errorf("got\n%s", r)
 	}
 }
@@ -233,7 +233,7 @@ func TestVerifyReportsAnUnfinishedEnd(t *testing.T) {
 	})
 	r, err := Verify(dir)
 	check(t, err)
-	if !r.OK() || r.Unfinished != int64(cut) || r.UnfinishedFile != refs[3].name() || !strings.Contains(r.String(), "has not ended") {
+	if !r.OK() || r.Unfinished != int64(cut) || r.UnfinishedFile != refs[3].name() || !strings.Contains(r.String(), "incomplete write") {
 		t.Errorf("got\n%s", r)
 	}
 }
@@ -242,7 +242,7 @@ func TestVerifyOfWhatIsNoLog(t *testing.T) {
 	if _, err := Verify(filepath.Join(t.TempDir(), "none")); err == nil {
 		t.Error("a folder that does not exist was verified")
 	}
-	if _, err := Verify(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no segment") {
+	if _, err := Verify(t.TempDir()); err == nil || !strings.Contains(err.Error(), "segments found") {
 		t.Errorf("an empty folder: %v", err)
 	}
 }

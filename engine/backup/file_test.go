@@ -186,7 +186,7 @@ func TestCutAnywhereIsNoticed(t *testing.T) {
 	}
 	for i := range cuts {
 		_, got, err := readAll(bytes.NewReader(file[:i]), testKey(7))
-		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "cut") && !strings.Contains(err.Error(), "EOF") {
+		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "truncated") && !strings.Contains(err.Error(), "EOF") {
 			t.Errorf("cut after %d bytes: %v", i, err)
 		}
 		if !bytes.HasPrefix(body, got) {
@@ -222,12 +222,12 @@ func TestOpenRefuses(t *testing.T) {
 		"nothing":                  {nil, ErrNotBackup, "empty"},
 		"something else":           {[]byte("PK\x03\x04 something else"), ErrNotBackup, ""},
 		"no line":                  {[]byte(magic + strings.Repeat("1", 100)), ErrNotBackup, ""},
-		"a first line alone":       {file[:at[0]], ErrDamaged, "cut"},
+		"a first line alone":       {file[:at[0]], ErrDamaged, "truncated"},
 		"format 0":                 {append([]byte("cryptoserve-backup/0"), file[20+1:]...), ErrDamaged, "format"},
 		"format 01":                {append([]byte("cryptoserve-backup/01"), file[20:]...), ErrDamaged, "format"},
 		"format 2":                 {append([]byte("cryptoserve-backup/2"), file[20:]...), ErrNewer, "use cryptoserved 1.2.3 or later"},
 		"format 3 of other shape":  {append([]byte("cryptoserve-backup/3 what comes\n"), make([]byte, 100)...), ErrNewer, ""},
-		"format 3, nothing else":   {append([]byte("cryptoserve-backup/3\n"), make([]byte, 100)...), ErrNewer, "the program that made it"},
+		"format 3, nothing else":   {append([]byte("cryptoserve-backup/3\n"), make([]byte, 100)...), ErrNewer, "the version that created it"},
 		"manifest too long":        {append([]byte("cryptoserve-backup/1 262145\n"), make([]byte, 100)...), ErrDamaged, "length"},
 		"manifest of another":      {trailed(join(other[:at[1]], file[at[1]:end])), ErrDamaged, "manifest"},
 		"head of another":          {trailed(join(other[:at[2]], file[at[2]:end])), ErrDamaged, "frame 0 "},

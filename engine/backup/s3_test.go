@@ -349,7 +349,7 @@ func TestS3ConnectionCutWhileReading(t *testing.T) {
 	}
 	defer r.Close()
 	// The network is to blame, not the backup.
-	if _, _, err := readAll(r, testKey(7)); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "connection was cut") {
+	if _, _, err := readAll(r, testKey(7)); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "connection was closed") {
 		t.Fatal(err)
 	}
 }

@@ -198,7 +198,7 @@ func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash
 	}
 	r.Resource = j.ID
 	if retry, ok := f.joinPolls.Allow(hash, joinPollRate, 1, f.now()); !ok {
-		return nil, f.base.FinishCoalesced(c, &r, usecase.RateLimitError("tries", retry))
+		return nil, f.base.FinishCoalesced(c, &r, usecase.RateLimitError("attempts", retry))
 	}
 	status := &JoinResponse{Join: j}
 	switch j.State {

@@ -150,11 +150,11 @@ func TestOpenRefuses(t *testing.T) {
 		{"two lines", "a\n3\n\n— a AAAA\n", "origin, size and root hash"},
 		{"zero before the size", strings.Replace(signed, "\n3\n", "\n03\n", 1), "leading zeros"},
 		{"negative size", strings.Replace(signed, "\n3\n", "\n-3\n", 1), "leading zeros"},
-		{"short hash", strings.Replace(signed, hash, hash[4:], 1), "base64 of 32 bytes"},
+		{"short hash", strings.Replace(signed, hash, hash[4:], 1), "32-byte hash"},
 		{"other size", strings.Replace(signed, "\n3\n", "\n4\n", 1), "invalid signature"},
 		{"carriage returns", strings.ReplaceAll(signed, "\n", "\r\n"), "no empty line"},
-		{"another log's key", string(sign(t, other, head)), `no known key of the log "cryptoserve/bank/node-2"`},
-		{"too long", strings.Repeat("a", MaxBytes+1), "at most"},
+		{"another log's key", string(sign(t, other, head)), `any known key of log "cryptoserve/bank/node-2"`},
+		{"too long", strings.Repeat("a", MaxBytes+1), "exceeds the limit"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -236,7 +236,7 @@ func TestBadHSMSignatureIsNotPublished(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, head := grow(3)
-	if signed, err := s.Sign(t.Context(), head); err == nil || !strings.Contains(err.Error(), "wrong signature") {
+	if signed, err := s.Sign(t.Context(), head); err == nil || !strings.Contains(err.Error(), "HSM returned an invalid signature") {
 		t.Errorf("%q, %v", signed, err)
 	}
 }
@@ -252,8 +252,8 @@ func TestNewSignerRefuses(t *testing.T) {
 		hsmKey       crypto.Signer
 		want         string
 	}{
-		{"space in the name", "cryptoserve/my bank/node-1", newEd25519(t), newP256(t), "spaces or a plus"},
-		{"no key", "a", nil, newP256(t), "no Ed25519 key"},
+		{"space in the name", "cryptoserve/my bank/node-1", newEd25519(t), newP256(t), "spaces or plus signs"},
+		{"no key", "a", nil, newP256(t), "not an Ed25519 key"},
 		{"another curve", "a", newEd25519(t), p384, "P-256"},
 		{"another algorithm", "a", newEd25519(t), newEd25519(t), "P-256"},
 	}

@@ -25,16 +25,16 @@ func TestClusterPolicy(t *testing.T) {
 		by      []*Cosigner
 		want    string // empty: it satisfies
 	}{
-		{"nobody", nodes, nil, nil, `"nodes" has 0 of the 2 that it needs`},
-		{"itself alone", nodes, nil, watchers[:1], `"nodes" has 1 of the 2 that it needs ("node-2" did not, "node-3" did not)`},
+		{"nobody", nodes, nil, nil, `"nodes" has 0 of 2`},
+		{"itself alone", nodes, nil, watchers[:1], `"nodes" has 1 of 2 required cosignatures ("node-2" did not cosign, "node-3" did not cosign)`},
 		{"itself and another", nodes, nil, watchers[:2], ""},
 		{"the two others", nodes, nil, watchers[1:], ""},
-		{"no outsider", nodes, outside, watchers, `"outside" has 0 of the 1`},
+		{"no outsider", nodes, outside, watchers, `"outside" has 0 of 1`},
 		{"all", nodes, outside, append([]*Cosigner{outsider}, watchers...), ""},
 		{"one node", nodes[:1], nil, nil, ""},
 		{"one node without its outsider", nodes[:1], outside, watchers, `"outside" has 0`},
 		{"one node with its outsider", nodes[:1], outside, []*Cosigner{outsider}, ""},
-		{"a log that is not of the cluster", nodes[1:], nil, watchers, "no known key"},
+		{"a log that is not of the cluster", nodes[1:], nil, watchers, "any known key"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -92,21 +92,21 @@ func TestParsePolicy(t *testing.T) {
 		{"names in any encoding", "witness \xff\xe9 " + w[0] + "\nquorum \xff\xe9\n", ""},
 		{"a witness as the quorum", witnesses + "quorum a\n", ""},
 		{"empty", "", "no quorum line"},
-		{"two quorums", "quorum none\nquorum none\n", "line 2: there is another quorum line"},
+		{"two quorums", "quorum none\nquorum none\n", "line 2: duplicate quorum"},
 		{"carriage return", "quorum none\r\n", "control character 0x0d"},
 		{"unknown keyword", "logs x\n", "line 1"},
 		{"missing quorum", witnesses + "quorum c\n", `"c" is not defined`},
-		{"group of later names", "group g any a\n" + witnesses + "quorum g\n", `line 1: the member "a"`},
-		{"group of itself", "group g any g\nquorum g\n", `line 1: the member "g"`},
-		{"member twice", witnesses + "group g 2 a a\nquorum g\n", "counts once only"},
-		{"member of two groups", witnesses + "group g any a\ngroup h any a b\nquorum h\n", "counts once only"},
+		{"group of later names", "group g any a\n" + witnesses + "quorum g\n", `line 1: member "a"`},
+		{"group of itself", "group g any g\nquorum g\n", `line 1: member "g"`},
+		{"member twice", witnesses + "group g 2 a a\nquorum g\n", "counted twice"},
+		{"member of two groups", witnesses + "group g any a\ngroup h any a b\nquorum h\n", "counted twice"},
 		{"needs none", witnesses + "group g 0 a b\nquorum g\n", "from 1 to 2"},
 		{"needs more than there are", witnesses + "group g 3 a b\nquorum g\n", "from 1 to 2"},
-		{"name twice", witnesses + "witness a " + w[2] + "\nquorum a\n", `"a" is taken`},
-		{"key twice", witnesses + "witness c " + w[0] + "\nquorum a\n", "stands for another witness"},
+		{"name twice", witnesses + "witness a " + w[2] + "\nquorum a\n", `"a" is reserved or already defined`},
+		{"key twice", witnesses + "witness c " + w[0] + "\nquorum a\n", "used by another witness"},
 		{"witness with the key of a log", "witness a " + s.Keys()[0] + "\nquorum a\n", "type 0x04"},
 		{"key cut off", "log " + s.Keys()[0][:60] + "\nquorum none\n", "line 1"},
-		{"key with a typing error", "witness a " + strings.Replace(w[0], "w1", "w4", 1) + "\nquorum a\n", "does not fit"},
+		{"key with a typing error", "witness a " + strings.Replace(w[0], "w1", "w4", 1) + "\nquorum a\n", "does not match"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -34,7 +34,7 @@ func TestProof(t *testing.T) {
 			if c, err := p.Check(treetest.Leaf(index), policy); err != nil || c.Tree != head {
 				t.Errorf("record %d of %d: %+v, %v", index, size, c, err)
 			}
-			if _, err := p.Check(treetest.Leaf(index+1), policy); err == nil || !strings.Contains(err.Error(), "not the record at index") {
+			if _, err := p.Check(treetest.Leaf(index+1), policy); err == nil || !strings.Contains(err.Error(), "not at index") {
 				t.Errorf("record %d of %d passed for another: %v", index, size, err)
 			}
 			if p.Index++; size > 1 {
@@ -78,14 +78,14 @@ func TestParseProofRefuses(t *testing.T) {
 	}
 	file := string(p.Marshal())
 	tests := []struct{ name, file, want string }{
-		{"nothing", "", "this is no proof"},
-		{"a checkpoint", string(p.Checkpoint), "this is no proof"},
+		{"nothing", "", "malformed proof"},
+		{"a checkpoint", string(p.Checkpoint), "malformed proof"},
 		{"no index", strings.Replace(file, "index 1\n", "", 1), "no index line"},
 		{"zeros before the index", strings.Replace(file, "index 1\n", "index 01\n", 1), "leading zeros"},
-		{"extra that is not base64", strings.Replace(file, "index 1\n", "extra ?\nindex 1\n", 1), "not base64"},
-		{"hash cut off", strings.Replace(file, p.Hashes[0].String(), p.Hashes[0].String()[1:], 1), "hash 1 of the proof"},
-		{"no checkpoint", file[:strings.Index(file, "\n\n")+2], "no checkpoint"},
-		{"too long", file + strings.Repeat("a", maxProofBytes), "at most"},
+		{"extra that is not base64", strings.Replace(file, "index 1\n", "extra ?\nindex 1\n", 1), "not valid base64"},
+		{"hash cut off", strings.Replace(file, p.Hashes[0].String(), p.Hashes[0].String()[1:], 1), "proof hash 1"},
+		{"no checkpoint", file[:strings.Index(file, "\n\n")+2], "malformed checkpoint"},
+		{"too long", file + strings.Repeat("a", maxProofBytes), "exceeds the limit"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -80,17 +80,17 @@ func TestResponses(t *testing.T) {
 		{Elasticsearch, bulk(true, created, busy, created), 1, "429", false},
 		{Elasticsearch, bulk(true, blocked, blocked, blocked), 0, "cluster_block", false},
 		{Elasticsearch, bulk(true, created, there, rejected), 2, "mapper_parsing_exception", true},
-		{Elasticsearch, bulk(false, created, created), 0, "for 2 records", true},
-		{Elasticsearch, bulk(false, created, created, created)[:40], 0, "not that of a bulk API", false},
-		{Elasticsearch, `{"status":"ok"}`, 0, "not that of a bulk API", false},
-		{Elasticsearch, `<html>`, 0, "not that of a bulk API", false},
+		{Elasticsearch, bulk(false, created, created), 0, "2 results", true},
+		{Elasticsearch, bulk(false, created, created, created)[:40], 0, "bulk API response", false},
+		{Elasticsearch, `{"status":"ok"}`, 0, "bulk API response", false},
+		{Elasticsearch, `<html>`, 0, "bulk API response", false},
 		{Splunk, `{"text":"Success","code":0}`, 3, "", false},
 		{Splunk, `{"text":"Success","code":0,"ackId":7}`, 3, "", false},
-		{Splunk, `{"text":"Server is busy","code":9}`, 0, "not that of Splunk", false},
-		{Splunk, `{}`, 0, "not that of Splunk", false},
-		{Splunk, `<html>`, 0, "not that of Splunk", false},
+		{Splunk, `{"text":"Server is busy","code":9}`, 0, "Splunk HTTP Event Collector", false},
+		{Splunk, `{}`, 0, "Splunk HTTP Event Collector", false},
+		{Splunk, `<html>`, 0, "Splunk HTTP Event Collector", false},
 		{Loki, "", 3, "", false},
-		{Loki, `<html>`, 0, "not that of Loki", false},
+		{Loki, `<html>`, 0, "Loki response", false},
 	} {
 		n, err := bodies[tt.body].taken([]byte(tt.response), 3)
 		if n != tt.taken || (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
@@ -192,7 +192,7 @@ func TestTokenExpires(t *testing.T) {
 	}})
 	config.Logger = slog.New(slog.NewTextHandler(&body, nil))
 	s, _ := run(t, config)
-	for !strings.Contains(body.String(), "set its url to where it leads") {
+	for !strings.Contains(body.String(), "redirect target") {
 		time.Sleep(time.Millisecond)
 	}
 	mu.Lock()

@@ -40,7 +40,7 @@ func TestCollectorDisconnectsOnARecord(t *testing.T) {
 				if hangsUpOn(line) {
 					return errClosed
 				}
-				if strings.Contains(line, `"reason":"refused: the collector ended the connection"`) {
+				if strings.Contains(line, `"reason":"refused: the collector closed the connection"`) {
 					mu.Lock()
 					defer mu.Unlock()
 					standIns[line[strings.Index(line, `"sequence":`):strings.Index(line, `,"reason"`)]] = true

@@ -38,7 +38,7 @@ func TestOverHTTP(t *testing.T) {
 		want   string
 	}{
 		{"/" + originHash(log.Origin()) + "/checkpoint", http.StatusOK, string(latest)},
-		{"/" + originHash("another") + "/checkpoint", http.StatusNotFound, "no checkpoint of such a log"},
+		{"/" + originHash("another") + "/checkpoint", http.StatusNotFound, "not cosigned any checkpoint"},
 		{"/%2e%2e%2flock/checkpoint", http.StatusNotFound, "SHA-256"},
 	}
 	for _, tt := range tests {
@@ -74,14 +74,14 @@ func TestWitnessesThatMisbehave(t *testing.T) {
 		want     string
 	}{
 		{"no connection", func() (int, string, error) { return 0, "", errors.New("connection refused") }, "connection refused"},
-		{"a web page", func() (int, string, error) { return http.StatusOK, "<html>\n", nil }, "no good cosignature"},
+		{"a web page", func() (int, string, error) { return http.StatusOK, "<html>\n", nil }, "no valid cosignature"},
 		{"not found", func() (int, string, error) { return http.StatusNotFound, "no\nsuch log\n", nil }, `it answered 404: "no\nsuch log"`},
 		{"a size that is none", func() (int, string, error) { return http.StatusConflict, "many\n", nil }, `names "many\n"`},
-		{"the same size again", func() (int, string, error) { return http.StatusConflict, "0\n", nil }, "another size than 0"},
+		{"the same size again", func() (int, string, error) { return http.StatusConflict, "0\n", nil }, "old size 0"},
 		{"a size that changes", func() (int, string, error) {
 			size = size%4 + 1
 			return http.StatusConflict, string(rune('0' + size)), nil
-		}, "another size each time"},
+		}, "keeps changing"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -219,9 +219,9 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 		{"old ones for long, while the log grows", "30 15 31 later 16 32 later 17 33", nil},
 		{"old ones for long, while the log is idle", "30 15 30 later 16 30 later 17 30", nil},
 		{"newer ones with wrong proofs", "30 31! 32! later 32 later 33! 34", nil},
-		{"rolled back", "30 15! 16! later 17! 18!", []string{"was rolled back: it had 30 records and now shows 17"}},
+		{"rolled back", "30 15! 16! later 17! 18!", []string{"was rolled back: it had 30 records and now has 17"}},
 		{"rolled back, while somebody repeats old ones", "30 15! 20 16! later 20 17!", []string{"was rolled back"}},
-		{"rolled back, while somebody repeats the newest at times", "30 15! later 16! 30 15! later 16!", []string{"now shows 16"}},
+		{"rolled back, while somebody repeats the newest at times", "30 15! later 16! 30 15! later 16!", []string{"now has 16"}},
 		{"forked", "30 31! later 60!", []string{"was forked"}},
 		{"forked at the same size", "30 30!", []string{"was forked"}},
 	}
@@ -283,12 +283,12 @@ func TestAlarms(t *testing.T) {
 		{"the same again and again", "20 30 20 20 20 31 20 32", nil, 0},
 		{"late ones in another order", "5 30 20 15 31", nil, 0},
 		{"late ones that follow others", "20 30 20 31 21 32 22 33", nil, 0},
-		{"rolled back", "30 15 16", []string{"was rolled back: it had 30 records and now shows 16"}, 0},
-		{"rolled back, told once", "30 15 16 17 18", []string{"now shows 16"}, 0},
+		{"rolled back", "30 15 16", []string{"was rolled back: it had 30 records and now has 16"}, 0},
+		{"rolled back, told once", "30 15 16 17 18", []string{"now has 16"}, 0},
 		{"rolled back, put right, rolled back", "30 15 16 31 15 16", []string{"had 30", "had 31"}, 1},
 		{"rolled back and gone on", "30 15! 16! 31!", []string{"was rolled back"}, 0},
 		{"forked at the same size", "30 30!", []string{"was forked"}, 0},
-		{"forked", "30 31! 32!", []string{"was forked: its 32 records are not those that it had when it showed 30"}, 0},
+		{"forked", "30 31! 32!", []string{"was forked: its checkpoint of 32 records is inconsistent with the cosigned checkpoint of 30"}, 0},
 		{"one bad proof", "30 31! 31 32", nil, 0},
 	}
 	for _, tt := range tests {
@@ -402,7 +402,7 @@ func TestNothingIsCosignedThatCannotBeKept(t *testing.T) {
 	}
 	var tree treetest.Tree
 	line, err := w.Add(t.Context(), (&request{signed: sign(t, log, tree.Grow(3))}).marshal())
-	if line != nil || err == nil || !strings.Contains(err.Error(), "cannot keep") {
+	if line != nil || err == nil || !strings.Contains(err.Error(), "store cosigned checkpoint") {
 		t.Errorf("%q, %v", line, err)
 	}
 }
@@ -420,7 +420,7 @@ func TestCanceledRequestIsSkipped(t *testing.T) {
 
 func TestDirectoryIsLocked(t *testing.T) {
 	w, _ := open(t, t.TempDir(), newCosigner(t))
-	if _, err := Open(Config{Dir: w.Dir, Cosigner: w.Cosigner}); err == nil || !strings.Contains(err.Error(), "another program uses") {
+	if _, err := Open(Config{Dir: w.Dir, Cosigner: w.Cosigner}); err == nil || !strings.Contains(err.Error(), "in use by another process") {
 		t.Errorf("a second one: %v", err)
 	}
 	w.Close()
