@@ -51,7 +51,7 @@ func codeList[S ~string](names []S) string {
 	return strings.Join(spans, ", ")
 }
 
-// TestRoleRightsAreDocumented generates the role table of docs/operate/access.md. Each row lists what a role adds to another.
+// TestRoleRightsAreDocumented generates the role table of docs/reference/roles.md. Each row lists what a role adds to another.
 func TestRoleRightsAreDocumented(t *testing.T) {
 	const everyUser = "every user"
 	extends := map[directory.Role]directory.Role{
@@ -64,7 +64,7 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 		})
 	})
 	rows := [][]string{
-		{"role", "all rights of", "and", "and for applications that they made"},
+		{"Role", "Includes", "Adds", "Adds, for their own applications"},
 		{everyUser, "", codeList(common), ""},
 	}
 	for _, role := range directory.Roles {
@@ -91,26 +91,26 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 		}
 		rows = append(rows, []string{string(role), base, codeList(added), codeList(own)})
 	}
-	checkGeneratedTable(t, "docs/operate/access.md", "roles", rows)
+	checkGeneratedTable(t, "docs/reference/roles.md", "roles", rows)
 }
 
-// TestConfirmationLevelsAreDocumented generates the table of destructive operations in docs/operate/access.md.
+// TestConfirmationLevelsAreDocumented generates the table of destructive operations in docs/reference/roles.md.
 func TestConfirmationLevelsAreDocumented(t *testing.T) {
 	steps := []string{
-		rbac.ConfirmPlan: "see what will happen",
-		rbac.ConfirmName: "type the name of what it is about as well",
-		rbac.ConfirmApproval: "likewise; [others can be asked to agree](#approvals), " +
-			"and a waiting period follows in which it can be taken back",
+		rbac.ConfirmPlan: "Shows the impact",
+		rbac.ConfirmName: "Also requires typing the object's name",
+		rbac.ConfirmApproval: "Also supports [dual control](../operate/access.md#dual-control), " +
+			"and can be canceled during a waiting period",
 	}
 	names := make([][]string, len(steps))
 	for _, a := range impact.All {
 		names[a.Level] = append(names[a.Level], a.Name)
 	}
-	rows := [][]string{{"level", "what people do", "acts"}}
+	rows := [][]string{{"Level", "Confirmation", "Actions"}}
 	for level := rbac.ConfirmPlan; int(level) < len(steps); level++ {
 		rows = append(rows, []string{fmt.Sprint(level), steps[level], codeList(names[level])})
 	}
-	checkGeneratedTable(t, "docs/operate/access.md", "confirmation levels", rows)
+	checkGeneratedTable(t, "docs/reference/roles.md", "confirmation levels", rows)
 }
 
 // auditGroup is a row of the action table in docs/security/audit.md: actions whose audit records have the same shape.

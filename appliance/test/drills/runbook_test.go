@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -47,6 +48,9 @@ func TestEveryPageHasADrill(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatal("there are no pages", err)
 	}
+	pages = slices.DeleteFunc(pages, func(path string) bool { // these pages are not a single procedure
+		return slices.Contains([]string{"README.md", "alerts.md", "incidents.md"}, filepath.Base(path))
+	})
 	for _, path := range pages {
 		page := strings.TrimSuffix(filepath.Base(path), ".md")
 		if _, ok := drills[page]; !ok {
