@@ -8,7 +8,8 @@ import (
 	"cryptoserve/cluster/storage"
 )
 
-// Backup returns the newest state of this node. It walks the state once for the digest; Write walks it again.
+// Backup returns a backup of this node's current state. It scans the state once to compute the digest; Write scans it
+// again.
 func (n *Node) Backup() (*state.Backup, error) {
 	if err := n.fsm.failure(); err != nil {
 		return nil, fmt.Errorf("cluster: back up: %w", err)
@@ -21,14 +22,14 @@ func (n *Node) Backup() (*state.Backup, error) {
 	return state.NewBackup(v, n.cfg.ClusterID, term)
 }
 
-// ReadBackup reads a backup. When it has many keys of imported deployments they go into a file of this node's directory that has no name.
+// ReadBackup reads a backup. Large sets of imported keys are spilled to an unlinked file in the node's directory.
 func (n *Node) ReadBackup(r io.Reader) (*state.Backup, error) {
 	return state.ReadBackup(r, n.newScratch)
 }
 
 func (n *Node) newScratch() (state.Scratch, error) { return storage.NewScratch(n.cfg.Dir) }
 
-// WriteBackup writes the newest state of this node, as Backup and Write do.
+// WriteBackup calls Backup and writes the result to w.
 func (n *Node) WriteBackup(w io.Writer) (index, term uint64, digest [32]byte, err error) {
 	b, err := n.Backup()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// barrierGroup lets concurrent callers share one barrier entry. A caller joins the round that has not begun yet: its
-// entry comes after everything that was committed before the call.
+// barrierGroup lets concurrent callers share one barrier entry. A caller joins the next round, whose entry follows
+// everything committed before the call.
 type barrierGroup struct {
 	mu      sync.Mutex
 	next    *barrierRound
@@ -24,7 +24,7 @@ type barrierRound struct {
 	err   error
 }
 
-// join waits for a round that begins after the call. One that has begun goes on when ctx ends.
+// join waits for a round that starts after the call. A running round continues even if ctx is canceled.
 func (r *barrierGroup) join(ctx context.Context, do func() (uint64, error)) (uint64, error) {
 	r.mu.Lock()
 	if r.next == nil {
@@ -59,8 +59,8 @@ func (r *barrierGroup) run(do func() (uint64, error)) {
 	}
 }
 
-// Barrier returns once this node has applied all that was committed anywhere before the call. Many callers share one entry of the
-// log. A context without a deadline is given five seconds.
+// Barrier blocks until this node has applied everything committed before the call. Concurrent callers share one log
+// entry. If ctx has no deadline, the timeout is five seconds.
 func (n *Node) Barrier(ctx context.Context) error {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
@@ -78,7 +78,7 @@ func (n *Node) awaitBarrier(ctx context.Context, get func(context.Context) (uint
 		}
 		var index uint64
 		if index, err = get(ctx); err == nil {
-			err = errors.Join(n.fence.WaitApplied(ctx, index), n.stoppedErr()) // a node that has ended meanwhile is up to date no more
+			err = errors.Join(n.fence.WaitApplied(ctx, index), n.stoppedErr()) // a node that has stopped is not up to date
 		}
 		if err == nil {
 			return index, nil
@@ -119,7 +119,7 @@ func (n *Node) barrierIndex(ctx context.Context, mark bool) (uint64, error) {
 	return r.Index, nil
 }
 
-// appendBarrier appends the entry on the leader.
+// appendBarrier appends a barrier entry. This node must be the leader.
 func (n *Node) appendBarrier(ctx context.Context, mark bool) (uint64, error) {
 	encoded := encodedTick
 	if mark {

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// compactTrailingLogs is how many entries stay in the log behind the snapshot of a compaction. One has to stay: a log without any
-// looks like one that lost its end. It is newer than the entry that removed a key, and so than the one that brought it.
+// compactTrailingLogs is the number of log entries kept after a compaction. One must remain, because an empty log looks
+// truncated. That entry is newer than the one that destroyed a key, so it cannot contain the key.
 const compactTrailingLogs = 1
 
-// Compact removes from this node's disk what destroyed keys left there: a snapshot of the state as it is now takes the place of
-// all entries before it and of all older snapshots, and the pages of the database that are free afterwards are overwritten with
-// zeros. It does nothing when no key was destroyed since the last time. It may run while entries are proposed; Raft waits for
-// milliseconds. With millions of imported keys it takes minutes: when ctx ends before, it goes on by itself.
+// Compact purges destroyed keys from this node's disk. It replaces the log and all older snapshots with a new snapshot
+// and overwrites the free database pages with zeros. It does nothing if no key was destroyed since the last call.
+// Proposals may run concurrently and are delayed by milliseconds. With millions of imported keys it takes minutes, and
+// it continues in the background if ctx is canceled.
 //
-// What the node cannot reach stays: blocks that the file system or the disk itself has put aside, and backups until they end.
-// All of it is sealed under the storage key, which only the token derives.
+// Compact cannot erase blocks that the file system or device has remapped, or existing backups. That data remains
+// encrypted under keys that only the HSM can derive.
 func (n *Node) Compact(ctx context.Context) error {
 	if n.fsm.pendingPurges.Load() == 0 {
 		return nil
@@ -27,7 +27,7 @@ func (n *Node) Compact(ctx context.Context) error {
 		return fmt.Errorf("cluster: remove destroyed keys: %w", err)
 	}
 	done := make(chan error, 1)
-	go func() { // which close waits for
+	go func() { // close waits for this goroutine
 		defer release()
 		done <- n.purgeDestroyedKeys()
 	}()
@@ -46,7 +46,7 @@ func (n *Node) purgeDestroyedKeys() error {
 	seen := n.fsm.pendingPurges.Load()
 	err := n.compact(n.ctx)
 	if err == nil {
-		n.fsm.pendingPurges.Add(-seen) // what was removed meanwhile stays counted
+		n.fsm.pendingPurges.Add(-seen) // keys destroyed in the meantime stay pending
 	}
 	return err
 }
@@ -68,8 +68,8 @@ func (n *Node) lockSnapshots(ctx context.Context) (release func(), err error) {
 	}
 }
 
-// snapshotAndTruncate takes a snapshot and leaves at most trailing entries in the log before it. Who calls it holds the
-// snapshots.
+// snapshotAndTruncate takes a snapshot and keeps at most trailing log entries before it. The caller must hold the lock
+// from lockSnapshots.
 func (n *Node) snapshotAndTruncate(ctx context.Context, trailing uint64) (err error) {
 	original := n.raft.ReloadableConfig()
 	short := original
@@ -81,7 +81,7 @@ func (n *Node) snapshotAndTruncate(ctx context.Context, trailing uint64) (err er
 	return n.snapshot(ctx)
 }
 
-// snapshot takes a snapshot, which shortens the log. Raft cannot cancel one.
+// snapshot takes a snapshot and compacts the log. Canceling ctx ends the wait but not the snapshot.
 func (n *Node) snapshot(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() { done <- n.futureError(n.raft.Snapshot()) }()
@@ -95,5 +95,5 @@ func (n *Node) snapshot(ctx context.Context) error {
 	}
 }
 
-// snapshotTimeout bounds the wait for a snapshot. One with millions of imported keys takes minutes on a busy machine.
+// snapshotTimeout bounds the wait for a snapshot, which takes minutes on a busy host with millions of imported keys.
 const snapshotTimeout = 10 * time.Minute

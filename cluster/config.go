@@ -14,69 +14,71 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// The timers of Raft: writes go on 0.7 s after the leader died, and no election starts under full load. A log write
-// must take less than half of leaderLease.
+// Raft timing. With these values, writes resume 0.7 s after a leader failure and full load causes no elections. A log
+// write must take less than half of leaderLease.
 const (
-	electionTimeout = 300 * time.Millisecond // and heartbeat timeout
+	electionTimeout = 300 * time.Millisecond // also the heartbeat timeout
 	leaderLease     = 200 * time.Millisecond
 	commitTimeout   = 20 * time.Millisecond
 
-	// commitWatchdogTimeout is how long an entry of a leader may wait for its commit before the node counts as unhealthy.
+	// commitWatchdogTimeout is how long a leader's entry may stay uncommitted before the node is unhealthy.
 	commitWatchdogTimeout = time.Second
-	// closeTimeout bounds the wait for Raft when the node is closed, for a disk that does not answer.
+	// closeTimeout bounds the wait for Raft in Close, in case the disk hangs.
 	closeTimeout = 10 * time.Second
-	// leadershipTransferTimeout bounds how long a leader that is closed tries to hand the leadership over.
+	// leadershipTransferTimeout bounds the leadership transfer in Close.
 	leadershipTransferTimeout = 2 * time.Second
 
 	defaultSnapshotThreshold = 8192
 	defaultTrailingLogs      = 10240
 )
 
-// Config is what Open needs.
+// Config configures a Node.
 type Config struct {
-	Dir       string       // of this node alone; made when it does not exist
-	Outside   string       // a folder that is not put back together with Dir: see storage.Config; empty for none
-	NodeID    string       // unique in the cluster, the same at every start
-	ClusterID string       // as in the record of the cluster, the same at every start
+	Dir       string       // exclusive to this node; created if missing
+	Outside   string       // see storage.Config.ExternalMarkDir; optional
+	NodeID    string       // unique in the cluster and stable across restarts
+	ClusterID string       // ID in the cluster record; stable across restarts
 	Log       *slog.Logger // nil discards
-	// StorageKey is 32 uniformly random bytes, the same at every start. Everything in Dir is sealed or authenticated
-	// under keys derived from it. The node keeps a reference: destroy it after Close.
+	// StorageKey is 32 uniformly random bytes, stable across restarts. Everything in Dir is encrypted or authenticated
+	// under keys derived from it. The node keeps a reference, so zeroize it only after Close.
 	StorageKey secret.Bytes
-	// Covers are the storage keys of the later master keys that the token has, by generation: see Node.Cover. The node keeps references.
+	// Covers holds the storage keys of the later master key generations in the HSM; see Node.Cover. The node keeps
+	// references to them.
 	Covers map[uint32]secret.Bytes
-	// SnapshotThreshold is after how many entries Raft takes a snapshot, TrailingLogs how many entries stay in the log
-	// behind one. Zero means 8192 and 10240.
+	// SnapshotThreshold is the number of entries between snapshots, and TrailingLogs the number of entries kept after
+	// one. The defaults are 8192 and 10240.
 	SnapshotThreshold uint64
 	TrailingLogs      uint64
-	// ElectionTimeout is after how long without a leader an election begins, which a node of one voter waits for at each start.
-	// Zero means 300 ms. Less is for tests, and for a node that stays alone.
+	// ElectionTimeout is the time without a leader before an election starts; the default is 300 ms. A single voter
+	// waits this long at every start. Use lower values only for tests and standalone nodes.
 	ElectionTimeout time.Duration
 
-	// Network is the way to the other nodes. Nil makes a cluster of one that stays so.
+	// Network connects the node to its peers. If it is nil, the node is a permanent single-node cluster.
 	Network Network
-	// Address is where the other nodes reach this one. It tells them when it starts: they may have been off since it moved. May be empty.
+	// Address is this node's advertised address, and may be empty. The node announces it at startup, because peers may
+	// have been down since it changed.
 	Address string
-	// Join has a node with an empty directory wait until a leader sends it configuration and log, in place of making a new cluster.
-	// Seeds are the members that the node knew before it started, or was told of when it joined. They count where its state, which
-	// is old until there is a leader, has no record.
+	// Join makes a node with an empty directory wait for a leader's configuration and log instead of bootstrapping a
+	// new cluster. Seeds are the members known from before the start or from the join. They are used for nodes missing
+	// from the local state, which is stale until there is a leader.
 	Join  bool
 	Seeds []directory.Member
-	// Learn is given the active members that another node knows when this one starts and may be behind, so that the Network lets it
-	// speak with them. Nil when the Network goes by Node.Member.
+	// Learn receives the active members reported by a peer during startup, so that the Network can admit them while
+	// this node is behind. It may be nil if the Network uses Node.Member.
 	Learn func([]directory.Member)
-	// Clock is what leases are counted on: fence.BootClock if nil.
+	// Clock measures leases. The default is fence.BootClock.
 	Clock fence.Clock
-	// Program is the version of the program, for people.
+	// Program is the software version, for display.
 	Program string
-	// Unfit tells why this node could not take the place of another one although its replicated state is well, such as a lost token;
-	// empty when it could. Nil is never.
+	// Unfit returns a reason, such as an HSM failure, why this node cannot serve although its replicated state is
+	// healthy, or "". It may be nil.
 	Unfit func() string
 	// Resuming is called before Resume on another member unblocks this node; an error prevents that. May be nil.
 	Resuming func(from string, acceptLoss bool) error
 
-	disableRollbackGuard bool                                                                    // for tests: without the guard of package rollback
-	promotionDelay       time.Duration                                                           // for tests: in place of promotionDelay
-	wrapStores           func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore) // for tests: faults below the stores
+	disableRollbackGuard bool                                                                    // for tests
+	promotionDelay       time.Duration                                                           // for tests: overrides promotionDelay
+	wrapStores           func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore) // for tests: injects storage faults
 }
 
 func (c Config) validate() error {

@@ -1,18 +1,18 @@
-// Package cluster replicates the state that all nodes agree on: it is the one folder that knows Raft.
+// Package cluster replicates the appliance's state with Raft. No package outside this directory depends on Raft.
 //
-// A Node keeps a log of commands (engine/record/command), sealed before Raft sees them, and applies each to tables in memory.
-// Propose adds a command, on whichever node it is called, and returns its outcome; View reads the newest state without a lock;
-// Epoch tells whether something that was decided before must be decided again; Lease tells until when this node may act on what
-// it has applied.
+// A Node keeps a log of commands (see engine/record/command), encrypted before Raft sees them, and applies them to
+// in-memory tables. Propose commits a command from any node and returns its outcome. View reads the latest state
+// without locking. Epoch changes when cached authorization decisions become invalid. Lease returns how long the node
+// may serve from its local state.
 //
-//	Propose -> seal -> (forward to the leader) -> raft -> storage -> tail -> raft.db   durable, one fsync for all that wait
-//	                                                |
-//	                                                `-> fsm -> open -> apply -> View -> Epoch -> fence -> outcome
+//	Propose -> seal -> (forward to the leader) -> raft -> storage -> WAL -> raft.db   durable, one fsync per batch
+//	                                               |
+//	                                               `-> fsm -> open -> apply -> View -> Epoch -> fence -> outcome
 //
-// Applying a command is a pure function of state and command. Everything on disk is sealed or carries an authentication code. Who is
-// a member is a record in the state; Raft's own configuration follows the records (membership.go). DESIGN.md in this folder says what
-// lies where, what holds when nodes and networks fail, and which paths of the libraries below are closed and why.
+// Applying a command is a pure function of state and command. Everything on disk is encrypted or authenticated.
+// Membership is recorded in the state, and the Raft configuration follows those records (see membership.go). DESIGN.md
+// describes the on-disk layout, the failure model and the workarounds for library bugs.
 //
-// What stands by itself is a package of its own: cluster/state is the state machine, cluster/storage the node's directory,
-// cluster/transport the network, cluster/fence the leases, cluster/rollback what a node may do that was put back to an older copy.
+// The subpackages are state (the state machine), storage (the on-disk stores), transport (the network), fence (leases)
+// and rollback (protection against nodes restored from an older copy).
 package cluster

@@ -11,23 +11,23 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// Recovered tells what Recover has made.
+// Recovered is the result of Recover.
 type Recovered struct {
-	Index   uint64   // of the newest entry in the state
-	Removed []string // the members that were removed, in order of id
+	Index   uint64   // last applied log index
+	Removed []string // IDs of the removed members, sorted
 }
 
-// Recover makes a cluster of this node alone out of one that has lost its quorum for good. The node must not run; its next start
-// leads. Every other member is removed for good: one that comes back is refused, and may join as a new node.
+// Recover forces a new single-node cluster after permanent quorum loss. The node must be stopped, and it becomes the
+// leader at its next start. All other members are removed permanently and can rejoin only as new nodes.
 //
-// What may be lost: entries that other nodes had committed and this one had not received; since there is no quorum to ask, nobody
-// can tell which. And the other way round: entries that this node has and the cluster never committed are committed now, also ones
-// whose proposers got 'outcome unknown'. Of several nodes that are left, take the one with the highest LastIndex.
+// Committed entries that this node had not received are lost, and there is no way to tell which. Conversely,
+// uncommitted entries in this node's log are committed, including those whose proposers saw an unknown outcome. If
+// several nodes survive, choose the one with the highest LastIndex.
 //
-// It never leaves anything half: a crash leaves the directory as it was or as it should be. It may be called again.
+// Recover is atomic across crashes and can be repeated.
 func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
 
-// RecoverIf is Recover, if check does not refuse the newest state that this node has. Nothing has changed then.
+// RecoverIf is like Recover, but first calls check with the node's latest state. If check fails, nothing is changed.
 func RecoverIf(cfg Config, check func(*View) error) (*Recovered, error) {
 	r, err := forceNewCluster(cfg, check)
 	if err != nil {
@@ -72,7 +72,7 @@ func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err err
 	return r, n.writeRecoverySnapshot(s, r.Index, last.Term)
 }
 
-// replay loads the newest snapshot and applies all entries behind it, and returns the place of the last.
+// replay loads the latest snapshot, applies all later entries and returns the index and term of the last one.
 func (n *Node) replay(s *storage.Store) (last raft.Log, err error) {
 	if newest := s.Newest(); newest != nil {
 		_, r, err := s.Snapshots().Open(newest.ID)
@@ -107,7 +107,7 @@ func (n *Node) replay(s *storage.Store) (last raft.Log, err error) {
 	return last, nil
 }
 
-// applyUnlogged applies a command that is in no log.
+// applyUnlogged applies a command without writing it to the log.
 func (n *Node) applyUnlogged(l *raft.Log, c command.Command) error {
 	encoded, err := command.Encode(c)
 	if err != nil {
@@ -128,8 +128,8 @@ func (n *Node) applyUnlogged(l *raft.Log, c command.Command) error {
 	return nil
 }
 
-// writeRecoverySnapshot writes the state as a snapshot with a configuration of this node alone. From the moment that it is there it is all that
-// counts; the entries that it makes useless go after it.
+// writeRecoverySnapshot writes the state as a snapshot with a single-node configuration and then clears the log. The
+// snapshot is the commit point of the recovery.
 func (n *Node) writeRecoverySnapshot(s *storage.Store, index, term uint64) error {
 	trans := memoryTransport(n.cfg.NodeID)
 	sink, err := s.Snapshots().Create(storage.SnapshotVersion, index, term, n.singleNodeConfiguration(), index, trans)

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// proposeTimeout bounds a proposal whose context has no deadline: several failovers.
+	// proposeTimeout bounds a proposal whose context has no deadline. It allows for several failovers.
 	proposeTimeout = 5 * time.Second
-	// forwardTimeout is how long one leader is waited for before the leader is asked for again.
+	// forwardTimeout bounds one attempt to forward a request to the leader.
 	forwardTimeout = 2 * time.Second
-	// pollInterval is how long a node that waits for a leader sleeps before it checks again.
+	// pollInterval is the delay between checks while waiting for a leader.
 	pollInterval = 10 * time.Millisecond
 )
 
@@ -31,21 +31,21 @@ var (
 // submitError describes one failed attempt to commit an entry.
 type submitError struct {
 	err         error
-	mayBeLogged bool // the entry may be part of the log, or become it
-	permanent   bool // the next try would fail in the same way
+	mayBeLogged bool // the entry may have been, or may still be, committed
+	permanent   bool // a retry would fail the same way
 }
 
 func (a *submitError) Error() string { return a.err.Error() }
 
 func (a *submitError) Unwrap() error { return a.err }
 
-// replicate commits an encoded command of a cluster of several nodes, wherever the leader is. It takes effect once however many
-// tries that takes. With fenced it returns when no node acts on the state before it any more.
+// replicate commits an encoded command through the leader of a multi-node cluster. The command is applied at most once
+// despite retries. If fenced is set, replicate returns only when no node serves from the earlier state.
 func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	once := command.Once{Command: encoded, After: n.View().Applied()}
-	_, _ = rand.Read(once.ID[:]) // never returns an error: crypto/rand documents that it ends the program instead
+	_, _ = rand.Read(once.ID[:]) // never returns an error; see crypto/rand
 	wrapped, err := command.Encode(once)
 	if err != nil {
 		return command.Outcome{}, unavailable(err)
@@ -68,7 +68,7 @@ func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (comm
 	return n.awaitFence(ctx, index, outcome)
 }
 
-// awaitFence returns when no node acts any more on the state before the entry at index.
+// awaitFence blocks until no node serves from a state older than index.
 func (n *Node) awaitFence(ctx context.Context, index uint64, outcome command.Outcome) (command.Outcome, error) {
 	waited, err := n.fence.Wait(ctx, index, n.peerIDs(), n.awaitPeerApplied)
 	if err != nil {
@@ -80,7 +80,7 @@ func (n *Node) awaitFence(ctx context.Context, index uint64, outcome command.Out
 	return outcome, nil
 }
 
-// withDefaultTimeout gives a context without a deadline one.
+// withDefaultTimeout applies proposeTimeout if ctx has no deadline.
 func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return context.WithCancel(ctx)
@@ -88,7 +88,7 @@ func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFun
 	return context.WithTimeout(ctx, proposeTimeout)
 }
 
-// submitWithRetry tries to commit an entry until that succeeds, the next try would fail too, or ctx ends.
+// submitWithRetry retries submit until it succeeds, fails permanently or ctx is canceled.
 func (n *Node) submitWithRetry(ctx context.Context, data []byte, fenced bool) (uint64, command.Outcome, error) {
 	maybeLogged := false
 	for pause := pollInterval; ; pause = min(2*pause, 100*time.Millisecond) {
@@ -106,7 +106,7 @@ func (n *Node) submitWithRetry(ctx context.Context, data []byte, fenced bool) (u
 	}
 }
 
-// sleep returns false when ctx or the node has ended.
+// sleep waits for d. It returns false if ctx is canceled or the node has stopped.
 func (n *Node) sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -120,7 +120,7 @@ func (n *Node) sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// submit tries to commit an entry once.
+// submit makes one attempt to commit an entry.
 func (n *Node) submit(ctx context.Context, data []byte, fenced bool) (uint64, command.Outcome, *submitError) {
 	if err := n.stoppedErr(); err != nil {
 		return 0, command.Outcome{}, &submitError{err: err, permanent: true}
@@ -155,13 +155,13 @@ func (n *Node) submit(ctx context.Context, data []byte, fenced bool) (uint64, co
 	}
 }
 
-// leader returns the node that leads as far as this one knows, "" when there is none.
+// leader returns the ID of the current leader as known to this node, or "".
 func (n *Node) leader() string {
 	_, id := n.raft.LeaderWithID()
 	return string(id)
 }
 
-// leaderContext returns a context that also ends when another node leads, or when the leader took too long.
+// leaderContext returns a context that is canceled when the leader changes or after forwardTimeout.
 func (n *Node) leaderContext(ctx context.Context, leader string) (context.Context, context.CancelFunc) {
 	ctx, stop := context.WithCancelCause(ctx)
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
@@ -182,14 +182,14 @@ func (n *Node) leaderContext(ctx context.Context, leader string) (context.Contex
 	return ctx, func() { cancel(); stop(nil) }
 }
 
-// mayBeLogged reports whether an entry that Raft answered with this error may be part of the log, or become it.
+// mayBeLogged reports whether an entry for which Raft returned err may still be committed.
 func mayBeLogged(err error) bool {
 	return !errors.Is(err, raft.ErrNotLeader) && !errors.Is(err, raft.ErrLeadershipTransferInProgress) &&
 		!errors.Is(err, raft.ErrEnqueueTimeout)
 }
 
-// mayForward reports whether a member may ask the leader for a command: not for one that begins or resets a cluster, which no
-// running cluster needs, and not for one in which another member speaks of itself.
+// mayForward reports whether a member may forward a command to the leader. It may not create or reset the cluster,
+// write ticks, or report on behalf of another member.
 func mayForward(from string, once command.Once) bool {
 	inside, ok := state.Innermost(once)
 	if !ok {
@@ -219,8 +219,8 @@ func mayForward(from string, once command.Once) bool {
 	}
 }
 
-// servePropose commits an entry for another member, if it is what a member of this cluster seals and this version may write. One
-// that was committed before is answered from the state.
+// servePropose commits an entry forwarded by another member, after checking that it is authentic and allowed at the
+// cluster's protocol version. For a duplicate, it returns the stored outcome.
 func (n *Node) servePropose(ctx context.Context, from string, c proposeRequest) leaderResponse {
 	encoded, err := n.fsm.keys.OpenCommand(c.Data)
 	if err != nil {
@@ -258,7 +258,7 @@ func (n *Node) servePropose(ctx context.Context, from string, c proposeRequest) 
 	}
 }
 
-// checkCommandVersion refuses a command that the cluster's version does not allow.
+// checkCommandVersion rejects a command that needs a newer protocol version than the finalized one.
 func (n *Node) checkCommandVersion(c command.Command) error {
 	cluster := n.View().Cluster()
 	allowed := cluster.ProtocolVersion()
@@ -276,7 +276,7 @@ func (n *Node) checkCommandVersion(c command.Command) error {
 		"upgrade every node, then finalise version %d", needs, allowed, needs))
 }
 
-// peerIDs returns every other node that is or ever was a member.
+// peerIDs returns the IDs of all other current and former members.
 func (n *Node) peerIDs() []string {
 	var ids []string
 	for _, m := range n.View().Members() {
@@ -287,7 +287,7 @@ func (n *Node) peerIDs() []string {
 	return ids
 }
 
-// awaitPeerApplied returns nil when a node has published everything up to an index.
+// awaitPeerApplied blocks until a peer has applied and published all entries up to index.
 func (n *Node) awaitPeerApplied(ctx context.Context, node string, index uint64) error {
 	return n.call(ctx, node, methodApplied, indexRequest{index}, nil)
 }

@@ -17,42 +17,43 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// fsm is the state machine that Raft drives. Raft calls it from one goroutine; view, epoch and failure are for all.
+// fsm is the Raft state machine. Raft calls it from one goroutine; view, epoch and failure are safe for concurrent use.
 type fsm struct {
 	keys *storage.Keys
 
-	// writeMu is held by whoever changes db: Raft, and shelve between two batches.
+	// writeMu serializes writes to db by Raft and by updateLayout.
 	writeMu sync.Mutex
 	db      *memdb.MemDB
 	view    atomic.Pointer[state.View]
 	epoch   atomic.Uint64
-	// pendingPurges counts what may have left key material behind on this disk: see Node.Compact.
+	// pendingPurges counts the operations that may have left destroyed key material on disk; see Node.Compact.
 	pendingPurges atomic.Uint64
 
-	// onApplied is told up to where the log is applied; nil while nobody wants to know.
+	// onApplied, if not nil, receives the applied index after each batch.
 	onApplied func(index uint64)
 
 	fence *fence.Fence
-	node  string // this node's id
-	// nodeRemoved is set once a record says that this node was removed.
+	node  string // this node's ID
+	// nodeRemoved is set once this node has applied its own removal.
 	nodeRemoved atomic.Bool
-	// membersChanged has a value when records of members have changed since it was read.
+	// membersChanged is signaled when the cluster record or a member record changes.
 	membersChanged chan struct{}
 	markedViews    markedViews
 	ticks          tickHistory
 
-	closed        <-chan struct{} // ends a snapshot that is being written; nil never does
-	disk          *storage.Store  // nil keeps all keys of imported deployments in memory
-	newLegacyKeys atomic.Int64    // how many of them came there since the last snapshot
-	// diskKeyErr is why one of the others could not be read, and stop ends the node then; nil ends the state machine alone.
+	closed        <-chan struct{} // aborts a snapshot in progress; may be nil
+	disk          *storage.Store  // if nil, all imported keys stay in memory
+	newLegacyKeys atomic.Int64    // imported keys added to memory since the last snapshot
+	// diskKeyErr is the error from reading an imported key from disk, after which stop shuts the node down. If stop is
+	// nil, only the state machine stops.
 	diskKeyErr atomic.Pointer[error]
 	stop       func(error)
 
-	// failed is why the state machine stopped. Once set it applies nothing: to skip an entry would give this node
-	// another state than the rest, or none that anybody agreed to.
+	// failed is the error that stopped the state machine. Once it is set, no more entries are applied, because skipping
+	// one would make this node diverge.
 	failed   atomic.Pointer[error]
 	failures chan error
-	// restoreErr is why the last snapshot did not load: Raft drops the reason.
+	// restoreErr is the error from the last failed snapshot load, which Raft discards.
 	restoreErr atomic.Pointer[error]
 }
 
@@ -68,7 +69,7 @@ func newFSM(node string, clock fence.Clock, keys *storage.Keys) *fsm {
 // Apply applies one entry. It returns a command.Outcome, or an error when the state machine has stopped.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries in one transaction: their effects become visible together, before the first is answered.
+// ApplyBatch applies entries in one transaction. Their effects become visible together, before any response is returned.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
@@ -103,14 +104,14 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// effects is what entries did besides changing records.
+// effects summarizes the side effects of a batch.
 type effects struct {
-	applied           uint64 // index of the last one
-	permissionChanges uint64 // how many may have changed rights
-	clusterChanged    bool   // the record of the cluster or one of a member
+	applied           uint64 // index of the last entry
+	permissionChanges uint64 // entries that may have changed permissions
+	clusterChanged    bool   // the cluster record or a member record changed
 }
 
-// applyEntry opens, decodes and applies one entry. When it fails, the entry has changed nothing.
+// applyEntry decrypts, decodes and applies one entry. On error, the state is unchanged.
 func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outcome, error) {
 	what := fmt.Sprintf("log entry %d", l.Index)
 	encoded, err := f.keys.OpenCommand(l.Data)
@@ -127,13 +128,13 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	outcome := state.Apply(txn, l.Index, c)
 	if outcome.Refused != 0 {
 		if outcome.Cause == state.CauseReuse {
-			e.permissionChanges++ // the one refusal that takes something away
+			e.permissionChanges++ // the only rejection that revokes something
 		}
 		return outcome, nil
 	}
 	inside, ok := state.Innermost(c)
 	if !ok {
-		return outcome, nil // Decode has read it: this does not happen
+		return outcome, nil // unreachable: Decode validated it
 	}
 	if t, ok := inside.(command.Tick); ok {
 		f.applyTick(txn, l.Index, t)
@@ -150,12 +151,12 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	return outcome, nil
 }
 
-// applyTick tells the fence of a tick, and keeps the state at one that is marked.
+// applyTick passes a tick to the fence and retains the state if the tick is marked.
 func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 	refreshes := make([]fence.Refresh, 0, len(t.Refreshes))
 	for _, r := range t.Refreshes {
 		if r.Node == f.node && f.nodeRemoved.Load() {
-			continue // a node that was removed is given no lease
+			continue // a removed node gets no lease
 		}
 		refreshes = append(refreshes, fence.Refresh{Node: r.Node, Nonce: r.Nonce})
 	}
@@ -166,7 +167,7 @@ func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 	}
 }
 
-// publish makes the state of f.db visible, then the new epoch, and only then tells the fence, which others wait for.
+// publish stores the new view, then advances the epoch, then notifies the fence. Readers and waiters rely on this order.
 func (f *fsm) publish(e effects) {
 	v := state.NewView(f.db, e.applied)
 	f.view.Store(v)
@@ -182,7 +183,8 @@ func (f *fsm) publish(e effects) {
 	f.fence.Advance(e.applied)
 }
 
-// clusterChanged looks at what the records of cluster and members say about this node.
+// clusterChanged stops the node if it does not support the finalized protocol version, and revokes its lease if it was
+// removed.
 func (f *fsm) clusterChanged(v *state.View) {
 	if c := v.Cluster(); c != nil && c.CommandVersion > command.LatestVersion() {
 		f.fail(fmt.Errorf("the cluster was finalised at command version %d, and this program knows up to %d: install the program that the "+
@@ -197,13 +199,13 @@ func (f *fsm) clusterChanged(v *state.View) {
 	}
 }
 
-// markedViews are the states at the last few marked ticks.
+// markedViews retains the states at the most recent marked ticks.
 type markedViews struct {
 	mu    sync.Mutex
 	views []*state.View
 }
 
-// maxMarkedViews is how many states are kept: more than one, since two members may compare digests at the same time.
+// maxMarkedViews allows several digest comparisons to run concurrently.
 const maxMarkedViews = 4
 
 func (m *markedViews) add(v *state.View) {
@@ -215,14 +217,14 @@ func (m *markedViews) add(v *state.View) {
 	m.views = append(m.views, v)
 }
 
-// clear lets go of them: states before a snapshot hold the file of the one before it, with keys that may be destroyed by now.
+// clear releases the retained states, which may keep an older snapshot file with destroyed keys open.
 func (m *markedViews) clear() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.views = nil
 }
 
-// at returns the state at an index, nil when it is not kept.
+// at returns the retained state at index, or nil.
 func (m *markedViews) at(index uint64) *state.View {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -240,10 +242,10 @@ func (f *fsm) fail(err error) {
 	}
 }
 
-// halt has the state machine apply nothing any more, and reports whether this is the first reason to.
+// halt stops the state machine and reports whether err is the first failure.
 func (f *fsm) halt(err error) bool { return f.failed.CompareAndSwap(nil, &err) }
 
-// failure returns why the state machine has stopped, nil while it runs.
+// failure returns the error that stopped the state machine, or nil.
 func (f *fsm) failure() error {
 	if err := f.failed.Load(); err != nil {
 		return *err
@@ -251,8 +253,8 @@ func (f *fsm) failure() error {
 	return nil
 }
 
-// Snapshot returns what the state is now, to be written while entries go on being applied. A state machine that has
-// stopped gives none: Raft would take it for one that contains the entries after the stop.
+// Snapshot captures the current state for writing while entries continue to be applied. It fails if the state machine
+// has stopped, because Raft would assume that the snapshot includes the unapplied entries.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.failure(); err != nil {
 		return nil, err
@@ -262,9 +264,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return &fsmSnapshot{f, f.view.Load(), f.db, f.newLegacyKeys.Load()}, nil
 }
 
-// Restore replaces the state by that of a snapshot. When it fails the state is as before.
+// Restore replaces the state with a snapshot. On error, the state is unchanged.
 func (f *fsm) Restore(r io.ReadCloser) error {
-	defer func() { _ = r.Close() }() // only read from
+	defer func() { _ = r.Close() }() // read-only
 	db, applied, err := f.readSnapshot(r)
 	if err != nil {
 		f.restoreErr.Store(&err)
@@ -279,7 +281,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// readState returns the state in a snapshot and the index of the last entry in it. Nothing of a snapshot that is not whole is returned.
+// readState returns the state in a snapshot and its last applied index. An incomplete snapshot is an error.
 func readState(keys *storage.Keys, r io.Reader) (*memdb.MemDB, uint64, error) {
 	db := state.New()
 	txn := db.Txn(true)
@@ -292,7 +294,7 @@ func readState(keys *storage.Keys, r io.Reader) (*memdb.MemDB, uint64, error) {
 	return db, applied, nil
 }
 
-// fsmSnapshot is a state that is being written.
+// fsmSnapshot implements raft.FSMSnapshot.
 type fsmSnapshot struct {
 	fsm           *fsm
 	view          *state.View
@@ -300,7 +302,7 @@ type fsmSnapshot struct {
 	newLegacyKeys int64
 }
 
-// Persist writes the snapshot into a sink of package storage.
+// Persist writes the snapshot to sink, which must be a *storage.Sink.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	own, ok := sink.(*storage.Sink)
 	if !ok {
@@ -319,7 +321,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// items are the records, until the node is closed.
+// items yields the encoded records and aborts if the node is closed.
 func (s *fsmSnapshot) items(yield func(encoded []byte) error) error {
 	return s.view.EncodeItems(func(encoded []byte) error {
 		if err := s.fsm.checkOpen(); err != nil {
@@ -338,5 +340,5 @@ func (f *fsm) checkOpen() error {
 	}
 }
 
-// Release does nothing: the view is garbage when nobody holds it.
+// Release does nothing; the view is garbage collected.
 func (s *fsmSnapshot) Release() {}

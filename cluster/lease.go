@@ -10,31 +10,32 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// fenceLease is how long a lease is.
 const fenceLease = fence.Lease
 
-// encodedTick is an empty tick: a place in the log.
+// encodedTick is an empty tick, used as a barrier entry.
 var encodedTick = mustEncode(command.Tick{})
 
 func mustEncode(c command.Command) []byte {
 	b, err := command.Encode(c)
 	if err != nil {
-		panic(fmt.Sprintf("cluster: encode a %T: %v", c, err)) // a constant
+		panic(fmt.Sprintf("cluster: encode a %T: %v", c, err)) // the commands are constants
 	}
 	return b
 }
 
-// Lease returns until when this node may answer from its state, on a clock of its own: math.MaxInt64 for a cluster of one, 0 when
-// it may not. It is one atomic load.
+// Lease returns the time on the node's lease clock until which it may serve from local state: math.MaxInt64 for a
+// single-node cluster, or 0 without a lease. It is one atomic load.
 func (n *Node) Lease() int64 { return n.fence.Lease() }
 
-// Expired reads the clock of Lease. Whoever uses a right reads the lease, then the state, then asks this, in that order.
+// Expired reports whether a value from Lease has expired. To authorize a request, call Lease, then View, then Expired,
+// in that order.
 func (n *Node) Expired(lease int64) bool { return n.fence.Expired(lease) }
 
-// LeaseLeft returns for how long the lease still runs, for display: 0 for none, the longest duration in a cluster of one.
+// LeaseLeft returns the remaining lease time for display: 0 without a lease, and the maximum duration in a single-node
+// cluster.
 func (n *Node) LeaseLeft() time.Duration { return n.fence.Remaining() }
 
-// refreshLoop sends a fresh nonce to the leader all the time, so that a tick renews this node's lease.
+// refreshLoop periodically sends a new nonce to the leader, so that a tick renews this node's lease.
 func (n *Node) refreshLoop() {
 	n.every(n.ctx, fence.RefreshInterval, func(ctx context.Context) {
 		leader := n.leader()
@@ -48,7 +49,7 @@ func (n *Node) refreshLoop() {
 		}
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 		defer cancel()
-		_ = n.call(ctx, leader, methodRefresh, refreshRequest{nonce}, nil) // the next one makes up for it
+		_ = n.call(ctx, leader, methodRefresh, refreshRequest{nonce}, nil) // the next refresh retries
 	})
 }
 
@@ -62,19 +63,19 @@ func (n *Node) serveRefresh(from string, c refreshRequest) error {
 	return nil
 }
 
-// tickLoop appends, on the leader, what nodes have sent. That is also the leader's own entry by which the watchdog sees that it
-// can still commit.
+// tickLoop runs on the leader and appends the collected nonces as ticks. Ticks also let the watchdog verify that the
+// leader can still commit.
 func (n *Node) tickLoop() {
 	n.every(n.ctx, fence.TickInterval, func(ctx context.Context) {
 		taken := n.refreshes.Take()
 		if len(taken) == 0 || n.solo.Load() || !n.isLeader() {
 			return
 		}
-		_ = n.tick(ctx, taken) // who was not renewed sends again
+		_ = n.tick(ctx, taken) // nodes that were not renewed send another refresh
 	})
 }
 
-// tick appends a tick with nonces and returns its index when this node has applied it.
+// tick appends a tick with the given nonces and waits until this node has applied it.
 func (n *Node) tick(ctx context.Context, taken []fence.Refresh) error {
 	var t command.Tick
 	for _, r := range taken {
@@ -88,12 +89,12 @@ func (n *Node) tick(ctx context.Context, taken []fence.Refresh) error {
 	return err
 }
 
-// announceCommit has the leader append an empty tick behind what was committed just now. Followers learn that an entry is committed with the
-// next one that they are sent, or up to two commit timeouts later.
+// announceCommit makes the leader append an empty tick, so that followers learn of the latest commit immediately.
+// Otherwise they learn of it with the next entry, or up to two commit timeouts later.
 func (n *Node) announceCommit() {
 	select {
 	case n.commitAnnouncements <- struct{}{}:
-	default: // one that has not begun will do
+	default: // an announcement is already pending
 	}
 }
 
@@ -105,12 +106,12 @@ func (n *Node) announceCommitLoop() {
 			return
 		}
 		ctx, cancel := context.WithTimeout(n.ctx, rpcTimeout)
-		_, _ = n.appendBarrier(ctx, false) // without, they learn it later
+		_, _ = n.appendBarrier(ctx, false) // on failure, followers learn of the commit later
 		cancel()
 	}
 }
 
-// every calls f until ctx ends, at most once in a time, and at once first.
+// every calls f immediately and then at intervals of d until ctx is canceled.
 func (n *Node) every(ctx context.Context, d time.Duration, f func(context.Context)) {
 	t := time.NewTicker(d)
 	defer t.Stop()

@@ -14,23 +14,26 @@ import (
 )
 
 const (
-	// reconcileInterval is how often the leader compares Raft's configuration with the records of members, besides when these change.
+	// reconcileInterval is how often the leader reconciles the Raft configuration with the member records. It also does
+	// so when the records change.
 	reconcileInterval = 200 * time.Millisecond
-	// promotionMaxLag is how many entries a new node may be behind, promotionDelay how long it must have been no further, to get a vote.
+	// A non-voter is promoted after it has stayed within promotionMaxLag entries of the leader for promotionDelay.
 	promotionMaxLag = 500
 	promotionDelay  = time.Second
-	// configChangeTimeout bounds the wait for one change of Raft's configuration, enterSoloTimeout that for the last leases of others to end.
+	// configChangeTimeout bounds one Raft configuration change, and enterSoloTimeout the wait for former members'
+	// leases to expire.
 	configChangeTimeout = 5 * time.Second
 	enterSoloTimeout    = 2 * fenceLease
-	// removalGracePeriod is how long a removed node is still sent entries, over connections that it has, so that it learns of its removal.
+	// removalGracePeriod is how long a removed node still receives entries over existing connections, so that it learns
+	// of its removal.
 	removalGracePeriod = 500 * time.Millisecond
 )
 
-// ErrRemoved is a node that is no member of the cluster any more.
+// ErrRemoved means that this node is no longer a member of the cluster.
 var ErrRemoved = errors.New("this node was removed from the cluster; stop it, and to use the machine again clear its data " +
 	"directory and let it join as a new node")
 
-// reconcileLoop keeps Raft's configuration as the records of members say, one change at a time.
+// reconcileLoop brings the Raft configuration in line with the member records, one change at a time.
 func (n *Node) reconcileLoop() {
 	t := time.NewTicker(reconcileInterval)
 	defer t.Stop()
@@ -54,21 +57,21 @@ func (n *Node) reconcileLoop() {
 	}
 }
 
-// reconcileState is what reconcileLoop remembers.
+// reconcileState is the state that reconcileLoop keeps between iterations.
 type reconcileState struct {
-	known         map[string]directory.Member // what the network was told of
-	removed       map[string]time.Time        // since when a node is seen as removed; zero when the network was told
-	caughtUpSince map[string]time.Time        // since when a node without a vote is close behind
-	hadLease      bool                        // this node held a lease
+	known         map[string]directory.Member // member records seen so far
+	removed       map[string]time.Time        // when a removal was seen; zero once its connections are dropped
+	caughtUpSince map[string]time.Time        // since when a non-voter has been caught up
+	hadLease      bool                        // this node held a lease in the last iteration
 }
 
-// gracePeriodOver reports whether a node was removed so long ago that it had the time to learn of it.
+// gracePeriodOver reports whether removalGracePeriod has passed for a removed node.
 func (r *reconcileState) gracePeriodOver(id string) bool {
 	return time.Since(r.removed[id]) >= removalGracePeriod
 }
 
-// updateConnections ends the connections of who is no member any more. New ones are refused already: see Member. Changed says that who
-// counts as a member may have changed besides the records, as it does when this node is given a lease.
+// updateConnections closes the connections of removed members; Member already rejects new ones. changed forces a
+// recheck of all connections, as needed when this node acquires a lease and stops trusting its seeds.
 func (n *Node) updateConnections(r *reconcileState, changed bool) {
 	for _, m := range n.View().Members() {
 		if m.ID == n.cfg.NodeID {
@@ -96,7 +99,7 @@ func (n *Node) updateConnections(r *reconcileState, changed bool) {
 	}
 }
 
-// reconcile makes at most one change.
+// reconcile makes at most one configuration change.
 func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 	if err := n.stoppedErr(); err != nil {
 		return nil //nolint:nilerr // Failed and Status tell
@@ -148,7 +151,7 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 		switch countVoters(servers) {
 		case 0, 1:
 			return nil
-		case 2: // the other one cannot be elected without this one, of which it accepts nothing any more: it must not need it
+		case 2: // the other voter cannot win an election without this node, which it now rejects
 			return n.awaitConfigChange(ctx, "leave", n.raft.RemoveServer(raft.ServerID(n.cfg.NodeID), index, configChangeTimeout))
 		}
 		return n.awaitConfigChange(ctx, "hand over the leadership", n.raft.LeadershipTransfer())
@@ -159,8 +162,8 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 	return nil
 }
 
-// awaitTermBarrier has a new leader apply everything that was committed before it led: by older records it would add a node again that was
-// removed.
+// awaitTermBarrier makes a new leader apply everything committed in earlier terms. With stale records it could add a
+// removed node again.
 func (n *Node) awaitTermBarrier(ctx context.Context) error {
 	term := n.raft.CurrentTerm()
 	if n.barrierTerm == term {
@@ -187,7 +190,7 @@ func countVoters(servers []raft.Server) (count int) {
 	return count
 }
 
-// configuration returns Raft's newest configuration, committed or not, and its index.
+// configuration returns the latest Raft configuration, committed or not, and its index.
 func (n *Node) configuration() (index uint64, servers []raft.Server, err error) {
 	for range 10 {
 		before := n.raft.Stats()["latest_configuration_index"]
@@ -203,7 +206,7 @@ func (n *Node) configuration() (index uint64, servers []raft.Server, err error) 
 	return 0, nil, errors.New("read the membership: it changes all the time")
 }
 
-// servers returns the nodes in Raft's newest configuration.
+// servers returns the servers in the latest Raft configuration.
 func (n *Node) servers() []raft.Server {
 	future := n.raft.GetConfiguration()
 	if future.Error() != nil {
@@ -212,7 +215,7 @@ func (n *Node) servers() []raft.Server {
 	return future.Configuration().Servers
 }
 
-// awaitConfigChange waits for a change of Raft's configuration.
+// awaitConfigChange waits for a Raft configuration change and logs it.
 func (n *Node) awaitConfigChange(ctx context.Context, what string, f raft.Future) error {
 	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout)
 	defer cancel()
@@ -223,7 +226,7 @@ func (n *Node) awaitConfigChange(ctx context.Context, what string, f raft.Future
 	return nil
 }
 
-// await waits for a call of Raft, which cannot be cancelled.
+// await waits for a Raft future. Canceling ctx ends the wait but not the operation.
 func (n *Node) await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- n.futureError(f) }()
@@ -235,7 +238,7 @@ func (n *Node) await(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// caughtUp reports whether a node without a vote has been close behind for a while.
+// caughtUp reports whether a non-voter has been healthy and caught up long enough to be promoted.
 func (n *Node) caughtUp(ctx context.Context, id string, since map[string]time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()

@@ -12,22 +12,21 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Network is what a node needs of the way to the other ones. The other side of each stream and call is authenticated as the
-// member that it is said to be.
+// Network connects a node to its peers. It must authenticate the remote member of every stream and call.
 type Network interface {
-	// Streams opens the way for Raft. Addresses are NODE@HOST:PORT.
+	// Streams returns the stream layer for Raft. Addresses have the form NODE@HOST:PORT.
 	Streams() raft.StreamLayer
-	// Call sends a request to a node and returns its answer.
+	// Call sends a peer RPC and returns the response.
 	Call(ctx context.Context, node, address, method string, request []byte) ([]byte, error)
-	// Handle sets what answers calls; nil ends that.
+	// Handle sets the handler for peer RPCs; nil removes it.
 	Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error))
-	// Drop closes every connection with a node, Recheck those with nodes that are not members any more: see Node.Member.
+	// Drop closes all connections with a node. Recheck closes those with nodes that Node.Member no longer accepts.
 	Drop(node string)
 	Recheck()
 }
 
-// resolver is a stream layer that is given node ids and looks up where the nodes are: in Raft's configuration the address of a
-// node is its id, so that it can move without a change there.
+// resolver is a stream layer that resolves node IDs to addresses. The Raft configuration uses IDs as addresses, so a
+// node can change its address without a configuration change.
 type resolver struct {
 	raft.StreamLayer
 	node    string
@@ -43,7 +42,7 @@ func (r resolver) Dial(node raft.ServerAddress, timeout time.Duration) (net.Conn
 	return r.StreamLayer.Dial(node+"@"+raft.ServerAddress(address), timeout)
 }
 
-// Addr returns this node's id.
+// Addr returns this node's ID.
 func (r resolver) Addr() net.Addr { return nodeAddr(r.node) }
 
 type nodeAddr string
@@ -52,8 +51,8 @@ type nodeAddr string
 func (nodeAddr) Network() string  { return "node" }
 func (a nodeAddr) String() string { return string(a) }
 
-// Member returns the SHA-256 of the SubjectPublicKeyInfo of a member's node key; ok is false for a stranger and for one that was
-// removed. It is what a Network decides by.
+// Member returns the SHA-256 of the SubjectPublicKeyInfo of a member's node key. ok is false for unknown and removed
+// nodes. A Network uses it to authenticate peers.
 func (n *Node) Member(id string) (key [32]byte, ok bool) {
 	m := n.member(id)
 	if m == nil || m.Status != directory.MemberActive {
@@ -62,7 +61,7 @@ func (n *Node) Member(id string) (key [32]byte, ok bool) {
 	return m.Key, true
 }
 
-// Address returns where an active member's cluster port is.
+// Address returns the cluster address of an active member.
 func (n *Node) Address(id string) (address string, ok bool) {
 	m := n.member(id)
 	if m == nil || m.Status != directory.MemberActive {
@@ -74,25 +73,25 @@ func (n *Node) Address(id string) (address string, ok bool) {
 		}
 	}
 	if t := n.learnedMember(id); t != nil && t.Key == m.Key {
-		return t.Address, true // it may have moved while this node was away
+		return t.Address, true // the address may have changed while this node was down
 	}
 	return m.Address, true
 }
 
-// addressChange is a new address that a member announced. It counts until the record of the member has another address
-// than it had then: of two nodes that are left neither can record anything before they have found each other.
+// addressChange is a new address that a member announced. It applies until the address in the member record changes.
+// Two surviving nodes need it, because they cannot update the record until they have found each other.
 type addressChange struct{ from, to string }
 
-// recordAddressChange takes over where a member says that it is.
+// recordAddressChange stores the address that a member announced.
 func (n *Node) recordAddressChange(id, address string) {
 	if m := n.member(id); m != nil && directory.ValidNodeAddress(address) {
 		n.addressChanges.Store(id, addressChange{m.Address, address})
 	}
 }
 
-// member returns the record of a member. A node that has just started has an old state, or none, until a leader tells it what is
-// committed: until then it goes by what it was told. With a lease its state is the newest, and who is not in it is no member,
-// whoever said so: a bad member could else have told of nodes that outlive its removal.
+// member returns a member record. A node that has just started has a stale or empty state, so it falls back to its
+// seeds and to members learned from peers. Once it holds a lease, only its state counts; otherwise a compromised member
+// could introduce nodes that outlive its own removal.
 func (n *Node) member(id string) *directory.Member {
 	if m := n.View().Member(id); m != nil {
 		return m
@@ -108,7 +107,7 @@ func (n *Node) member(id string) *directory.Member {
 	return n.learnedMember(id)
 }
 
-// learnedMember returns what another node said of a member when this one started, nil as soon as this one has had a lease.
+// learnedMember returns a member record that a peer reported at startup. It returns nil once this node has held a lease.
 func (n *Node) learnedMember(id string) *directory.Member {
 	learned := n.learnedMembers.Load()
 	if learned == nil || n.Current() {
@@ -122,10 +121,11 @@ func (n *Node) learnedMember(id string) *directory.Member {
 	return nil
 }
 
-// Current reports whether this node holds a lease: then its state has every member that was recorded before the lease began.
+// Current reports whether this node holds a lease, in which case its state includes every member recorded before the
+// lease began.
 func (n *Node) Current() bool { return !n.Expired(n.Lease()) }
 
-// Over returns a cluster port as a Network.
+// Over adapts a Transport to the Network interface.
 func Over(t *transport.Transport) Network { return transportNetwork{t} }
 
 type transportNetwork struct{ *transport.Transport }
@@ -146,12 +146,12 @@ func (p transportNetwork) Handle(h func(ctx context.Context, from, method string
 	p.Transport.Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error) {
 		response, err := h(ctx, from, method, request)
 		if err != nil {
-			// The other node is a member: it may know why.
+			// The caller is an authenticated member, so it may see the error text.
 			return nil, &transport.RemoteError{Code: codeFailed, Detail: err.Error()}
 		}
 		return response, nil
 	})
 }
 
-// codeFailed is the code of every error that serve gives.
+// codeFailed is the remote error code for all errors from serve.
 const codeFailed = "failed"

@@ -18,19 +18,19 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// ErrClosed is what calls of a closed node give.
+// ErrClosed is returned by operations on a closed Node.
 var ErrClosed = errors.New("the node is closed")
 
-// memoryTransport is that of a cluster of one voter: it reaches nobody.
+// memoryTransport returns an unconnected transport for a single-node cluster.
 func memoryTransport(node string) raftTransport {
 	_, t := raft.NewInmemTransport(raft.ServerAddress(node))
 	return newRaftTransport(t, node)
 }
 
-// Of the connections for Raft.
+// Raft connection settings.
 const (
 	transportTimeout = 2 * time.Second
-	transportPool    = 3 // to each node
+	transportPool    = 3 // connections per peer
 )
 
 func (n *Node) newTransport() raftTransport {
@@ -43,10 +43,10 @@ func (n *Node) newTransport() raftTransport {
 	}), n.cfg.NodeID).withRPCFilter(n)
 }
 
-// Node is a member of the cluster: it proposes commands and holds the state that they made. Goroutines may share it.
+// Node is a cluster member. It proposes commands and holds the replicated state. It is safe for concurrent use.
 type Node struct {
 	cfg      Config
-	net      Network // nil for a cluster of one that stays so
+	net      Network // nil for a standalone node
 	storage  *storage.Store
 	trans    raftTransport
 	raft     *raft.Raft
@@ -55,29 +55,29 @@ type Node struct {
 	watchdog *watchdog
 
 	guard            rollback.Guard
-	checkingRollback atomic.Bool                        // while this node asks whether it remembers all that it promised
-	rolledBack       atomic.Bool                        // it found that it did not when it started
-	learnedMembers   atomic.Pointer[[]directory.Member] // the active members that another node knows, until this one has a lease
-	addressChanges   sync.Map                           // id of a member to a move
+	checkingRollback atomic.Bool                        // the startup rollback check is running
+	rolledBack       atomic.Bool                        // the check detected a rollback
+	learnedMembers   atomic.Pointer[[]directory.Member] // reported by a peer; cleared once this node has a lease
+	addressChanges   sync.Map                           // member ID -> addressChange
 
-	rollbackCheckVoters atomic.Pointer[[]string] // the voters in the latest round of recall
-	blockage            atomic.Pointer[Blockage] // of this node or another voter in that round
+	rollbackCheckVoters atomic.Pointer[[]string] // voters in the latest round of the check
+	blockage            atomic.Pointer[Blockage] // blockage of any voter in that round
 	resumed             atomic.Bool              // an operator unblocked this node
 	shutdown            atomic.Bool              // see PlanShutdown
 
-	// solo is set while this node is the only one in Raft's configuration: it needs no ticks then.
+	// solo is set while this node is the only server in the Raft configuration and needs no ticks.
 	solo                atomic.Bool
-	refreshes           fence.Collector // of all nodes, on the leader
+	refreshes           fence.Collector // collected on the leader
 	commitAnnouncements chan struct{}
 	barriers            barrierGroup
-	barrierTerm         uint64 // the term in which this node has led and applied everything before; of reconcileLoop
+	barrierTerm         uint64 // last term in which awaitTermBarrier succeeded; owned by reconcileLoop
 
-	snapshotLock chan struct{} // has a value while somebody holds the snapshots
-	// proposalMu is held by each entry of this leader until it is applied, and by Restore against them all.
+	snapshotLock chan struct{} // semaphore; see lockSnapshots
+	// proposalMu is held for reading by each proposal until it is applied, and for writing by Restore.
 	proposalMu sync.RWMutex
-	soloMu     sync.Mutex // of renewSoloLease and endSolo
+	soloMu     sync.Mutex // serializes changes to solo
 
-	ctx         context.Context // of the loops
+	ctx         context.Context // canceled to stop the background loops
 	stop        context.CancelFunc
 	loops       sync.WaitGroup
 	closeOnce   sync.Once
@@ -86,12 +86,12 @@ type Node struct {
 	raftStopped chan struct{}
 }
 
-// Open starts the node. It makes a new log when the directory is empty. Without a Network it returns when this node leads and
-// has applied everything that was committed before, or when ctx ends; with one it returns when Raft runs, and Ready tells when the
-// node can serve.
+// Open starts a node, creating a new log if the directory is empty. Without a Network, it blocks until the node is the
+// leader and has applied all committed entries, or until ctx is canceled. With a Network, it returns once Raft is
+// running; use Ready to wait until the node can serve.
 //
-// Errors: storage.ErrInUse, storage.ErrWrongKey, storage.ErrDamaged, each with what an operator can do next. Damage is named (the index of the
-// log entry, the page of the database, the name of the snapshot); nothing is repaired and nothing dropped.
+// Errors include storage.ErrInUse, storage.ErrWrongKey and storage.ErrDamaged, each with advice for the operator. A
+// corruption error names the log entry, database page or snapshot. Open never repairs or discards data.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n, err := open(ctx, cfg)
 	if err != nil {
@@ -108,7 +108,7 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if n.storage, err = storage.Open(n.storageConfig()); err != nil {
 		return nil, err
 	}
-	if n.net != nil && !cfg.Join && !cfg.disableRollbackGuard { // who joins has promised nothing yet
+	if n.net != nil && !cfg.Join && !cfg.disableRollbackGuard { // a joining node has no votes or entries to lose
 		n.checkingRollback.Store(true)
 		n.guard.Start()
 	}
@@ -140,7 +140,7 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// newNode returns a node that has opened nothing yet.
+// newNode returns a Node whose storage is not yet open.
 func newNode(cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -164,8 +164,8 @@ func newNode(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// storageConfig is how the node's directory is opened. An empty one becomes the log of a new cluster whose one voter is this node, or an empty
-// log for a node that joins: a member gets the configuration with the entries.
+// storageConfig returns the storage configuration. An empty directory is bootstrapped as a new cluster with this node
+// as its only voter, unless the node is joining and will receive the configuration from the leader.
 func (n *Node) storageConfig() storage.Config {
 	c := storage.Config{
 		Dir: n.cfg.Dir, ExternalMarkDir: n.cfg.Outside, Keys: n.fsm.keys, Log: n.cfg.raftLog(), Closed: n.closed, Wrap: n.cfg.wrapStores,
@@ -181,14 +181,14 @@ func (n *Node) storageConfig() storage.Config {
 	return c
 }
 
-// failOnLogConflict stops the node when the others have gone on without what it knows to be committed.
+// failOnLogConflict stops the node when the leader's log lacks entries that this node knows to be committed.
 func (n *Node) failOnLogConflict(err error) {
 	n.fail(fmt.Errorf("%w. It serves nothing any more and keeps its records, since key versions in them may be on no other node: before you "+
 		"remove it, copy its data directory and token to a machine that no other node reaches, run 'cryptoserved cluster force-new' there, and "+
 		"decrypt what only it can open", err))
 }
 
-// singleNodeConfiguration is the configuration of a cluster of this node.
+// singleNodeConfiguration returns a Raft configuration with this node as the only voter.
 func (n *Node) singleNodeConfiguration() raft.Configuration {
 	id := raft.ServerID(n.cfg.NodeID)
 	return raft.Configuration{Servers: []raft.Server{{ID: id, Address: raft.ServerAddress(id)}}}
@@ -211,7 +211,7 @@ func (n *Node) start() (err error) {
 	return fmt.Errorf("start Raft: %w", err)
 }
 
-// startSingleNode waits until this node, which is the only one, leads and has applied all that was committed before.
+// startSingleNode waits until a standalone node is the leader and has applied all committed entries.
 func (n *Node) startSingleNode(ctx context.Context) error {
 	configuration := n.raft.GetConfiguration()
 	if err := configuration.Error(); err != nil {
@@ -247,12 +247,12 @@ func (n *Node) startSingleNode(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("wait until the log is applied: %w", context.Cause(ctx))
 		}
-		// Leadership was lost: the next one comes through LeaderCh.
+		// Leadership was lost; wait for the next notification on LeaderCh.
 	}
 }
 
-// Ready returns when this node has applied all that was committed before the call, and holds a lease of which at least half is left: then
-// it is renewed in time.
+// Ready blocks until this node has applied everything committed before the call and has at least half of a lease left,
+// which is enough to renew it in time.
 func (n *Node) Ready(ctx context.Context) error {
 	if n.solo.Load() {
 		return nil
@@ -268,18 +268,19 @@ func (n *Node) Ready(ctx context.Context) error {
 	return nil
 }
 
-// fail stops the node for good: it takes and applies nothing any more, has no lease, and says nothing to others.
+// fail stops the node permanently: it stops accepting and applying entries, gives up its lease and sends no more Raft
+// messages.
 func (n *Node) fail(err error) {
 	first := n.fsm.halt(err)
 	n.endSolo()
 	n.fence.Revoke()
 	n.trans.mute()
-	if first { // told last: whoever hears of it finds it so
+	if first { // notify last, so that observers see a stopped node
 		n.fsm.failures <- err
 	}
 }
 
-// failOnCommitStall is called when an entry of this leader does not commit. Another node may be able to, once this one is silent.
+// failOnCommitStall stops a leader that cannot commit, so that another voter can take over.
 func (n *Node) failOnCommitStall() {
 	if countVoters(n.servers()) > 1 {
 		n.fail(fmt.Errorf("an entry of this node, which led, was not committed within %v: the disk of its Raft log hangs or is very slow, "+
@@ -289,10 +290,10 @@ func (n *Node) failOnCommitStall() {
 
 func (n *Node) isLeader() bool { return n.raft.State() == raft.Leader }
 
-// Leads reports whether this node leads the cluster, as far as it knows.
+// Leads reports whether this node believes that it is the leader.
 func (n *Node) Leads() bool { return n.isLeader() }
 
-// View is the state after one entry of the log, TenantView one tenant's part of it.
+// View is the state at one log index, and TenantView is one tenant's part of it.
 type (
 	View       = state.View
 	TenantView = state.TenantView
@@ -301,17 +302,17 @@ type (
 // View returns the newest applied state. It is one atomic load.
 func (n *Node) View() *View { return n.fsm.view.Load() }
 
-// Epoch changes whenever an applied command may have changed a right, a context or a key version's state, after View
-// shows that change. It is one atomic load.
+// Epoch returns a counter that changes whenever a command may have changed a permission, context or key version state.
+// It changes after View reflects the command. It is one atomic load.
 func (n *Node) Epoch() uint64 { return n.fsm.epoch.Load() }
 
-// Digest returns the digest of the newest applied state and the index of the last entry in it.
+// Digest returns the last applied index and the digest of the state at that index.
 func (n *Node) Digest() (index uint64, digest [32]byte) {
 	v := n.View()
 	return v.Applied(), v.Digest()
 }
 
-// Snapshot writes a snapshot now and shortens the log. It does nothing when there is nothing new.
+// Snapshot takes a snapshot and compacts the log. It does nothing if there are no new entries.
 func (n *Node) Snapshot() error {
 	if err := n.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return fmt.Errorf("cluster: take a snapshot: %w", err)
@@ -319,24 +320,24 @@ func (n *Node) Snapshot() error {
 	return nil
 }
 
-// Failed gives at most one error: why the node has stopped. It met a command that it does not know, or an entry that does not
-// open, was removed from the cluster, or led and could not commit. It then refuses proposals, has no lease and must be closed; its
-// views stay at the entry before.
+// Failed delivers at most one error, the reason why the node stopped: an unknown command, an undecryptable entry,
+// removal from the cluster, or a commit stall as leader. The node then rejects proposals, has no lease and must be
+// closed. View keeps returning the last applied state.
 func (n *Node) Failed() <-chan error { return n.fsm.failures }
 
-// Close stops the node. What was acknowledged stays. It is safe to call it more than once.
+// Close stops the node. Acknowledged writes are durable. It is safe to call more than once.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() { n.closeErr = n.close() })
 	return n.closeErr
 }
 
-// close hands the leadership over, then ends Raft before its transport, and the transport before the stores: Raft panics when it
-// meets a closed store.
+// close transfers leadership and then stops Raft, the transport and the stores, in that order, because Raft panics on a
+// closed store.
 func (n *Node) close() error {
 	verified := n.raft != nil && !n.checkingRollback.Load() && n.fsm.failure() == nil
 	if n.raft != nil && n.stoppedErr() == nil && n.isLeader() && countVoters(n.servers()) > 1 {
 		ctx, cancel := context.WithTimeout(context.Background(), leadershipTransferTimeout)
-		_ = n.transferLeadership(ctx, "") // without, the others elect one
+		_ = n.transferLeadership(ctx, "") // on failure, the other nodes hold an election
 		cancel()
 	}
 	close(n.closed)

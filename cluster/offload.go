@@ -13,30 +13,31 @@ import (
 	"cryptoserve/cluster/storage"
 )
 
-// Most keys of imported deployments lie in the newest snapshot in place of memory: state/legacykeys.go. They get there with each snapshot, and a
-// snapshot is taken when too many are in memory.
+// Most imported keys are read from the latest snapshot instead of being held in memory; see state/legacykeys.go. Each
+// snapshot offloads them, and a snapshot is triggered when too many are in memory.
 const (
-	// offloadMinKeys is the number of imported keys from which they are offloaded to disk.
+	// offloadMinKeys is the number of imported keys at which offloading begins.
 	offloadMinKeys = 1000
-	// unloadBatchSize is how many keys leave the memory at once: entries wait about a millisecond for them.
+	// unloadBatchSize is the number of keys evicted per transaction. A batch delays log entries by about 1 ms.
 	unloadBatchSize = 500
-	// A snapshot is taken when the keys that came or changed since the last one are an eighth of all, so that what an import writes stays a small
-	// multiple of it; or when no more came for offloadIdleDelay, which is longer than the pauses of whoever seals keys anew. Fewer than offloadMinNewKeys may stay.
+	// A snapshot is triggered when the keys added or changed since the last one reach an eighth of the total, which
+	// bounds the write amplification of an import. It is also triggered when no keys have changed for offloadIdleDelay,
+	// which exceeds the pauses during resealing. Fewer than offloadMinNewKeys may stay in memory.
 	offloadMinNewKeys     = offloadMinKeys
 	offloadNewKeysDivisor = 8
 	offloadIdleDelay      = 10 * time.Minute
 	offloadCheckInterval  = 5 * time.Second
-	// offloadRetryDelay is how long a node waits after a snapshot that failed, as on a full disk.
+	// offloadRetryDelay is the delay after a failed snapshot, for example on a full disk.
 	offloadRetryDelay = 5 * time.Minute
-	// offloadTrailingLogs is how many entries stay in the log behind that snapshot. Those of an import have a quarter of a megabyte each, which every
-	// start reads.
+	// offloadTrailingLogs is the number of log entries kept after an offload snapshot. It is small because import
+	// entries are 256 KiB each and are read at every start.
 	offloadTrailingLogs = 64
 	// verifyTimeDivisor limits the share of time that a node spends reading its offloaded keys after a start, to find
 	// damage before a key is needed.
 	verifyTimeDivisor = 10
 )
 
-// readSnapshot returns the state in a snapshot and the index of the last entry in it. Nothing of a snapshot that is not whole is returned.
+// readSnapshot returns the state in a snapshot and its last applied index. An incomplete snapshot is an error.
 func (f *fsm) readSnapshot(r io.ReadCloser) (*memdb.MemDB, uint64, error) {
 	if wrapped, ok := r.(raft.ReadCloserWrapper); ok {
 		r = wrapped.WrappedReadCloser()
@@ -58,7 +59,8 @@ func (f *fsm) readSnapshot(r io.ReadCloser) (*memdb.MemDB, uint64, error) {
 	return db, applied, nil
 }
 
-// failOnDiskKeyError stops the state machine when a key on the disk cannot be read. What an entry may have made of that does not count.
+// failOnDiskKeyError stops the state machine when an imported key cannot be read from disk. The current batch is
+// discarded.
 func (f *fsm) failOnDiskKeyError(err error) {
 	f.diskKeyErr.Store(&err)
 	if f.stop != nil {
@@ -68,7 +70,7 @@ func (f *fsm) failOnDiskKeyError(err error) {
 	f.fail(err)
 }
 
-// offloadKeys frees the memory of the keys that a snapshot holds.
+// offloadKeys evicts from memory the imported keys that a new snapshot contains.
 func (f *fsm) offloadKeys(id string, s *fsmSnapshot) error {
 	if f.disk == nil || s.view.CountLegacyKeys() < offloadMinKeys && !s.view.HasDiskKeys() {
 		return nil
@@ -76,7 +78,8 @@ func (f *fsm) offloadKeys(id string, s *fsmSnapshot) error {
 	records := state.NewLoader(nil)
 	frames, err := f.loadWrittenSnapshot(id, records)
 	if err != nil && !errors.Is(err, ErrClosed) {
-		// What cannot be read must not be the newest snapshot at the next start: the log and the one before have everything.
+		// Drop the unreadable snapshot so that the next start does not load it. The log and the previous snapshot are
+		// complete.
 		return errors.Join(err, f.disk.DropSnapshot(id))
 	}
 	if err != nil {
@@ -86,13 +89,13 @@ func (f *fsm) offloadKeys(id string, s *fsmSnapshot) error {
 	for part := range slices.Chunk(s.view.LegacyKeysInMemory(), unloadBatchSize) {
 		moved = moved && f.updateLayout(s.db, func(txn *memdb.Txn) { state.Unload(txn, part) })
 	}
-	// Whoever keeps a view from before holds these keys in memory, or the file of an older snapshot: with a new epoch they take a new one.
+	// Older views pin the evicted keys or the previous snapshot file. A new epoch makes their holders take a new view.
 	f.epoch.Add(1)
 	f.markedViews.clear()
 	return nil
 }
 
-// loadWrittenSnapshot has a Loader read a snapshot of this disk.
+// loadWrittenSnapshot reads a local snapshot into records.
 func (f *fsm) loadWrittenSnapshot(id string, records *state.Loader) (*storage.LazyFrames, error) {
 	_, r, err := f.disk.Snapshots().Open(id)
 	if err != nil {
@@ -103,7 +106,7 @@ func (f *fsm) loadWrittenSnapshot(id string, records *state.Loader) (*storage.La
 	return frames, errors.Join(err, file.Close())
 }
 
-// cancelableLoader is a Loader that ends when the node is closed.
+// cancelableLoader is a Loader that aborts when the node is closed.
 type cancelableLoader struct {
 	*state.Loader
 	fsm *fsm
@@ -135,7 +138,7 @@ func (f *fsm) updateLayout(db *memdb.MemDB, how func(*memdb.Txn)) bool {
 	return true
 }
 
-// offloadLoop takes a snapshot when too many keys of imported deployments are in memory. First it reads those that are not.
+// offloadLoop verifies the imported keys on disk once, then takes a snapshot whenever too many are in memory.
 func (n *Node) offloadLoop() {
 	n.verifyDiskKeys()
 	before, since := int64(0), time.Now()

@@ -22,7 +22,7 @@ const (
 	opTransfer    = "cluster.TransferLeadership"
 )
 
-// nodeStatus is what this node says of itself.
+// nodeStatus returns this node's own status.
 func (n *Node) nodeStatus() directory.NodeStatus {
 	s := n.Status()
 	lease := int64(-1)
@@ -39,8 +39,9 @@ func (n *Node) nodeStatus() directory.NodeStatus {
 	}
 }
 
-// Nodes returns how each active member is now, in order of id. It is the leader that looks, so that all nodes say the same; without one,
-// and when it has an older program, this node does. Who does not answer within a second is not reachable.
+// Nodes returns the live status of each active member, in order of ID. The leader collects it, so that all nodes report
+// the same result. If there is no leader or it lacks this RPC, this node collects it instead. A node that does not
+// respond within a second is unreachable.
 func (n *Node) Nodes(ctx context.Context) []directory.NodeStatus {
 	if leader := n.leader(); leader != "" && leader != n.cfg.NodeID {
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout+rpcTimeout/2)
@@ -66,7 +67,7 @@ func (n *Node) collectNodeStatus(ctx context.Context) []directory.NodeStatus {
 	return found
 }
 
-// activeIDs are the active members, and this node, in order.
+// activeIDs returns the sorted IDs of the active members and this node.
 func (n *Node) activeIDs() []string {
 	ids := []string{n.cfg.NodeID}
 	for _, m := range n.View().ActiveMembers() {
@@ -100,8 +101,9 @@ func (n *Node) isVoter(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
-// Digests returns the digest of each active member's state at one index, in order of id: that of an entry which has every node
-// keep its state. A node that does not reach it in time, or was restored from a later snapshot, has none.
+// Digests returns the state digest of each active member at a common index, in order of ID. It appends a marked tick,
+// at which every node retains its state. A node has no digest if it does not reach that index in time or skips it by
+// installing a snapshot.
 func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	ids := n.activeIDs()
 	found := make([]directory.NodeDigest, len(ids))
@@ -148,7 +150,7 @@ func (n *Node) serveDigest(ctx context.Context, c indexRequest) (digestResponse,
 	return digestResponse{digest}, v.DiskKeyError()
 }
 
-// TransferLeadership hands the leadership to a member with a vote, or to any that is up to date when the id is empty.
+// TransferLeadership transfers leadership to the voter with ID to, or to any up-to-date voter if to is empty.
 func (n *Node) TransferLeadership(ctx context.Context, to string) error {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
@@ -190,7 +192,7 @@ func (n *Node) serveTransfer(ctx context.Context, c transferRequest) leaderRespo
 	}
 }
 
-// detailOf returns what a caller may read of an error.
+// detailOf returns the caller-visible detail of a fault.Error, or "".
 func detailOf(err error) string {
 	var e *fault.Error
 	if errors.As(err, &e) {
@@ -199,7 +201,7 @@ func detailOf(err error) string {
 	return ""
 }
 
-// transferLeadership hands this node's leadership over.
+// transferLeadership transfers leadership from this node, which must be the leader.
 func (n *Node) transferLeadership(ctx context.Context, to string) error {
 	servers := n.servers()
 	switch {

@@ -14,21 +14,23 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// maxCommandBytes bounds an encoded command, far below what slows Raft down.
+// maxCommandBytes limits an encoded command to well below the size that slows Raft down.
 const maxCommandBytes = 256 << 10
 
 const opPropose = "cluster.Propose"
 
-// Propose makes the command part of the log and returns its outcome once this node has applied it; View shows its effect
-// then.
+// Propose commits a command and returns its outcome once this node has applied it, so View then reflects the command.
 //
-// An outcome that is refused comes back with an error of its kind. Otherwise errors are of kind Malformed or TooLarge (the
-// command was not proposed), Conflict (the cluster is not finalised at the version that the command needs), NotLeader (no leader
-// took it: it was not proposed) or LedgerUnavailable, which leaves it open whether the command was or will be applied.
+// A rejected command returns its outcome together with Outcome.Err. Other errors have these kinds:
 //
-// In a cluster of several nodes any of them may be asked. The command takes effect once, however often its entry had to be
-// repeated within the deadline of ctx, five seconds when it has none. A command that takes a right away is answered when no node
-// honours the right any more; Outcome.Fenced is how long that took.
+//   - Malformed or TooLarge: the command was not proposed.
+//   - Conflict: the cluster is not finalized at the protocol version that the command needs.
+//   - NotLeader: no leader accepted the command, and nothing changed.
+//   - LedgerUnavailable: the command may or may not be applied.
+//
+// Any node can propose. The command is applied at most once, however often it is retried before ctx's deadline (five
+// seconds by default). A command that revokes a permission returns only when no node honors that permission;
+// Outcome.Fenced is the time spent waiting.
 func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	encoded, err := command.Encode(c)
 	if err != nil {
@@ -57,7 +59,7 @@ func unavailable(err error) error {
 	return fault.Wrap(fault.LedgerUnavailable, opPropose, "the change could not be made sure", err)
 }
 
-// stoppedErr returns why the node takes nothing any more, nil while it does.
+// stoppedErr returns why the node has stopped, or nil if it is running.
 func (n *Node) stoppedErr() error {
 	if err := n.fsm.failure(); err != nil {
 		return err
@@ -70,9 +72,8 @@ func (n *Node) stoppedErr() error {
 	}
 }
 
-// commitSolo seals an encoded command, has Raft commit it and returns what applying it gave. It is for a cluster of one: a command
-// whose outcome is not known is not repeated. When another node was added meanwhile, its lease may be older than the entry: a
-// fenced command is waited for as in replicate.
+// commitSolo encrypts and commits a command in a single-node cluster. It does not retry if the outcome is unknown. A
+// node added concurrently may hold a lease older than the entry, so a fenced command then waits as in replicate.
 func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
 	if err := errors.Join(context.Cause(ctx), n.stoppedErr()); err != nil {
 		return command.Outcome{}, unavailable(err)
@@ -86,7 +87,7 @@ func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (com
 		return command.Outcome{}, n.raftError(err)
 	}
 	if !fenced || outcome.Refused != 0 || n.solo.Load() {
-		return outcome, nil // nobody is added to Raft while solo is set, so nobody was before the entry
+		return outcome, nil // no node is added while solo is set, so none preceded the entry
 	}
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
@@ -100,13 +101,13 @@ type applyResult struct {
 	err      error
 }
 
-// raftApply has Raft commit a sealed entry on this node, which must lead, and returns its index and what applying it gave. Errors of
-// Raft come as they are.
+// raftApply commits an encrypted entry on this node, which must be the leader, and returns its index and outcome. Raft
+// errors are returned unwrapped.
 func (n *Node) raftApply(ctx context.Context, data []byte) (uint64, command.Outcome, error) {
 	done := make(chan applyResult, 1)
-	// Neither handing an entry to Raft nor waiting for it can be given up, so both happen aside.
+	// Raft's Apply and its future cannot be canceled, so both run in a goroutine.
 	go func() {
-		n.proposalMu.RLock() // not while a backup is restored
+		n.proposalMu.RLock() // blocks during a restore
 		defer n.proposalMu.RUnlock()
 		stop := n.watchdog.watch()
 		f := n.raft.Apply(data, enqueueTimeout(ctx))
@@ -116,7 +117,7 @@ func (n *Node) raftApply(ctx context.Context, data []byte) (uint64, command.Outc
 			done <- applyResult{err: err}
 			return
 		}
-		done <- applyResult{index: f.Index(), response: f.Response()} // an error of the state machine comes as a response too
+		done <- applyResult{index: f.Index(), response: f.Response()} // state machine errors also arrive as a response
 	}()
 	select {
 	case e := <-done:
@@ -137,7 +138,7 @@ func (n *Node) raftApply(ctx context.Context, data []byte) (uint64, command.Outc
 }
 
 // futureError waits for a Raft future. It returns raft.ErrRaftShutdown if Raft stops first, because queued requests are
-// then never completed. Its futures have a field for that, which Raft sets for a few kinds only.
+// then never completed. Futures have a ShutdownCh field for this purpose, but Raft sets it on only a few types.
 func (n *Node) futureError(f raft.Future) error {
 	if v := reflect.Indirect(reflect.ValueOf(f)); v.Kind() == reflect.Struct {
 		if ended := v.FieldByName("ShutdownCh"); ended.CanSet() {
@@ -147,8 +148,7 @@ func (n *Node) futureError(f raft.Future) error {
 	return f.Error()
 }
 
-// enqueueTimeout returns how long an entry may wait to be taken by Raft: until the context ends, without end when it does
-// not.
+// enqueueTimeout returns the time left until ctx's deadline, or 0 (no timeout) if it has none.
 func enqueueTimeout(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -157,7 +157,7 @@ func enqueueTimeout(ctx context.Context) time.Duration {
 	return max(time.Until(deadline), time.Millisecond)
 }
 
-// raftError gives an error of Raft its kind. Only where another node leads is it worth asking elsewhere.
+// raftError converts a Raft error to a fault. It returns NotLeader only if another node is known to be the leader.
 func (n *Node) raftError(err error) error {
 	if errors.Is(err, raft.ErrNotLeader) {
 		if _, id := n.raft.LeaderWithID(); id != "" && id != raft.ServerID(n.cfg.NodeID) {

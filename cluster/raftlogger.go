@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLog returns the logger of Raft and its stores, whose lines go to slog. Raft sees sealed commands, addresses and indexes only, so
-// no name and no secret can come this way.
+// raftLog returns a logger for Raft and its stores that forwards to slog. Raft sees only encrypted commands, addresses
+// and indexes, so it cannot log names or secrets.
 func (c Config) raftLog() hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off})
 	if c.Log != nil {
@@ -25,17 +25,18 @@ type slogSink struct {
 	log *slog.Logger
 
 	mu         sync.Mutex
-	lastLogged map[string]time.Time // errors, and when they came last
+	lastLogged map[string]time.Time // last occurrence of each error
 }
 
 const (
-	// errorRepeatInterval is how long an error must not have come until it is news again. On a full disk Raft has the same one ten times a second.
+	// errorRepeatInterval is how long an error must be absent before it is logged again. On a full disk, Raft repeats
+	// the same error ten times per second.
 	errorRepeatInterval = 5 * time.Minute
-	// maxTrackedErrors is how many different errors are remembered.
+	// maxTrackedErrors limits the size of lastLogged.
 	maxTrackedErrors = 100
 )
 
-// shouldLog reports whether an error has not come for a while.
+// shouldLog reports whether an error is new or has been absent for errorRepeatInterval.
 func (s *slogSink) shouldLog(text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,8 +51,9 @@ func (s *slogSink) shouldLog(text string) bool {
 	return !before || now.Sub(last) > errorRepeatInterval
 }
 
-// Accept logs errors as they are, warnings one level lower and the rest for debugging: Raft warns of each election, also of the one at
-// every start, and tells its steps as "info". What an operator must act on shows in Status. An error that lasts is logged once.
+// Accept logs Raft errors as errors, warnings as info and everything else as debug. Raft warns about every election,
+// including the one at startup, and conditions that need operator action appear in Status. A persistent error is logged
+// once.
 func (s *slogSink) Accept(_ string, at hclog.Level, msg string, args ...any) {
 	level, ctx := slog.LevelDebug, context.Background()
 	switch at {
@@ -64,7 +66,7 @@ func (s *slogSink) Accept(_ string, at hclog.Level, msg string, args ...any) {
 	if !s.log.Enabled(ctx, level) {
 		return
 	}
-	for i, a := range args { // a copy of hclog's
+	for i, a := range args { // hclog passes a copy
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
 			args[i] = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
 		}

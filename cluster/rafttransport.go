@@ -8,25 +8,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// baseTransport is what Raft needs of a transport, with pre-vote, which Raft finds by type assertion.
+// baseTransport is a Raft transport with pre-vote support, which Raft detects by type assertion.
 type baseTransport interface {
 	raft.Transport
 	raft.WithPreVote
 }
 
-// raftTransport closes two unsafe paths of hashicorp/raft 1.7.3, whatever transport is below.
+// raftTransport wraps a transport to disable two unsafe code paths in hashicorp/raft 1.7.3.
 //
-// Heartbeats on a goroutine of the transport run beside Raft's main goroutine and may raise the term under it: an old
-// leader can then store its entry under the term of a new one, and state machines diverge (hashicorp/raft#695). Without a
-// handler they wait in the queue of all other messages.
+// The heartbeat fast path runs concurrently with Raft's main goroutine and can raise the term while it works. A deposed
+// leader may then store an entry under the new leader's term, and state machines diverge (hashicorp/raft#695). Without
+// a handler, heartbeats are queued with all other messages.
 //
-// Pipelined replication can stop for good after one refusal of a follower (hashicorp/raft#611, #612). Without a pipeline
-// there is one request in flight for each follower, as with MaxRPCsInFlight 1.
+// Pipelined replication can stall permanently after a follower rejects one request (hashicorp/raft#611, #612). Without
+// it, each follower has one request in flight, as with MaxRPCsInFlight 1.
 //
-// A node that has stopped is mute: Raft itself would go on with heartbeats while its disk hangs, and nobody else would lead.
+// The wrapper also mutes a failed node. Raft would keep sending heartbeats while its disk hangs, which prevents an
+// election.
 type raftTransport struct {
 	baseTransport
-	node  string // this node's id, which is its address for Raft
+	node  string // this node's ID, also its Raft address
 	muted *atomic.Bool
 	*rpcFilter
 }
@@ -37,10 +38,10 @@ func newRaftTransport(base baseTransport, node string) raftTransport {
 	return raftTransport{base, node, new(atomic.Bool), nil}
 }
 
-// mute ends everything that this node says to others.
+// mute stops outgoing AppendEntries and vote requests.
 func (t raftTransport) mute() { t.muted.Store(true) }
 
-// LocalAddr returns this node's id.
+// LocalAddr returns this node's ID.
 func (t raftTransport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.node) }
 
 // AppendEntries sends entries or a heartbeat.
@@ -53,7 +54,7 @@ func (t raftTransport) AppendEntries(
 	return t.baseTransport.AppendEntries(id, to, q, a)
 }
 
-// RequestVote asks for a vote.
+// RequestVote requests a vote, unless the node is muted or the rollback guard forbids campaigning.
 func (t raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
 	if t.muted.Load() {
 		return errMuted
@@ -65,7 +66,7 @@ func (t raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *r
 	return t.baseTransport.RequestVote(id, to, q, a)
 }
 
-// RequestPreVote asks whether a vote would be given.
+// RequestPreVote is like RequestVote for a pre-vote.
 func (t raftTransport) RequestPreVote(
 	id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse,
 ) error {
@@ -79,15 +80,15 @@ func (t raftTransport) RequestPreVote(
 	return t.baseTransport.RequestPreVote(id, to, q, a)
 }
 
-// SetHeartbeatHandler does nothing: the interface allows a transport to have no fast path.
+// SetHeartbeatHandler does nothing, which disables the heartbeat fast path.
 func (raftTransport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// AppendEntriesPipeline says that there is none; Raft then sends one request after the other.
+// AppendEntriesPipeline reports that pipelining is unsupported, so Raft sends requests sequentially.
 func (raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// Consumer returns what other nodes send.
+// Consumer returns the incoming RPCs that pass the filter.
 func (t raftTransport) Consumer() <-chan raft.RPC {
 	if t.rpcFilter == nil {
 		return t.baseTransport.Consumer()
@@ -95,7 +96,7 @@ func (t raftTransport) Consumer() <-chan raft.RPC {
 	return t.accepted
 }
 
-// Close closes the transport below, if it can be closed.
+// Close closes the underlying transport, if it supports that.
 func (t raftTransport) Close() error {
 	if t.rpcFilter != nil {
 		t.once.Do(func() { close(t.done) })

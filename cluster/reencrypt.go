@@ -10,8 +10,9 @@ import (
 
 var errReencryptIncomplete = errors.New("something older is left on the disk")
 
-// Cover has this node's disk sealed under a storage key of a later master key too, which every start needs from then on: Config.Covers. It
-// returns when nothing is left there that is not, and may be repeated. The node goes on meanwhile.
+// Cover adds an outer layer of encryption to this node's disk, under the storage key of a later master key generation.
+// Every later start needs that key in Config.Covers. Cover returns once all data on disk has the layer. It is
+// idempotent, and the node keeps serving while it runs.
 func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.Bytes) error {
 	release, err := n.lockSnapshots(ctx)
 	if err == nil {
@@ -32,7 +33,7 @@ func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey 
 	if reencrypted, err := n.storage.EncryptedUnder(generation); reencrypted || err != nil {
 		return err
 	}
-	// The newest entry stays in the log behind a snapshot, so there has to be one from after this.
+	// Compaction keeps the last entry, so that entry must be written under the new key.
 	if err := n.awaitNewEntry(ctx); err != nil {
 		return err
 	}

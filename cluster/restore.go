@@ -17,17 +17,19 @@ import (
 
 const (
 	opRestore = "cluster.Restore"
-	// restoreTimeout bounds the wait of a restore for the entries before it, and then for Raft to begin with it.
+	// restoreTimeout bounds the wait for in-flight entries and, separately, the wait for Raft to start the restore.
 	restoreTimeout = 30 * time.Second
-	// restoreLeaseWait is how long a node that was cut off may go on serving from the state before: a lease, and what clocks differ.
+	// restoreLeaseWait is how long a partitioned node may keep serving the old state: one lease plus a margin for clock
+	// drift.
 	restoreLeaseWait = fence.Lease + fence.Lease/10
 )
 
-// Restore replaces the state of the cluster by what s.MergeInto makes of the backup and of the state at that moment, and returns when a
-// majority of the nodes has it, this one among them, and no other serves from the state before. At is in Unix milliseconds.
+// Restore replaces the cluster's state with the result of s.MergeInto at the given time, in Unix milliseconds. It
+// returns once this node and a quorum have the new state and no node serves the old one. Proposals block during the
+// restore, and the previous log is discarded.
 //
-// Only the node that leads can do it; elsewhere the error is of kind NotLeader and names the leader. When it fails with kind
-// LedgerUnavailable the restore may still take place: look. Proposals wait meanwhile, and what the log held before is gone.
+// It must run on the leader; elsewhere it returns a NotLeader error that names the leader. After a LedgerUnavailable
+// error the restore may still take effect, so check the state.
 func (n *Node) Restore(ctx context.Context, s *state.Backup, at int64) error {
 	if !n.isLeader() {
 		return fault.New(fault.NotLeader, opRestore, fmt.Sprintf("only the node that leads restores a backup: run it on %q", n.leader()))
@@ -41,7 +43,7 @@ func (n *Node) Restore(ctx context.Context, s *state.Backup, at int64) error {
 	if err != nil {
 		return err
 	}
-	// The log before the restore holds keys that the state does not have any more.
+	// The old log may contain keys that the restored state does not.
 	n.fsm.pendingPurges.Add(1)
 	if !n.solo.Load() {
 		n.sleep(ctx, restoreLeaseWait)
@@ -49,7 +51,7 @@ func (n *Node) Restore(ctx context.Context, s *state.Backup, at int64) error {
 	return nil
 }
 
-// blockProposals waits until every entry of this leader was applied, and keeps new ones back until unlock is called.
+// blockProposals waits until all in-flight proposals are applied and blocks new ones until unlock is called.
 func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
@@ -70,8 +72,8 @@ func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
 	}
 }
 
-// restore works on a state that nobody changes: entries of this leader are held, those before it are applied after the barrier, and
-// another leader would have another term.
+// restore requires a state that does not change: local proposals are blocked, the barrier applies earlier entries, and
+// a leader change is detected by its new term.
 func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	if err := n.stoppedErr(); err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
@@ -104,7 +106,8 @@ func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	}
 }
 
-// restoreSource writes the state when Raft has chosen the place in the log that the snapshot gets: the header repeats it.
+// restoreSource writes the snapshot only after Raft has assigned its index and term, which the authenticated header
+// includes.
 type restoreSource struct {
 	term    uint64
 	view    *state.View
@@ -118,7 +121,8 @@ func (*restoreSource) Read([]byte) (int, error) {
 
 var _ io.WriterTo = (*restoreSource)(nil)
 
-// WriteTo writes the snapshot. It returns the size that Restore told Raft, 0: the real one is not known before.
+// WriteTo writes the snapshot. It returns 0 to match the size that restore gave Raft, since the real size is not known
+// in advance.
 func (r *restoreSource) WriteTo(w io.Writer) (int64, error) {
 	sink, ok := w.(*storage.Sink)
 	if !ok {

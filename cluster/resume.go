@@ -92,8 +92,8 @@ func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guar
 	return states
 }
 
-// reviewQuorum looks at the voters that answered a recall. If they form a quorum whose newest log ends at a cluster
-// shutdown, the guard trusts that quorum. It also records whether one of them is blocked, for Status.
+// reviewQuorum examines the voters that responded to the rollback check. If they form a quorum whose newest log ends at
+// a cluster shutdown, the guard trusts that quorum. It also records whether any of them is blocked, for Status.
 func (n *Node) reviewQuorum(voters []string, comparisons map[string]rollback.Comparison) {
 	n.rollbackCheckVoters.Store(&voters)
 	if len(comparisons)+1 <= len(voters)/2 {
@@ -190,7 +190,7 @@ func (n *Node) serveResume(from string, c resumeRequest) error {
 	return n.unblock(c.AcceptLoss)
 }
 
-// unblock takes effect in the next round of recall, which checks again that a quorum is present.
+// unblock takes effect in the next round of the rollback check, which verifies again that a quorum is present.
 func (n *Node) unblock(acceptLoss bool) error {
 	if acceptLoss && n.storage.RolledBack() { // otherwise the next start would report the same rollback again
 		if err := n.storage.ResetExternalMark(n.lastPosition().Index); err != nil {

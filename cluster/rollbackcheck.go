@@ -16,45 +16,46 @@ import (
 )
 
 const (
-	// rollbackCheckInterval is the pause before a node that waits asks again, rollbackCheckTimeout bounds the wait for the answers.
+	// rollbackCheckInterval is the delay between rounds of the check, and rollbackCheckTimeout bounds each round.
 	rollbackCheckInterval = 100 * time.Millisecond
 	rollbackCheckTimeout  = time.Second
-	// rollbackRecheckInterval is after how long a node that catches up asks again: what it waits for may have been taken back.
+	// rollbackRecheckInterval is how often a node that is catching up repeats the check, because the entries it waits
+	// for may have been truncated.
 	rollbackRecheckInterval = 5 * time.Second
-	// maxCountedTicks is how many ticks are counted: more than package rollback asks for.
+	// maxCountedTicks caps tick counts. It exceeds the threshold in package rollback.
 	maxCountedTicks = 8
 )
 
-// compareLogsRequest asks another voter how its log compares with that of the node that asks, which ends at a place.
+// compareLogsRequest asks a voter to compare its log with the caller's, which ends at Term and Index.
 type compareLogsRequest struct {
 	Term    uint64 `cbor:"1,keyasint"`
 	Index   uint64 `cbor:"2,keyasint"`
-	Address string `cbor:"3,keyasint,omitempty"` // of the node that asks
+	Address string `cbor:"3,keyasint,omitempty"` // the caller's address
 }
 
 type compareLogsResponse struct {
-	Now    uint64   `cbor:"1,keyasint"` // the term in which the node is
-	Term   uint64   `cbor:"2,keyasint"` // of the end of its log
+	Now    uint64   `cbor:"1,keyasint"` // the responder's current term
+	Term   uint64   `cbor:"2,keyasint"` // term of its last log entry
 	Index  uint64   `cbor:"3,keyasint"`
-	Missed int      `cbor:"4,keyasint"` // ticks behind the place of the call that name the node that asks
-	Voters []string `cbor:"5,keyasint"` // as the node knows them
-	Gap    int      `cbor:"7,keyasint"` // entries behind the place of the call of which the node cannot tell
-	// Members are the active ones: the node that asks may have been away while they came or moved.
+	Missed int      `cbor:"4,keyasint"` // ticks after the caller's last entry that name the caller
+	Voters []string `cbor:"5,keyasint"` // voters known to the responder
+	Gap    int      `cbor:"7,keyasint"` // entries after the caller's last that the responder cannot inspect
+	// Members lists the active members, which may have joined or moved while the caller was down.
 	Members []directory.Member `cbor:"8,keyasint,omitempty"`
 }
 
-// runRollbackCheck keeps this node out of elections until it is known not to have been rolled back: DESIGN.md, "A node
-// that forgot".
+// runRollbackCheck keeps this node out of elections until a rollback is ruled out or repaired. See DESIGN.md, "Rollback
+// protection".
 func (n *Node) runRollbackCheck() {
 	defer n.checkingRollback.Store(false)
 	wasRolledBack := n.storage.RolledBack()
 	var voters []string
-	var newest rollback.Position // where the log ends that voters are from: others may have come and gone while this node was away
+	var newest rollback.Position // end of the log that voters came from; membership may have changed while this node was down
 	for {
 		if end := n.lastPosition(); voters == nil || newest.Before(end) {
 			voters, newest = voterIDs(n.servers()), end
 		}
-		if len(voters) == 0 || wasRolledBack && len(voters) == 1 { // it joins, or is back at when it was alone
+		if len(voters) == 0 || wasRolledBack && len(voters) == 1 { // joining, or rolled back to a single-node configuration
 			voters = n.seedIDs()
 		}
 		if !slices.Contains(voters, n.cfg.NodeID) || len(voters) == 1 {
@@ -68,7 +69,7 @@ func (n *Node) runRollbackCheck() {
 				n.learnMembers(r.Members)
 			}
 		})
-		if unsupported { // a program that does not know the question: the guard begins when the cluster is upgraded
+		if unsupported { // a voter predates the check; the guard applies once it is upgraded
 			n.guard.Release()
 			return
 		}
@@ -84,7 +85,7 @@ func (n *Node) runRollbackCheck() {
 	}
 }
 
-// learnMembers takes over which members another node knows.
+// learnMembers stores the members that a peer reported.
 func (n *Node) learnMembers(members []directory.Member) {
 	n.learnedMembers.Store(&members)
 	if n.cfg.Learn != nil {
@@ -92,8 +93,8 @@ func (n *Node) learnMembers(members []directory.Member) {
 	}
 }
 
-// awaitRollbackCatchUp waits until this node has caught up, and reports false when the others have to be asked again. No tick names it meanwhile:
-// those that do show what it forgot.
+// awaitRollbackCatchUp waits until this node has caught up. It returns false if the check must be repeated. The node
+// requests no lease meanwhile, because ticks that name it are the evidence of a rollback.
 func (n *Node) awaitRollbackCatchUp() bool {
 	for end := time.Now().Add(rollbackRecheckInterval); n.guard.Reason(n.lastPosition()) != ""; {
 		if !n.sleep(n.ctx, rollbackCheckInterval) {
@@ -106,7 +107,7 @@ func (n *Node) awaitRollbackCatchUp() bool {
 	return true
 }
 
-// votingSuspendedReason tells why this node takes part in no election yet, with the names of the nodes that it needs where they are known.
+// votingSuspendedReason returns why this node cannot vote yet, naming the nodes that it needs, or "".
 func (n *Node) votingSuspendedReason() string {
 	if !n.checkingRollback.Load() {
 		return ""
@@ -116,7 +117,7 @@ func (n *Node) votingSuspendedReason() string {
 
 // withNames adds the name of each known member to its ID in a text.
 func (n *Node) withNames(text string) string {
-	names := map[string]string{} // there may be no state yet, here or where the members were learned
+	names := map[string]string{} // the local state and the peer's may both be empty
 	for _, m := range n.cfg.Seeds {
 		names[m.ID] = m.Name
 	}
@@ -144,7 +145,7 @@ func voterIDs(servers []raft.Server) []string {
 	return voters
 }
 
-// seedIDs are the members that this node was told of and that were not removed, and itself.
+// seedIDs returns the sorted IDs of this node and of the seeds that have not been removed.
 func (n *Node) seedIDs() []string {
 	ids, view := []string{n.cfg.NodeID}, n.View()
 	for _, m := range n.cfg.Seeds {
@@ -156,7 +157,7 @@ func (n *Node) seedIDs() []string {
 	return ids
 }
 
-// compareLogsWithVoters asks all other voters at once. unsupported is set when one has a program that does not know the question.
+// compareLogsWithVoters queries all other voters concurrently. unsupported is true if any of them predates this RPC.
 func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsResponse)) (comparisons map[string]rollback.Comparison, unsupported bool) {
 	ctx, cancel := context.WithTimeout(n.ctx, rollbackCheckTimeout)
 	defer cancel()
@@ -210,7 +211,7 @@ func (n *Node) serveCompareLogs(ctx context.Context, from string, c compareLogsR
 	return r, nil
 }
 
-// lastPosition returns where this node's log ends, the zero place while it cannot be read.
+// lastPosition returns the position of the last log entry, or zero if it cannot be read.
 func (n *Node) lastPosition() rollback.Position {
 	end, err := n.storage.LastPosition()
 	if err != nil {
@@ -219,8 +220,9 @@ func (n *Node) lastPosition() rollback.Position {
 	return end
 }
 
-// countTicksAfter counts the ticks behind an entry that name a node, or any, up to maxCountedTicks. gap is how many entries behind it this node
-// cannot tell of: a snapshot stands for them, and they were applied before this node started.
+// countTicksAfter counts the ticks after index that name node (any node if empty), up to maxCountedTicks. gap is the
+// number of entries after index that cannot be inspected, because they were compacted into a snapshot and applied
+// before this node started.
 func (n *Node) countTicksAfter(ctx context.Context, index uint64, node string) (count, gap int) {
 	end, applied := n.lastPosition().Index, n.View().Applied()
 	count, since := n.fsm.ticks.countBetween(index, applied, node)
@@ -234,7 +236,7 @@ func (n *Node) countTicksAfter(ctx context.Context, index uint64, node string) (
 		return count, maxCountedTicks
 	}
 	if index < since {
-		if first == 0 || last < since { // what the log has ends before the snapshot
+		if first == 0 || last < since { // the log ends before the snapshot
 			first = since + 1
 		}
 		gap = cappedDistance(min(first-1, since), index)
@@ -250,7 +252,8 @@ func (n *Node) countTicksAfter(ctx context.Context, index uint64, node string) (
 	return min(count, maxCountedTicks), gap + cappedDistance(end, max(index, applied, last))
 }
 
-// countTicksInLog counts the ticks in a part of the log that name a node, or any, up to maxCountedTicks. complete is false when not all could be read.
+// countTicksInLog counts the ticks in [from, to] that name node (any node if empty), up to maxCountedTicks. complete is
+// false if an entry could not be read.
 func (n *Node) countTicksInLog(ctx context.Context, from, to uint64, node string) (count int, complete bool) {
 	for i := from; i <= to && count < maxCountedTicks; i++ {
 		var l raft.Log
@@ -273,5 +276,5 @@ func (n *Node) countTicksInLog(ctx context.Context, from, to uint64, node string
 	return count, true
 }
 
-// cappedDistance returns how many entries there are behind one up to another, up to maxCountedTicks, and 0 when that comes first.
+// cappedDistance returns last-index, clamped to [0, maxCountedTicks].
 func cappedDistance(last, index uint64) int { return int(min(last-min(last, index), maxCountedTicks)) }

@@ -13,10 +13,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// rpcTimeout bounds one call between nodes that should not wait.
+// rpcTimeout bounds a peer RPC that should return immediately.
 const rpcTimeout = time.Second
 
-// The methods of calls between nodes.
+// Peer RPC method names. They are part of the wire protocol.
 const (
 	methodPropose     = "propose"
 	methodBarrier     = "place"
@@ -31,18 +31,18 @@ const (
 	methodResume      = "resume"
 )
 
-// resultCode is how a call ended on the other node.
+// resultCode is the result of a request to the leader.
 type resultCode uint8
 
 const (
-	resultUnknown       resultCode = 0 // nobody knows
+	resultUnknown       resultCode = 0
 	resultOK            resultCode = 1
 	resultNotLeader     resultCode = 2 // nothing was done
-	resultIndeterminate resultCode = 3 // it was begun, and how it ended is not known
-	resultRejected      resultCode = 4 // nothing was done, and asking again gives the same
+	resultIndeterminate resultCode = 3 // the request was started and its result is unknown
+	resultRejected      resultCode = 4 // nothing was done, and a retry would fail too
 )
 
-// proposeRequest asks the leader to make a sealed entry part of the log.
+// proposeRequest asks the leader to commit an encrypted entry.
 type proposeRequest struct {
 	Data []byte `cbor:"1,keyasint"`
 }
@@ -50,21 +50,21 @@ type proposeRequest struct {
 // leaderResponse is the leader's response to a forwarded request.
 type leaderResponse struct {
 	Code    resultCode           `cbor:"1,keyasint"`
-	Index   uint64               `cbor:"2,keyasint,omitempty"` // of the entry
+	Index   uint64               `cbor:"2,keyasint,omitempty"` // log index of the entry
 	Outcome *state.StoredOutcome `cbor:"3,keyasint,omitempty"`
 	Detail  string               `cbor:"4,keyasint,omitempty"`
 }
 
-// barrierRequest asks the leader for an entry behind everything that was committed before.
+// barrierRequest asks the leader to append an entry after everything committed so far.
 type barrierRequest struct {
-	Mark bool `cbor:"1,keyasint,omitempty"` // every node keeps its state at the entry
+	Mark bool `cbor:"1,keyasint,omitempty"` // every node retains its state at the entry
 }
 
 type refreshRequest struct {
 	Nonce [16]byte `cbor:"1,keyasint"`
 }
 
-// indexRequest is about the state at an index: "applied" answers when it is reached, "digest" with a digestResponse.
+// indexRequest names a log index. methodApplied responds once it is applied, and methodDigest returns the digest at it.
 type indexRequest struct {
 	Index uint64 `cbor:"1,keyasint"`
 }
@@ -83,10 +83,10 @@ type nodesResponse struct {
 
 type statusResponse struct {
 	Status directory.NodeStatus `cbor:"1,keyasint"`
-	Now    int64                `cbor:"2,keyasint"` // its wall clock, milliseconds since 1970
+	Now    int64                `cbor:"2,keyasint"` // wall clock in Unix milliseconds
 }
 
-// call asks another member. response may be nil.
+// call sends a peer RPC. response may be nil.
 func (n *Node) call(ctx context.Context, to, method string, request, response any) error {
 	if n.net == nil {
 		return fmt.Errorf("ask node %s: this node has no network", to)
@@ -109,7 +109,7 @@ func (n *Node) call(ctx context.Context, to, method string, request, response an
 	return command.Unmarshal(got, response)
 }
 
-// serve answers a call of another node. from is authenticated.
+// serve handles a peer RPC. from is the authenticated caller.
 func (n *Node) serve(ctx context.Context, from, method string, request []byte) ([]byte, error) {
 	if _, ok := n.Member(from); !ok {
 		return nil, fmt.Errorf("the node %s is not an active member", from)
@@ -165,5 +165,5 @@ func isUnknownMethod(err error, method string) bool {
 	return strings.Contains(err.Error(), fmt.Sprintf(frozenUnknownMethod, method))
 }
 
-// isUnreachable reports whether a call surely did not reach the other node.
+// isUnreachable reports whether a failed RPC is known not to have reached the peer.
 func isUnreachable(err error) bool { return errors.Is(err, transport.ErrUnreachable) }

@@ -10,11 +10,11 @@ import (
 	"cryptoserve/cluster/rollback"
 )
 
-// rpcFilter intercepts the Raft RPCs that a node must not process while it may have been rolled back: package rollback
-// decides.
+// rpcFilter intercepts the Raft RPCs that a node must not process while it may have been rolled back; see package
+// rollback.
 type rpcFilter struct {
 	guard        *rollback.Guard
-	lastPosition func() rollback.Position // of this node's log
+	lastPosition func() rollback.Position // end of this node's log
 	// compactedAt is Node.compactedAt.
 	compactedAt func(index uint64) (rollback.Position, bool)
 
@@ -25,7 +25,7 @@ type rpcFilter struct {
 
 var errRollbackCheckPending = errors.New("this node is not sure yet that its records are the newest that it had")
 
-// withRPCFilter puts the guard before what comes over a transport.
+// withRPCFilter returns t with the rollback guard applied to incoming RPCs.
 func (t raftTransport) withRPCFilter(n *Node) raftTransport {
 	t.rpcFilter = &rpcFilter{
 		guard: &n.guard, lastPosition: n.lastPosition, compactedAt: n.compactedAt, accepted: make(chan raft.RPC), done: make(chan struct{}),
@@ -40,7 +40,7 @@ func (s *rpcFilter) run(from <-chan raft.RPC) {
 		case rpc := <-from:
 			if result, err := s.intercept(rpc.Command); result != nil || err != nil {
 				if rpc.Reader != nil {
-					_, _ = io.Copy(io.Discard, rpc.Reader) // the next message comes behind it
+					_, _ = io.Copy(io.Discard, rpc.Reader) // drain the stream for the next message
 				}
 				rpc.Respond(result, err)
 				continue
@@ -61,7 +61,8 @@ func (s *rpcFilter) run(from <-chan raft.RPC) {
 	}
 }
 
-// intercept returns the answer to what Raft must not see, nil when it may. An answer with a newer term makes the other node take that.
+// intercept returns a response for an RPC that Raft must not see, or nil to let it through. A response with a newer
+// term makes the sender adopt that term.
 func (s *rpcFilter) intercept(command any) (result any, err error) {
 	if s.guard.Waiting() {
 		return nil, errRollbackCheckPending
@@ -91,7 +92,7 @@ func (s *rpcFilter) intercept(command any) (result any, err error) {
 	return nil, nil
 }
 
-// mayCampaign reports whether this node may ask for votes in a term, with its log as it is.
+// mayCampaign reports whether this node may request votes in term with its current log.
 func (s *rpcFilter) mayCampaign(term, lastTerm, lastIndex uint64) (ok bool, newest uint64) {
 	if s == nil {
 		return true, 0

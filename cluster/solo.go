@@ -7,8 +7,8 @@ import (
 	"cryptoserve/cluster/fence"
 )
 
-// enterSolo makes this node's lease endless: Raft's configuration names nobody else, so nobody else can commit anything. Before,
-// everything in the log is applied, and who was a member has no lease any more.
+// enterSolo gives this node an unlimited lease once it is the only server in the Raft configuration, since no other
+// node can commit. It first applies the whole log and waits for former members' leases to expire.
 func (n *Node) enterSolo(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, enterSoloTimeout)
 	defer cancel()
@@ -27,8 +27,8 @@ func (n *Node) enterSolo(ctx context.Context) error {
 	return nil
 }
 
-// leaveSolo ends the endless lease before Raft is asked to add a node. A tick has brought a usual one by then, so that nothing is
-// refused meanwhile.
+// leaveSolo ends the unlimited lease before a node is added. It first obtains a regular lease through a tick, so that
+// no request is rejected in between.
 func (n *Node) leaveSolo(ctx context.Context) error {
 	if !n.solo.Load() {
 		return nil
@@ -42,7 +42,7 @@ func (n *Node) leaveSolo(ctx context.Context) error {
 	return nil
 }
 
-// beginSolo gives a node that is the only one a lease without end, unless it has stopped.
+// beginSolo grants the unlimited lease, unless the node has stopped.
 func (n *Node) beginSolo() {
 	n.soloMu.Lock()
 	defer n.soloMu.Unlock()
@@ -52,7 +52,7 @@ func (n *Node) beginSolo() {
 	}
 }
 
-// endSolo ends it before Raft is asked to add a node.
+// endSolo ends the unlimited lease. It must be called before a node is added to Raft.
 func (n *Node) endSolo() {
 	n.soloMu.Lock()
 	defer n.soloMu.Unlock()
@@ -60,8 +60,8 @@ func (n *Node) endSolo() {
 	n.fence.SetSolo(false)
 }
 
-// renewSoloLease gives a node that is still alone its lease without end back: the fence takes it with every snapshot. What is restored is
-// this node's own choice and published by now.
+// renewSoloLease restores a single node's unlimited lease, which the fence drops on every snapshot restore. That is
+// safe because this node initiated the restore and has published its result.
 func (n *Node) renewSoloLease() {
 	n.soloMu.Lock()
 	defer n.soloMu.Unlock()

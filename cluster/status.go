@@ -5,27 +5,27 @@ import (
 	"time"
 )
 
-// Status is what an operator asks a node.
+// Status describes a node's Raft state and health.
 type Status struct {
 	Leader    bool
 	Voter     bool
 	Term      uint64
-	Applied   uint64 // index of the last entry in the state
+	Applied   uint64 // last applied log index
 	LastIndex uint64 // index of the last entry in the log
 	Healthy   bool   // proposals can succeed
-	Reason    string // why not, when not healthy
-	PutBack   bool   // when it started, its records were those of an older copy
-	Voteless  string // why it takes part in no election since it started, and which nodes it needs; empty when it does
-	Waits     bool   // it is voteless because it needs more voters, not because it is catching up
+	Reason    string // why the node is unhealthy
+	PutBack   bool   // a rollback was detected at startup
+	Voteless  string // why it cannot vote yet and which nodes it needs; empty if it can
+	Waits     bool   // it cannot vote because it needs more voters, not because it is catching up
 	Resumed   bool   // an operator has unblocked it since it started
-	// Blocked is set while this node is voteless and Resume would let its quorum continue.
+	// Blocked is set while this node cannot vote and Resume would let its quorum continue.
 	Blocked *Blockage
-	// LogWrite is the slowest recent write to the Raft log. From a quarter of the leader lease on (50 ms) an operator should look
-	// at the disk; from half of it on leaders change.
+	// LogWrite is the slowest recent write to the Raft log. At 50 ms (a quarter of the leader lease) the disk needs
+	// attention, and at 100 ms leadership becomes unstable.
 	LogWrite time.Duration
 }
 
-// Status returns how the node is now.
+// Status returns the node's current status.
 func (n *Node) Status() Status {
 	s := Status{
 		Leader: n.isLeader(), Voter: n.isVoter(n.cfg.NodeID), PutBack: n.rolledBack.Load(), Voteless: n.votingSuspendedReason(),

@@ -7,14 +7,14 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// tickHistory records which nodes the latest ticks named. The log says it too, until a snapshot takes its place.
+// tickHistory records which nodes recent ticks named, so that this information survives log compaction.
 type tickHistory struct {
 	mu    sync.Mutex
-	since uint64              // every tick behind this entry was noted
-	ticks map[string][]uint64 // the newest maxCountedTicks entries that name a node, under "" those that name any
+	since uint64              // all ticks after this index were recorded
+	ticks map[string][]uint64 // latest maxCountedTicks indexes per node; "" covers all nodes
 }
 
-// record is told of each tick that is applied.
+// record adds an applied tick.
 func (m *tickHistory) record(index uint64, t command.Tick) {
 	if len(t.Refreshes) == 0 {
 		return
@@ -36,14 +36,15 @@ func (m *tickHistory) record(index uint64, t command.Tick) {
 	}
 }
 
-// reset forgets everything: a snapshot, which does not say who was there, stands for what is up to an entry.
+// reset clears the history after a snapshot up to index since is installed. Snapshots contain no ticks.
 func (m *tickHistory) reset(since uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.since, m.ticks = since, nil
 }
 
-// countBetween counts the ticks behind one entry and up to another that name a node, of those behind since.
+// countBetween counts the recorded ticks in (after, upTo] that name node. It also returns the index after which the
+// history is complete.
 func (m *tickHistory) countBetween(after, upTo uint64, node string) (count int, since uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -8,24 +8,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// watchdog notices a leader whose own entries do not commit. Raft does not: a leader whose disk hangs goes on sending
-// heartbeats and keeps its leadership (hashicorp/raft#503), and one whose leadership transfer was left half done refuses
-// every entry (hashicorp/raft#696).
+// watchdog detects a leader whose entries do not commit, which Raft does not. A leader whose disk hangs keeps sending
+// heartbeats and stays leader (hashicorp/raft#503), and one with an incomplete leadership transfer rejects every entry
+// (hashicorp/raft#696).
 type watchdog struct {
 	timeout  time.Duration
 	isLeader func() bool
-	// localDiskSlow reports whether this node's own disk is the cause. When the others are, stopping helps nobody for a while: one that has started
-	// answers only when it has applied its log, and the next leader would wait as long for this node.
+	// localDiskSlow reports whether this node's disk is the cause. If the followers are, stopping early does not help:
+	// a restarted node responds only after replaying its log, and the next leader would wait just as long for this one.
 	localDiskSlow func() bool
 	// onTrip is called when the watchdog has tripped, and may be nil.
 	onTrip func()
 	stuck  atomic.Bool
-	// transferStartedAt is since when Raft refuses every entry because a transfer is in progress, lastRejectedAt when it did last, in
-	// nanoseconds since 1970. A transfer takes an election timeout at most.
+	// transferStartedAt and lastRejectedAt are the first and latest times, in Unix nanoseconds, at which Raft rejected
+	// an entry because of a leadership transfer. A transfer normally takes at most one election timeout.
 	transferStartedAt, lastRejectedAt atomic.Int64
 }
 
-// followerTimeoutFactor is how many limits a leader waits for the others when its own disk is well.
+// followerTimeoutFactor multiplies the timeout when the local disk is healthy and the leader is waiting for followers.
 const followerTimeoutFactor = 60
 
 func newWatchdog(limit time.Duration, leads, slow func() bool, onTrip func()) *watchdog {
@@ -39,14 +39,14 @@ func (w *watchdog) trip() {
 	}
 }
 
-// watch begins the wait for one entry. The function that it returns ends it, with the entry's result.
+// watch starts timing one entry. Call stop with the entry's result.
 func (w *watchdog) watch() (stop func(err error)) {
 	var ended atomic.Bool
 	timer := time.AfterFunc(w.timeout, func() {
 		if !w.isLeader() {
 			return
 		}
-		// A process that was paused finds its timers over. What else was due has time to happen.
+		// After a process pause, all timers fire together. Give the commit a moment to complete.
 		time.AfterFunc(w.timeout/4, func() {
 			if !w.isLeader() || ended.Load() {
 				return
@@ -82,8 +82,8 @@ func (w *watchdog) watch() (stop func(err error)) {
 	}
 }
 
-// recordTransferRejection notes that Raft refused an entry for a transfer at a time. Ticks come ten times a second: when the last refusal was
-// long ago, it was for another transfer.
+// recordTransferRejection records that Raft rejected an entry because of a leadership transfer. Ticks arrive ten times
+// per second, so a rejection after a long gap belongs to a new transfer.
 func (w *watchdog) recordTransferRejection(now int64) {
 	last := w.lastRejectedAt.Swap(now)
 	if now-last > int64(w.timeout) {
@@ -98,5 +98,5 @@ func (w *watchdog) recordTransferRejection(now int64) {
 	}
 }
 
-// tripped reports whether an entry waited too long and none was committed since.
+// tripped reports whether an entry timed out and none has committed since.
 func (w *watchdog) tripped() bool { return w.stuck.Load() }

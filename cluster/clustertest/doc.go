@@ -1,3 +1,2 @@
-// Package clustertest is a network in memory for tests: nodes of one process reach each other over it, and it loses, delays,
-// repeats and reorders what a test wants.
+// Package clustertest provides an in-memory network for tests that can drop, delay, duplicate and reorder messages.
 package clustertest

@@ -13,12 +13,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Handler answers calls.
+// Handler handles peer RPCs.
 type Handler = func(ctx context.Context, from, method string, request []byte) ([]byte, error)
 
 var errPartitioned = errors.New("clustertest: the nodes cannot reach each other")
 
-// Network joins ports. Goroutines may share it.
+// Network connects Ports. It is safe for concurrent use.
 type Network struct {
 	mu           sync.Mutex
 	random       *rand.Rand
@@ -29,7 +29,7 @@ type Network struct {
 	dropResponse func(from, to, method string) bool
 }
 
-// New returns a network without ports. The seed decides what is repeated and how late.
+// New returns an empty network. seed determines the injected duplicates and delays.
 func New(seed uint64) *Network {
 	return &Network{
 		random: rand.New(rand.NewPCG(seed, 1)), //nolint:gosec // for a test that must run the same again
@@ -37,7 +37,7 @@ func New(seed uint64) *Network {
 	}
 }
 
-// Port returns the port of a node, as it is after the node's process has started: what was open before is closed.
+// Port returns a new port for a node and closes the previous one, as a process restart would.
 func (n *Network) Port(node string) *Port {
 	p := &Port{network: n, node: node, accepted: make(chan net.Conn), closed: make(chan struct{})}
 	n.mu.Lock()
@@ -50,20 +50,20 @@ func (n *Network) Port(node string) *Port {
 	return p
 }
 
-// Partition loses everything between two nodes, without a word to either.
+// Partition silently drops all traffic between two nodes.
 func (n *Network) Partition(a, b string) {
 	n.PartitionOneWay(a, b)
 	n.PartitionOneWay(b, a)
 }
 
-// PartitionOneWay loses everything that one node sends to another.
+// PartitionOneWay silently drops all traffic from one node to another.
 func (n *Network) PartitionOneWay(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.partitioned[[2]string{from, to}] = true
 }
 
-// Isolate cuts a node off from all others.
+// Isolate partitions a node from all others.
 func (n *Network) Isolate(node string) {
 	n.mu.Lock()
 	var others []string
@@ -78,29 +78,28 @@ func (n *Network) Isolate(node string) {
 	}
 }
 
-// Heal ends all cuts. Connections that have lost something stay dead.
+// Heal removes all partitions. Connections that lost data stay broken.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.partitioned)
 }
 
-// Delay holds every message for a time.
+// Delay delays every message by d.
 func (n *Network) Delay(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = d
 }
 
-// Mangle has a part of all calls executed a second time, up to 50 ms later, and holds calls for up to 5 ms, so that they overtake
-// each other.
+// Mangle duplicates the given fraction of calls up to 50 ms later, and delays all calls by up to 5 ms to reorder them.
 func (n *Network) Mangle(part float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mangle = part
 }
 
-// DropResponses has calls executed whose answers are lost while f says so; nil ends that.
+// DropResponses drops the response of each executed call for which f returns true; nil disables it.
 func (n *Network) DropResponses(f func(from, to, method string) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -125,7 +124,7 @@ func (n *Network) currentDelay() time.Duration {
 	return n.delay
 }
 
-// drawFaults returns for how long a call is held, whether it is repeated, and after what time.
+// drawFaults returns a call's delay, whether it is duplicated, and the duplicate's delay.
 func (n *Network) drawFaults() (hold time.Duration, twice bool, later time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -137,7 +136,7 @@ func (n *Network) drawFaults() (hold time.Duration, twice bool, later time.Durat
 	return hold, n.random.Float64() < n.mangle, time.Duration(n.random.Int64N(int64(50 * time.Millisecond)))
 }
 
-// Port is what a node has of the network.
+// Port is one node's endpoint on the Network.
 type Port struct {
 	network  *Network
 	node     string
@@ -151,7 +150,7 @@ type Port struct {
 	once    sync.Once
 }
 
-// Allow has the port refuse nodes that f does not know as members.
+// Allow makes the port reject nodes for which f returns false.
 func (p *Port) Allow(f func(node string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -164,14 +163,14 @@ func (p *Port) allows(node string) bool {
 	return p.allow == nil || p.allow(node)
 }
 
-// Kill ends the port as the end of the process does.
+// Kill closes the port as a process crash would.
 func (p *Port) Kill() {
 	p.once.Do(func() { close(p.closed) })
 	p.drop(func(*conn) bool { return true })
 	p.Handle(nil)
 }
 
-// Handle sets what answers calls.
+// Handle sets the handler for peer RPCs.
 func (p *Port) Handle(h func(ctx context.Context, from, method string, request []byte) ([]byte, error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -181,7 +180,7 @@ func (p *Port) Handle(h func(ctx context.Context, from, method string, request [
 // Drop closes the connections with a node.
 func (p *Port) Drop(node string) { p.drop(func(c *conn) bool { return c.to == node }) }
 
-// Recheck closes the connections with nodes that Allow refuses.
+// Recheck closes the connections with nodes that Allow rejects.
 func (p *Port) Recheck() { p.drop(func(c *conn) bool { return !p.allows(c.to) }) }
 
 func (p *Port) drop(which func(*conn) bool) {
@@ -198,7 +197,7 @@ func (p *Port) drop(which func(*conn) bool) {
 	}
 }
 
-// Call asks another node.
+// Call sends a peer RPC.
 func (p *Port) Call(ctx context.Context, node, _, method string, request []byte) ([]byte, error) {
 	n := p.network
 	hold, twice, later := n.drawFaults()
@@ -275,7 +274,7 @@ func (p *Port) isClosed() bool {
 	}
 }
 
-// Streams returns the way for Raft. Closing it closes the port's streams.
+// Streams returns the stream layer for Raft. Closing it closes the port's streams.
 func (p *Port) Streams() raft.StreamLayer { return &streams{p, make(chan struct{}), &sync.Once{}} }
 
 type streams struct {
@@ -363,7 +362,7 @@ func (p *Port) conn(c net.Conn, to string) *conn {
 	return wrapped
 }
 
-// Write sends, or loses this and all that follows.
+// Write sends b. After a partition, it silently drops b and all later writes.
 func (c *conn) Write(b []byte) (int, error) {
 	if d := c.port.network.currentDelay(); d > 0 {
 		time.Sleep(d)

@@ -6,13 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BootClock returns CLOCK_BOOTTIME in nanoseconds: time since the machine started, suspend included, never set back.
-// CLOCK_MONOTONIC, which package time reads, stands still while the machine is suspended, and would let a lease live on.
-// It costs a system call, some 0.3 us, since the runtime asks the vDSO for the monotonic and the wall clock alone.
+// BootClock returns CLOCK_BOOTTIME in nanoseconds: the monotonic time since boot, including suspend. Package time uses
+// CLOCK_MONOTONIC, which stops during suspend and would extend a lease. Each call is a system call of about 0.3 us,
+// because the runtime uses the vDSO only for the monotonic and wall clocks.
 func BootClock() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		// Every value would be wrong for somebody: a large one ends waits, a small one keeps leases.
+		// No fallback value is safe: a large one would end waits early, and a small one would extend leases.
 		panic(fmt.Sprintf("fence: CLOCK_BOOTTIME cannot be read (Linux 2.6.39 or newer has it): %v", err))
 	}
 	return t.Nano()

@@ -6,18 +6,18 @@ import (
 	"sync"
 )
 
-// maxNodes bounds what a Collector keeps: far above the members of any cluster.
+// maxNodes limits the size of a Collector. It is far above any real cluster size.
 const maxNodes = 64
 
-// Collector keeps the newest refresh of each node until the leader's next tick. The zero value is ready; goroutines may
-// share it. Only refreshes of members that are not removed belong in it, under the id that their certificate shows: each
-// tick that names a node makes mutations wait for it.
+// Collector holds each node's latest refresh until the leader's next tick. The zero value is ready to use, and it is
+// safe for concurrent use. Add only refreshes from active members, under their authenticated IDs, because revocations
+// wait for every node that a tick names.
 type Collector struct {
 	mu     sync.Mutex
 	newest map[string]Nonce
 }
 
-// Add keeps a refresh in place of an older one of the same node. It returns false when there are too many nodes.
+// Add stores a refresh, replacing the node's previous one. It returns false if there are too many nodes.
 func (c *Collector) Add(r Refresh) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -31,8 +31,8 @@ func (c *Collector) Add(r Refresh) bool {
 	return true
 }
 
-// Take returns what has come since the last Take, by node, and forgets it. It returns nil when there is nothing: then no
-// tick is needed. What was taken for a tick that did not commit is lost, and the next refresh makes up for it.
+// Take removes and returns the collected refreshes, sorted by node. It returns nil if there are none and no tick is
+// needed. If the tick fails to commit, the nodes' next refreshes replace the lost ones.
 func (c *Collector) Take() []Refresh {
 	c.mu.Lock()
 	defer c.mu.Unlock()

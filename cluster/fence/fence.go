@@ -9,86 +9,85 @@ import (
 )
 
 const (
-	// Lease is how long a node may act on what it has applied, from when it noted its clock. It must outlast the worst
-	// failover plus a refresh plus a tick, or leases would run out at each of them.
+	// Lease is how long a node may serve from local state, measured from its Refresh. It must exceed the worst-case
+	// failover plus one refresh and one tick interval, or leases would lapse at every failover.
 	Lease = 2 * time.Second
-	// RefreshInterval is how often a node notes its clock and sends the nonce to the leader.
+	// RefreshInterval is how often a node sends a new nonce to the leader.
 	RefreshInterval = 250 * time.Millisecond
 	// TickInterval is how often the leader appends the nonces that it has collected.
 	TickInterval = 100 * time.Millisecond
-	// Drift bounds how much faster the clock of one node runs than that of another. NTP slews each by 5e-4 at most.
+	// Drift bounds the relative rate difference between two nodes' clocks. NTP slews each by at most 5e-4.
 	Drift = 1.0 / 1000
-	// Slack is added to every wait: for what clocks round.
+	// Slack is added to every wait to cover clock granularity.
 	Slack = 10 * time.Millisecond
 )
 
-// infiniteLease is the lease of a node that is alone: nobody else can take a right away.
+// infiniteLease is the lease in a single-node cluster, where no other node can revoke a permission.
 const infiniteLease = math.MaxInt64
 
-// maxOutstanding bounds the nonces that may still be answered: a lease has eight of them at the usual pace.
+// maxOutstanding limits the nonces awaiting a tick. At the normal rate, one lease period has eight.
 const maxOutstanding = 32
 
-// Nonce stands for one reading of one node's clock. Only that node, in that process, knows which.
+// Nonce identifies one reading of a node's clock. Only the process that created it knows the reading.
 type Nonce [16]byte
 
-// Refresh is a nonce and who made it: what a node sends to the leader, and what a tick entry holds for each node.
+// Refresh is a node's lease renewal request, as sent to the leader and stored in a tick.
 type Refresh struct {
 	Node  string
 	Nonce Nonce
 }
 
-// Clock returns nanoseconds of a clock that never stops and is never set. Readings are compared only with others of the
-// same node.
+// Clock returns nanoseconds on a monotonic clock that never stops. Readings are compared only within one node.
 type Clock func() int64
 
-// Config is what a Fence needs.
+// Config configures a Fence.
 type Config struct {
-	Node string // this node's id
+	Node string // this node's ID
 	// Clock is BootClock if nil.
 	Clock Clock
-	// Lease is the constant of that name if 0. It must be the same on all nodes of a cluster.
+	// Lease defaults to the constant Lease. It must be the same on all nodes.
 	Lease time.Duration
 }
 
-// Fence is one node's part in the lease, as holder and as coordinator of mutations. Goroutines may share it, except that
-// Applied, Advance and Restored are for the goroutine that drives the state machine.
+// Fence implements one node's roles as lease holder and revocation coordinator. It is safe for concurrent use, but only
+// the state machine's goroutine may call Applied, Advance and Restored.
 type Fence struct {
 	node           string
 	clock          Clock
-	duration       int64 // how long a lease is, in nanoseconds
-	peerLeaseBound int64 // how long the lease of another node may still run after this node has applied the tick behind it
+	duration       int64 // lease duration in nanoseconds
+	peerLeaseBound int64 // maximum remaining lease of a peer after its tick is applied here
 
-	// lease is what a use reads: when the lease ends, endless when alone, 0 when there is none.
+	// lease is the expiry of this node's lease: infiniteLease in single-node mode, or 0 without a lease.
 	lease atomic.Int64
-	// lastReading is a reading of the clock that happened before: no later one may be smaller.
+	// lastReading is an earlier clock reading, used to detect backward jumps.
 	lastReading atomic.Int64
 
 	mu             sync.Mutex
 	solo           bool
-	granted        int64 // the newest end that an applied and published tick has granted; 0 for none
+	granted        int64 // latest expiry granted by a published tick, or 0
 	outstanding    []outstandingNonce
-	pending        []grant          // of ticks that are applied, but not published yet
-	lastTick       map[string]int64 // when a tick that names the node was applied here
-	startedAt      int64            // the same for nodes without an entry
+	pending        []grant          // from ticks that are applied but not yet published
+	lastTick       map[string]int64 // when the latest tick naming each node was applied
+	startedAt      int64            // default for nodes missing from lastTick
 	applied        uint64
 	appliedChanged chan struct{} // closed and replaced when applied grows
-	steppedBack    uint64        // how often the clock was seen to run backward
+	steppedBack    uint64        // number of backward clock jumps detected
 }
 
-// outstandingNonce is a reading of this node's clock and the nonce that stands for it.
+// outstandingNonce pairs a nonce with its clock reading.
 type outstandingNonce struct {
 	nonce Nonce
 	at    int64
 }
 
-// grant is a lease that counts from when everything up to index is published.
+// grant is a lease that takes effect once index is published.
 type grant struct {
 	index uint64
 	until int64
 }
 
-// New returns the fence of a node that has applied nothing and holds no lease. The clock counts from here for every other
-// node, as after Restored.
+// New returns a Fence with no applied entries and no lease. As after Restored, it assumes that every peer's lease has
+// just been renewed.
 func New(config Config) *Fence {
 	if config.Clock == nil {
 		config.Clock = BootClock
@@ -109,16 +108,16 @@ func New(config Config) *Fence {
 	return f
 }
 
-// Refresh notes the clock and returns a fresh nonce that stands for the reading. The clock is read before anybody can know
-// the nonce, so however late it is sent, the lease that it brings began before. Refreshing more often than RefreshInterval is
-// allowed; what is outstanding is bounded, and old notes stay then rather than new ones.
+// Refresh records the clock and returns a new nonce for that reading. The reading precedes any use of the nonce, so
+// delays can only shorten the resulting lease. It may be called more often than RefreshInterval; beyond maxOutstanding
+// nonces, the newest is replaced.
 func (f *Fence) Refresh() Nonce {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n := outstandingNonce{at: f.now()}
 	_, _ = rand.Read(n.nonce[:]) // never fails (package crypto/rand)
 	for len(f.outstanding) > 0 && f.outstanding[0].at+f.duration <= n.at {
-		f.outstanding = f.outstanding[1:] // would grant what is over already
+		f.outstanding = f.outstanding[1:] // its lease would already have expired
 	}
 	if len(f.outstanding) == maxOutstanding {
 		f.outstanding = f.outstanding[:maxOutstanding-1]
@@ -127,15 +126,15 @@ func (f *Fence) Refresh() Nonce {
 	return n.nonce
 }
 
-// Applied tells that the state machine has applied the tick entry at an index, though it may not have published the state
-// yet: a lease that the tick brings counts from Advance(index) on. Call it for every tick, also of an old log.
+// Applied reports that the tick at index was applied, though not necessarily published. A lease that it grants takes
+// effect at Advance(index). It must be called for every tick, including during log replay.
 func (f *Fence) Applied(index uint64, ticks []Refresh) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now()
 	for node, at := range f.lastTick {
 		if at+f.peerLeaseBound <= now {
-			delete(f.lastTick, node) // f.startedAt, which then counts, is older still
+			delete(f.lastTick, node) // falls back to f.startedAt, which is older still
 		}
 	}
 	for _, t := range ticks {
@@ -146,15 +145,15 @@ func (f *Fence) Applied(index uint64, ticks []Refresh) {
 		for i, n := range f.outstanding {
 			if n.nonce == t.Nonce {
 				f.pending = append(f.pending, grant{index, n.at + f.duration})
-				f.outstanding = f.outstanding[i+1:] // an older note could grant less only
+				f.outstanding = f.outstanding[i+1:] // older nonces could only grant shorter leases
 				break
 			}
 		}
 	}
 }
 
-// Advance tells that everything up to index is applied and published: who reads the state from now on sees it. Leases of
-// ticks up to there begin to count, and who waits for the index goes on.
+// Advance reports that all entries up to index are applied and visible to readers. It activates the leases granted by
+// those entries and wakes waiters.
 func (f *Fence) Advance(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -175,10 +174,9 @@ func (f *Fence) Advance(index uint64) {
 	}
 }
 
-// Restored tells that the state is about to be replaced by that of a snapshot. It comes before the new state is published;
-// Advance with the snapshot's index comes after. The node's own lease ends, also that of being alone, and nonces that are
-// on their way are void: they are for the state that was. What ticks the snapshot stands for is not known, so every other
-// node may have had one just now.
+// Restored reports that a snapshot is about to replace the state. Call it before publishing the new state, and call
+// Advance with the snapshot's index afterward. It ends this node's lease, including an unlimited one, and voids
+// outstanding nonces. The snapshot's ticks are unknown, so every peer's lease is assumed to have just been renewed.
 func (f *Fence) Restored() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -188,8 +186,8 @@ func (f *Fence) Restored() {
 	f.restart()
 }
 
-// Revoke ends this node's lease, also that of being alone, and voids nonces that are on their way. Unlike Restored it keeps the index
-// up to which this node has applied the log, so WaitApplied still returns for entries up to there.
+// Revoke ends this node's lease, including an unlimited one, and voids outstanding nonces. Unlike Restored, it keeps
+// the applied index, so WaitApplied still succeeds for applied entries.
 func (f *Fence) Revoke() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -197,12 +195,12 @@ func (f *Fence) Revoke() {
 	f.dropGrants()
 }
 
-// SetSolo tells whether this node is the whole cluster: then its lease has no end, as nobody else can commit anything.
+// SetSolo turns single-node mode, with its unlimited lease, on or off.
 //
-// True is right only when the newest configuration in the log, committed or not, names this node and no other, non-voters
-// being others; when no other member was ever known; and when a barrier has shown that everything in the log is applied
-// and published. False must be set before Raft is asked to add anybody. It ends the endless lease at once, for uses that
-// are under way too; what is left is what ticks have granted.
+// Turn it on only if the latest configuration, committed or not, has no other voter or non-voter, no former member can
+// still hold a lease, and a barrier has confirmed that the whole log is published. Turn it off before adding a node to
+// Raft. That ends the unlimited lease immediately, even for requests in progress, and leaves only leases granted by
+// ticks.
 func (f *Fence) SetSolo(alone bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -210,12 +208,12 @@ func (f *Fence) SetSolo(alone bool) {
 	f.publish()
 }
 
-// Lease returns when this node's lease ends on its own clock: 0 for none, math.MaxInt64 when it is alone. A use calls it
-// first, reads the newest state second, and asks Expired last; any other order may answer by what is no longer true.
+// Lease returns the expiry of this node's lease on its own clock: 0 without a lease, or math.MaxInt64 in single-node
+// mode. Callers must call Lease, then read the state, then call Expired. Any other order can honor a revoked permission.
 func (f *Fence) Lease() int64 { return f.lease.Load() }
 
-// Expired reads the clock and reports whether a lease, read before, is over or was taken back since. A use whose lease has
-// expired must not answer; it may begin again with a new Lease and the newest state.
+// Expired reports whether a value from Lease has expired or been revoked. If so, the caller must not respond, but may
+// start over with a new lease and the latest state.
 func (f *Fence) Expired(lease int64) bool {
 	switch lease {
 	case 0:
@@ -223,8 +221,8 @@ func (f *Fence) Expired(lease int64) bool {
 	case infiniteLease:
 		return f.lease.Load() != infiniteLease
 	}
-	// In this order: a clock that is set back between any two of them is noticed here, or by whoever noticed it first,
-	// who took the lease back before telling in seen.
+	// The order matters. A backward jump between any two of these reads is detected either here or by another
+	// goroutine, which revokes the lease before it updates lastReading.
 	seen := f.lastReading.Load()
 	now := f.clock()
 	if now < seen {
@@ -236,7 +234,8 @@ func (f *Fence) Expired(lease int64) bool {
 	return now >= lease || lease > f.lease.Load()
 }
 
-// Remaining returns for how long the lease still runs, for display: 0 for none, the longest duration when alone.
+// Remaining returns the remaining lease time for display: 0 without a lease, and the maximum duration in single-node
+// mode.
 func (f *Fence) Remaining() time.Duration {
 	lease := f.lease.Load()
 	if lease == infiniteLease {
@@ -245,7 +244,7 @@ func (f *Fence) Remaining() time.Duration {
 	return time.Duration(max(0, lease-f.clock()))
 }
 
-// now reads the clock; f.mu is held. When it has run backward nothing noted before means anything: it is as after Restored.
+// now reads the clock. After a backward jump it discards all earlier readings, as Restored does. f.mu must be held.
 func (f *Fence) now() int64 {
 	now := f.clock()
 	if now < f.lastReading.Load() {
@@ -257,7 +256,7 @@ func (f *Fence) now() int64 {
 	return now
 }
 
-// restart drops the grants, and lets the clock count from now for every other node; f.mu is held.
+// restart drops all grants and assumes that every peer's lease was just renewed. f.mu must be held.
 func (f *Fence) restart() {
 	f.dropGrants()
 	f.startedAt = f.clock()
@@ -267,13 +266,13 @@ func (f *Fence) restart() {
 	}
 }
 
-// dropGrants forgets the leases of ticks and the nonces for more; the lease of being alone stays. f.mu is held.
+// dropGrants discards granted leases and outstanding nonces, but not single-node mode. f.mu must be held.
 func (f *Fence) dropGrants() {
 	f.granted, f.outstanding, f.pending = 0, nil, nil
 	f.publish()
 }
 
-// publish makes the lease visible; f.mu is held.
+// publish updates f.lease. f.mu must be held.
 func (f *Fence) publish() {
 	if f.solo {
 		f.lease.Store(infiniteLease)

@@ -10,18 +10,19 @@ import (
 )
 
 const (
-	// retryDelay is the pause before a node that could not be asked is asked again.
+	// retryDelay is the delay before retrying a peer that could not be reached.
 	retryDelay = 25 * time.Millisecond
-	// maxSleep is the longest sleep before the clock is read again. Timers stand still while the machine is suspended,
-	// the clock does not.
+	// maxSleep is the longest sleep between clock readings. Timers stop while the host is suspended, but the clock does
+	// not.
 	maxSleep = 100 * time.Millisecond
 )
 
-// WaitPeerFunc returns nil when a node reports that it has published everything up to index, which it may wait for: see WaitApplied.
-// It returns soon after ctx ends.
+// WaitPeerFunc blocks until node reports that it has published all entries up to index; see WaitApplied. It must return
+// promptly when ctx is canceled.
 type WaitPeerFunc func(ctx context.Context, node string, index uint64) error
 
-// WaitApplied waits until this node has applied and published everything up to index. It is the other end of WaitPeerFunc.
+// WaitApplied blocks until this node has applied and published all entries up to index. It is the server side of
+// WaitPeerFunc.
 func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		f.mu.Lock()
@@ -38,12 +39,12 @@ func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-// Wait returns when no other node acts any more on a state before entry index, which takes a right away: each has reported
-// that it has published the entry, or its lease has surely run out. It waits for this node to apply the entry first.
+// Wait blocks until no node serves from a state older than index, the entry of a revocation. It first waits for this
+// node to apply the entry, and then until each peer has reported the entry or its lease has expired.
 //
-// others is every member that is or ever was one, the removed too; who was named in a tick is waited for besides. The
-// duration is what the wait took on this node's clock. An error means that ctx has ended: the entry stands, and some node
-// may honour the old right until its lease runs out.
+// others must list all current and former members; nodes named in ticks are included automatically. Wait returns the
+// time that it took. An error means that ctx was canceled: the entry is committed, but a node may honor the old
+// permission until its lease expires.
 func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask WaitPeerFunc) (time.Duration, error) {
 	begin := f.clock()
 	waited := func() time.Duration { return time.Duration(max(0, f.clock()-begin)) }
@@ -57,7 +58,7 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Wai
 
 	asking, stop := context.WithCancel(ctx)
 	defer stop()
-	answers := make(chan string, len(left)) // nobody blocks who answers after the end
+	answers := make(chan string, len(left)) // buffered so that late responses do not block
 	for node := range left {
 		go func() {
 			for ask(asking, node, index) != nil {
@@ -87,21 +88,21 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Wai
 	}
 }
 
-// unconfirmedError is why a wait ended early.
+// unconfirmedError returns the error for a wait that ended before the nodes in left confirmed.
 func unconfirmedError(index uint64, left map[string]peerDeadline, cause error) error {
 	nodes := slices.Sorted(maps.Keys(left))
 	return fmt.Errorf("fence: entry %d stands, but %s may not know it yet and may still honour what it takes away, "+
 		"for a few seconds at most; repeat the call to be sure: %w", index, strings.Join(nodes, ", "), cause)
 }
 
-// peerDeadline is until when to wait for a node, on this node's clock as it ran when it had stepped back so often.
+// peerDeadline is the time until which to wait for a peer. It is valid only while Fence.steppedBack equals steppedBack.
 type peerDeadline struct {
 	until       int64
 	steppedBack uint64
 }
 
-// peerDeadlines returns until when to wait for each other node whose lease may still run. What it returns holds for all entries
-// that this node has applied: ticks that it applies later come after them in the log.
+// peerDeadlines returns a deadline for each peer that may still hold a lease. The deadlines cover all entries applied
+// so far, because later ticks follow them in the log.
 func (f *Fence) peerDeadlines(others []string) map[string]peerDeadline {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -121,7 +122,7 @@ func (f *Fence) peerDeadlines(others []string) map[string]peerDeadline {
 	return left
 }
 
-// dropExpired takes out of left the nodes whose lease is over and returns how long to sleep before the next look.
+// dropExpired removes the peers with expired leases from left and returns how long to sleep before checking again.
 func (f *Fence) dropExpired(left map[string]peerDeadline) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -129,7 +130,7 @@ func (f *Fence) dropExpired(left map[string]peerDeadline) time.Duration {
 	sleep := int64(maxSleep)
 	for node, w := range left {
 		if w.steppedBack != f.steppedBack {
-			// The bound was on a clock that is gone. From when this was noticed, a whole one.
+			// The clock jumped backward, so wait a full lease from when that was detected.
 			w = peerDeadline{f.startedAt + f.peerLeaseBound, f.steppedBack}
 			left[node] = w
 		}

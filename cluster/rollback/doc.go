@@ -1,8 +1,8 @@
-// Package rollback keeps a node whose disk was put back to an older copy from breaking promises that it does not remember.
+// Package rollback protects the cluster from a node whose disk was rolled back to an older copy.
 //
-// Raft counts on each node to keep its log, its term and its vote. A node that lost the newest of them, because a folder, a disk or a
-// virtual machine was put back, can elect a leader that lacks what it had confirmed before: acknowledged changes are gone. The copy is
-// sound in itself, so only others can tell. A node that starts therefore takes no part in anything until it has asked the other
-// voters how their logs compare with its own. cluster/DESIGN.md has the argument; model_test.go runs it, and shows what is lost
-// without it.
+// Raft requires every node to retain its log, term and vote. A node whose directory, disk or virtual machine was rolled
+// back can help elect a leader that lacks entries the node had acknowledged, which loses committed writes. The old copy
+// is internally consistent, so only peers can detect the rollback. A starting node therefore stays out of Raft until it
+// has compared its log with those of the other voters. cluster/DESIGN.md gives the correctness argument, and
+// model_test.go checks it and demonstrates the data loss without the guard.
 package rollback

@@ -7,57 +7,58 @@ import (
 	"sync/atomic"
 )
 
-// maxTickLag is how many ticks one log may have beyond another one whose node was there until both ended: half a second of them. A node that
-// is there is named in two ticks out of five.
+// maxTickLag is the number of ticks, half a second's worth, by which the logs of two nodes that stopped together may
+// differ. A running node is named in two of every five ticks.
 const maxTickLag = 5
 
 // Position is the term and index of a log entry. The zero value comes before all.
 type Position struct{ Term, Index uint64 }
 
-// Before compares places as Raft does when it compares logs.
+// Before reports whether a log that ends at p is less up to date, in Raft's sense, than one that ends at q.
 func (p Position) Before(q Position) bool {
 	return p.Term < q.Term || p.Term == q.Term && p.Index < q.Index
 }
 
-// Comparison is how the log of another voter compares with that of the node that asks.
+// Comparison describes another voter's log relative to this node's.
 type Comparison struct {
-	Term uint64   // in which the other node is
-	End  Position // of its log
-	// Missed is how many ticks the other log has beyond the end of this one that name this node.
+	Term uint64   // the other node's current term
+	End  Position // last entry of its log
+	// Missed is the number of ticks in the other log, after the end of this one, that name this node.
 	Missed int
-	// Lacks is how many ticks this log has beyond the end of the other one.
+	// Lacks is the number of ticks in this log after the end of the other one.
 	Lacks int
-	// Gap is how many entries between both logs neither node has any more, since a snapshot stands for them: nobody can tell who was there.
+	// Gap is the number of entries between the two log ends that were compacted and cannot be inspected.
 	Gap int
 }
 
-// consistent reports whether the two logs fit together within slack: then this node has promised nothing that the other one does not know.
+// consistent reports whether the two logs agree within maxTickLag, in which case this node has acknowledged nothing
+// that the other lacks.
 func (a Comparison) consistent() bool {
 	return a.Missed+a.Gap <= maxTickLag && a.Lacks+a.Gap <= maxTickLag
 }
 
-// Guard says what a node may do in elections. Goroutines may share it. The zero value allows everything.
+// Guard restricts a node's participation in Raft. It is safe for concurrent use. The zero value allows everything.
 type Guard struct {
 	restrictions atomic.Pointer[restrictions]
 	// Set by Trust.
 	trusted, acceptLoss atomic.Bool
 }
 
-// restrictions hold from the start of a node on.
+// restrictions are the limits in force since the node started.
 type restrictions struct {
-	waiting bool     // it takes part in nothing
+	waiting bool     // the node does not participate in Raft at all
 	quorum  bool     // a quorum of voters responded, this node included
-	term    uint64   // it may have voted in any up to here
-	best    Position // it may have stored what is before
-	reason  string   // why it has no vote until its log reaches best
+	term    uint64   // the node may have voted in any term up to this one
+	best    Position // the node may have acknowledged entries up to here
+	reason  string   // why it cannot vote until its log reaches best
 }
 
-// Start has the node take no part in anything until Decide has found how it stands.
+// Start suspends all participation in Raft until Decide allows it.
 func (g *Guard) Start() {
 	g.restrictions.Store(&restrictions{waiting: true, reason: "this node has just started and asks the others whether its records are the newest that it had"})
 }
 
-// Release has the node take part in everything.
+// Release lifts all restrictions.
 func (g *Guard) Release() { g.restrictions.Store(nil) }
 
 // Trust lets Decide accept any quorum of voters, even if their logs are too far apart to rule out a rollback. A
@@ -67,11 +68,12 @@ func (g *Guard) Trust(acceptLoss bool) {
 	g.trusted.Store(true)
 }
 
-// Decide judges by the answers of other voters, and returns whether they were enough. Voters are all of them, this node too, and knownRollback
-// says that the node knows it already. rolledBack tells that the records of this node were put back to an older copy.
+// Decide updates the restrictions from the other voters' comparisons and reports whether they were conclusive. voters
+// includes this node. knownRollback means that a rollback was already detected, and rolledBack reports whether one is
+// known now.
 //
-// Either a majority, this node included, has logs that fit together; or so many others answer that one of them was part of every
-// majority that this node ever was in, which is all others of three.
+// The result is conclusive if a quorum that includes this node has consistent logs, or if enough peers responded to
+// intersect every quorum that this node was ever part of. In a three-node cluster, that means both peers.
 func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comparison, knownRollback bool) (decided, rolledBack bool) {
 	l := &restrictions{}
 	var unreachable []string
@@ -116,7 +118,7 @@ func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comp
 	return decided, rolledBack
 }
 
-// Waiting reports whether the node may do nothing yet.
+// Waiting reports whether the node is still excluded from Raft.
 func (g *Guard) Waiting() bool {
 	l := g.restrictions.Load()
 	return l != nil && l.waiting
@@ -128,7 +130,7 @@ func (g *Guard) Blocked() bool {
 	return l != nil && l.waiting && l.quorum
 }
 
-// Reason tells why the node whose log ends at a place has no vote; empty when it has one.
+// Reason returns why a node whose log ends at end cannot vote, or "" if it can.
 func (g *Guard) Reason(end Position) string {
 	if l := g.restrictions.Load(); l != nil && (l.waiting || end.Before(l.best)) {
 		return l.reason
@@ -136,7 +138,7 @@ func (g *Guard) Reason(end Position) string {
 	return ""
 }
 
-// RequiredTerm returns the term in which this node must be at least to take entries from a leader of a term, 0 when it may take them.
+// RequiredTerm returns the minimum acceptable leader term if term is below it, and 0 otherwise.
 func (g *Guard) RequiredTerm(term uint64) (behind uint64) {
 	if l := g.restrictions.Load(); l != nil && term < l.term {
 		return l.term
@@ -144,8 +146,9 @@ func (g *Guard) RequiredTerm(term uint64) (behind uint64) {
 	return 0
 }
 
-// MayElect reports whether a candidate, or this node itself, may be elected with this node's vote: in a term in which it cannot have
-// voted, and with a log that has everything that it can have stored. Else newest is the term that the candidate must leave behind.
+// MayElect reports whether this node may vote for a candidate, which may be itself. The term must be one in which the
+// node cannot have voted, and the candidate's log or its own must contain everything that it may have acknowledged.
+// newest is the term that a candidate must exceed.
 func (g *Guard) MayElect(term uint64, candidate, own Position) (ok bool, newest uint64) {
 	l := g.restrictions.Load()
 	switch {

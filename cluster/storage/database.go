@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/sys/filelock"
 )
 
-// lockDir takes the directory for this node. The lock ends with the process, however that ends.
+// lockDir locks the directory exclusively. The lock is released when the process exits, even on a crash.
 func lockDir(dir string) (*filelock.Lock, error) {
 	lock, err := filelock.Try(filepath.Join(dir, lockFile))
 	if errors.Is(err, filelock.ErrLocked) {
@@ -32,8 +32,8 @@ func inUse(dir string) error {
 		dir, ErrInUse)
 }
 
-// openBolt opens the database without a persisted list of free pages: that list makes each write slower the more a log
-// was cut, and is found again on opening.
+// openBolt opens the database without a persisted freelist, which would slow every write after log compaction. bbolt
+// rebuilds the list on open.
 func openBolt(path string) (_ *raftboltdb.BoltStore, err error) {
 	defer RecoverDamage(databaseFile, &err)
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
@@ -50,7 +50,7 @@ func openBolt(path string) (_ *raftboltdb.BoltStore, err error) {
 	return store, nil
 }
 
-// createDatabase makes the log, whole or not at all: raft.db appears only when everything is in it.
+// createDatabase creates raft.db atomically.
 func createDatabase(cfg Config, snaps *snapshotStore) (err error) {
 	if err := checkEmpty(cfg.Dir, cfg.Keys); err != nil {
 		return err
@@ -83,14 +83,15 @@ func fillDatabase(cfg Config, snaps *snapshotStore, path string) (err error) {
 	}
 	defer func() { err = errors.Join(err, bolt.Close()) }()
 	stable := &stableStore{store: bolt, keys: cfg.Keys}
-	// Term 0, and in it a vote for nobody: from now on a missing term or vote is damage.
+	// Store term 0 and an empty vote, so that a missing term or vote always indicates corruption.
 	if err := errors.Join(stable.Set(keyVoteCand, nil), stable.SetUint64(keyTerm, 0)); err != nil || cfg.Bootstrap == nil {
 		return err
 	}
 	return cfg.Bootstrap(&logStore{store: bolt, keys: cfg.Keys, mark: m}, stable, snaps)
 }
 
-// checkEmpty refuses to make a new log where there was one: that would look like a cluster that lost everything.
+// checkEmpty prevents creating a new log in a directory that had one, which would look like a cluster that lost all its
+// data.
 func checkEmpty(dir string, keys *Keys) error {
 	const how = "it is missing, although other files of the log are there"
 	entries, err := os.ReadDir(filepath.Join(dir, snapshotsDir))
@@ -111,7 +112,7 @@ func checkEmpty(dir string, keys *Keys) error {
 	if err := m.close(); err != nil {
 		return err
 	}
-	if !ok || reach > 1 { // 1 is where a start that was cut short may have left it
+	if !ok || reach > 1 { // an interrupted first start may leave the mark at 1
 		return Damaged(databaseFile, how)
 	}
 	return nil

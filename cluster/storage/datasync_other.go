@@ -4,5 +4,5 @@ package storage
 
 import "os"
 
-// On other systems, where developers work, the portable call does: it is slower and promises no less.
+// datasync falls back to a full fsync on development platforms.
 func datasync(f *os.File) error { return f.Sync() }

@@ -1,6 +1,8 @@
-// Package storage keeps what Raft needs on disk: log, term and vote, snapshots. Nothing of it can be read or changed without the
-// storage key, and nothing is lost without a word: Open verifies what is there, and names what is damaged.
+// Package storage persists the Raft log, term, vote and snapshots. Commands and snapshots are encrypted, and everything
+// is authenticated, under keys derived from the storage key. Open verifies the stored data and reports corruption
+// instead of silently losing it.
 //
-// Open returns a Store, whose Logs, Stable and Snapshots are handed to Raft. Keys seals the commands in log entries, and writes and
-// reads snapshots. What a record is, the package does not know. cluster/DESIGN.md has the files, their protection and its limits.
+// Open returns a Store, whose Logs, Stable and Snapshots are passed to Raft. Keys encrypts commands and reads and
+// writes snapshots. The package treats records as opaque bytes. cluster/DESIGN.md describes the files, their protection
+// and its limits.
 package storage

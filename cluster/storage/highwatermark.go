@@ -16,34 +16,35 @@ const (
 	markBytes = len(markMagic) + 8 + macBytes
 )
 
-// highWaterMark is the high-water mark of the log, in a file of its own: magic(8) || index(8) || HMAC(32). It holds the index of
-// the newest entry that was durable in the log when the mark was written, so the log must reach at least that far. bbolt
-// has no checksum over its pages: without the mark, a log whose newest entries became unreachable looks like a log that
-// never had them.
+// highWaterMark is a file, magic(8) || index(8) || HMAC(32), with the index of the last entry that was durable when it
+// was written. The log must reach at least that index. bbolt does not checksum its pages, so without the mark, losing
+// the newest entries would be undetectable.
 //
-// Raising the mark is one write to the page cache and is not synced, but for the first group in the tail: after a power cut it may be
-// lower than the log, which is harmless; it is never higher. Lowering it is synced before the entries go.
+// Raising the mark is not synced, except for the first group in the WAL. After a power failure it may be lower than the
+// log, which is harmless, but never higher. Lowering it is synced before the entries are deleted.
 type highWaterMark struct {
 	file *os.File
 	keys *Keys
 	name string
 }
 
-// The other marks have the same form. They are hints: one that is missing or damaged begins anew, and a power cut may leave it lower.
+// The other marks use the same format but are only hints: a missing or damaged one restarts at 0, and a power failure
+// may leave it lower.
 const (
-	// appliedFile holds up to where the state machine has applied the log: what is before is committed, and no leader may take it back.
+	// appliedFile holds the last applied index. Entries up to it are committed, so no leader may truncate them.
 	appliedFile = "applied"
-	// externalMarkFile stands outside of the directory and says what the log had reached. A directory that was put back ends before.
+	// externalMarkFile holds the last log index and is stored outside the directory. A log that ends before it was
+	// rolled back.
 	externalMarkFile = "raft.mark"
 )
 
-// createMark makes the file, whole or not at all.
+// createMark creates a mark file atomically.
 func createMark(dir, name string, keys *Keys, index uint64) error {
 	path := filepath.Join(dir, name)
 	return atomicfile.Write(path, keys.encodeMark(name, index), atomicfile.Options{TempPath: path + newSuffix})
 }
 
-// openMark returns the mark and its index. ok is false when the file is not as this key wrote it.
+// openMark opens a mark and returns its index. ok is false if the file is malformed or its MAC is invalid.
 func openMark(dir, name string, keys *Keys) (m *highWaterMark, index uint64, ok bool, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {
@@ -65,7 +66,7 @@ func openMark(dir, name string, keys *Keys) (m *highWaterMark, index uint64, ok 
 	return m, binary.BigEndian.Uint64(data), true, nil
 }
 
-// openOptionalMark opens a mark that may be missing or damaged, and then is 0.
+// openOptionalMark opens a mark, treating a missing or damaged one as index 0.
 func openOptionalMark(dir, name string, keys *Keys) (m *highWaterMark, index uint64, err error) {
 	m, index, _, err = openMark(dir, name, keys)
 	if errors.Is(err, os.ErrNotExist) {

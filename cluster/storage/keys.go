@@ -15,14 +15,14 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// macBytes is the length of a message authentication code: HMAC-SHA256 (FIPS 198-1), not truncated.
+// macBytes is the size of an untruncated HMAC-SHA256 (FIPS 198-1).
 const macBytes = sha256.Size
 
-// Keys seal and authenticate what a node keeps on disk. All come from the storage key, which comes from the token, and the cluster's
-// id takes part in each use: nothing of another cluster opens. Goroutines may share it.
+// Keys encrypts and authenticates a node's data on disk. All keys derive from the storage key, which the HSM derives,
+// and every operation is bound to the cluster ID. It is safe for concurrent use.
 //
-// The commands in log entries and the state in snapshots are sealed. The rest, which Raft keeps in clear, carries authentication
-// codes: the frame of each log entry, term and vote, the high-water mark.
+// Commands and snapshots are encrypted. Log entry metadata, the term, the vote and the high-water mark are stored in
+// plaintext with a MAC.
 type Keys struct {
 	cluster string
 	seal    *seal.Key
@@ -30,8 +30,8 @@ type Keys struct {
 	outer   outerKeys
 }
 
-// NewKeys derives the key of authentication codes as HKDF-Expand-SHA256(storage key, lp("cryptoserve/log-mac/1"), 32). The storage key
-// must stay as it is while the keys are used.
+// NewKeys derives the MAC key as HKDF-Expand-SHA256(storage key, lp("cryptoserve/log-mac/1"), 32). storageKey must not
+// be modified while the Keys are in use.
 func NewKeys(storageKey secret.Bytes, cluster string) (*Keys, error) {
 	sealing, err := seal.New(storageKey)
 	if err != nil {
@@ -44,22 +44,22 @@ func NewKeys(storageKey secret.Bytes, cluster string) (*Keys, error) {
 	return &Keys{cluster: cluster, seal: sealing, mac: mac}, nil
 }
 
-// associatedData returns the associated data of what is sealed for a purpose.
+// associatedData returns lp(purpose) || lp(cluster ID).
 func (k *Keys) associatedData(purpose string) []byte {
 	return lp.Append(lp.Append(nil, purpose), k.cluster)
 }
 
-// SealCommand seals the command of a log entry. Neither term nor index take part: who proposes a command does not know them yet.
+// SealCommand encrypts a command. The ciphertext is not bound to a term or index, which the proposer does not know yet.
 func (k *Keys) SealCommand(encoded []byte) ([]byte, error) {
 	return k.seal.Seal(nil, k.associatedData("cryptoserve/log/1"), encoded)
 }
 
-// OpenCommand returns what SealCommand sealed.
+// OpenCommand decrypts the output of SealCommand.
 func (k *Keys) OpenCommand(data []byte) ([]byte, error) {
 	return k.seal.Open(nil, k.associatedData("cryptoserve/log/1"), data)
 }
 
-// computeMAC returns HMAC(key, lp(purpose) lp(cluster id) data).
+// computeMAC returns HMAC(key, lp(purpose) || lp(cluster ID) || data).
 func (k *Keys) computeMAC(purpose string, data []byte) []byte {
 	h := hmac.New(sha256.New, k.mac)
 	h.Write(k.associatedData(purpose))
@@ -67,7 +67,7 @@ func (k *Keys) computeMAC(purpose string, data []byte) []byte {
 	return h.Sum(nil)
 }
 
-// appendMAC returns data || code.
+// appendMAC returns data || MAC.
 func (k *Keys) appendMAC(purpose string, data []byte) []byte {
 	return append(bytes.Clone(data), k.computeMAC(purpose, data)...)
 }

@@ -18,21 +18,22 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// Names in the folder of a snapshot.
+// File names in a snapshot directory.
 const (
-	stateFile      = "state.bin" // the name that raft.FileSnapshotStore gives it
+	stateFile      = "state.bin" // fixed by raft.FileSnapshotStore
 	frameIndexFile = "shelf"
 )
 
-// SnapshotFile is a snapshot on this disk. As a stream it is what another node is sent; this node loads it.
+// SnapshotFile is a local snapshot. Read it as a stream to send it to a peer, or call Load to load it.
 type SnapshotFile struct {
-	*io.SectionReader // without its cover
+	*io.SectionReader // content without the outer layer
 	file              *os.File
 	keys              *Keys
 	id                string
 }
 
-// newSnapshotFile returns a snapshot whose header agrees with its metadata. They get the size that it has without a cover.
+// newSnapshotFile opens a snapshot and verifies its header against meta. It sets meta.Size to the size without the
+// outer layer.
 func newSnapshotFile(file *os.File, keys *Keys, meta *raft.SnapshotMeta) (*SnapshotFile, error) {
 	content, size, err := keys.openOuterSnapshot(file, meta.Size)
 	if err != nil {
@@ -43,7 +44,7 @@ func newSnapshotFile(file *os.File, keys *Keys, meta *raft.SnapshotMeta) (*Snaps
 	return &SnapshotFile{io.NewSectionReader(content, 0, size), file, keys, meta.ID}, err
 }
 
-// Close closes the file, unless a shelf is in it.
+// Close closes the file, unless Load passed it to a LazyFrames.
 func (f *SnapshotFile) Close() error {
 	if f.file == nil {
 		return nil
@@ -53,16 +54,17 @@ func (f *SnapshotFile) Close() error {
 
 // RecordLoader receives the records of a snapshot.
 type RecordLoader interface {
-	// LoadFrame loads the records of one frame and returns their number. With leave they stay on the shelf, which is
-	// one row of frames.
+	// LoadFrame loads one frame and returns its record count. If leave is true, the records stay on disk. All such
+	// frames must be consecutive.
 	LoadFrame(encoded []byte) (records uint64, leave bool, err error)
-	// Summary returns what LoadSummary takes at the next start in place of the frames that were left. When LoadSummary fails it has changed nothing.
+	// Summary returns data that LoadSummary can load at the next start instead of the frames left on disk. A failed
+	// LoadSummary must change nothing.
 	Summary() ([]byte, error)
 	LoadSummary(summary []byte) error
 }
 
-// LazyFrames is the run of snapshot frames whose records stay on disk and are read on demand. It counts from 0.
-// Goroutines may share it. Its file is closed when nobody holds the shelf any more.
+// LazyFrames is the run of snapshot frames whose records stay on disk and are read on demand, numbered from 0. It is
+// safe for concurrent use. Its file is closed when it is garbage collected.
 type LazyFrames struct {
 	snapshot string
 	file     *os.File
@@ -70,7 +72,7 @@ type LazyFrames struct {
 	index    frameIndex
 }
 
-// Frame returns the records in one of them.
+// Frame returns the encoded records of frame i.
 func (s *LazyFrames) Frame(i int) ([]byte, error) {
 	offset := binary.BigEndian.Uint64(s.index.Offsets[i*offsetBytes:])
 	encoded, _, err := s.frames.From(s.index.First.Number+uint64(i), int64(offset)).Next() //nolint:gosec // as they were written
@@ -80,27 +82,28 @@ func (s *LazyFrames) Frame(i int) ([]byte, error) {
 	return encoded, nil
 }
 
-// frameIndex locates the frames of a LazyFrames. It also stands in a file beside the snapshot, sealed, so that the next
-// start need not read them. That file can be made again: one that is missing or does not open is none.
+// frameIndex locates the frames of a LazyFrames. It is cached in an encrypted file next to the snapshot, so that the
+// next start can skip those frames. A missing or unreadable cache is rebuilt.
 type frameIndex struct {
-	First   position `cbor:"1,keyasint"` // of the first of them
-	Behind  position `cbor:"2,keyasint"` // of the frame behind the last
+	First   position `cbor:"1,keyasint"` // start of the first lazy frame
+	Behind  position `cbor:"2,keyasint"` // start of the frame after the last
 	Offsets []byte   `cbor:"3,keyasint"` // uint64 big-endian each
-	Summary []byte   `cbor:"4,keyasint"` // of the RecordLoader
+	Summary []byte   `cbor:"4,keyasint"` // from RecordLoader.Summary
 }
 
 const (
 	offsetBytes = 8
-	// indexPurpose ends with the number of the format, in which the RecordLoader's summary takes part. An index of another format does not open.
+	// indexPurpose ends with the format version, which also covers the RecordLoader's summary. An index in another
+	// format fails to decrypt.
 	indexPurpose = "cryptoserve/snapshot-shelf/1"
 )
 
-// position is a place between two frames of a snapshot, and what a reader knows there.
+// position is a frame boundary in a snapshot, with the reader's state at that point.
 type position struct {
-	Number uint64 `cbor:"1,keyasint"` // of the next frame
+	Number uint64 `cbor:"1,keyasint"` // number of the next frame
 	Offset int64  `cbor:"2,keyasint"`
-	Count  uint64 `cbor:"3,keyasint"` // of the records before
-	Digest []byte `cbor:"4,keyasint"` // SHA-256 of them, to be continued
+	Count  uint64 `cbor:"3,keyasint"` // records so far
+	Digest []byte `cbor:"4,keyasint"` // marshaled SHA-256 state over those records
 }
 
 func (p position) equal(q position) bool {
@@ -112,8 +115,8 @@ func (r *recordReader) position() (position, error) {
 	return position{r.frames.Number(), r.frames.Offset(), r.count, digest}, err
 }
 
-// Load hands the records over, as ReadSnapshot does. The shelf is nil when none were left there. What was handed over counts only when there
-// is no error.
+// Load passes the snapshot's records to loader, like ReadSnapshot. The LazyFrames is nil if no frames were left on
+// disk. On error, the caller must discard the loaded records.
 func (f *SnapshotFile) Load(loader RecordLoader) (applied uint64, _ *LazyFrames, err error) {
 	frames, header, err := f.keys.openSnapshot(io.NewSectionReader(f, 0, f.Size()))
 	if err != nil {
@@ -135,13 +138,13 @@ func (f *SnapshotFile) Load(loader RecordLoader) (applied uint64, _ *LazyFrames,
 		if s.index.Summary, err = loader.Summary(); err != nil {
 			return 0, nil, err
 		}
-		_ = f.keys.writeIndex(s) // without it the next start reads all of the snapshot
+		_ = f.keys.writeIndex(s) // on failure, the next start reads the whole snapshot
 	}
-	f.file = nil // it is the shelf's
+	f.file = nil // now owned by s
 	return header.Applied, s, nil
 }
 
-// load reads the records. With an index that is known it jumps over those on the shelf.
+// load reads the records, skipping the lazy frames if known is a matching index.
 func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameIndex) (skipped bool, err error) {
 	for {
 		at, err := r.position()
@@ -149,7 +152,7 @@ func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameInde
 			return skipped, err
 		}
 		if known != nil && at.equal(known.First) {
-			if skipped = s.skip(r, loader, known) == nil; skipped { // an index that does not fit is made again
+			if skipped = s.skip(r, loader, known) == nil; skipped { // a mismatched index is rebuilt
 				at = known.Behind
 			}
 			known = nil
@@ -172,7 +175,7 @@ func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameInde
 	}
 }
 
-// skip goes on behind the shelf.
+// skip advances r past the lazy frames.
 func (s *LazyFrames) skip(r *recordReader, loader RecordLoader, known *frameIndex) error {
 	digest := sha256.New()
 	if err := digest.(encoding.BinaryUnmarshaler).UnmarshalBinary(known.Behind.Digest); err != nil {
@@ -188,7 +191,7 @@ func (s *LazyFrames) skip(r *recordReader, loader RecordLoader, known *frameInde
 
 func (s *LazyFrames) size() int { return len(s.index.Offsets) / offsetBytes }
 
-// add notes a frame that was read.
+// add records the position of a frame that was read.
 func (s *LazyFrames) add(at position, leave bool) error {
 	begun, ended := s.size() > 0, s.index.Behind.Number > 0
 	switch {
@@ -205,7 +208,7 @@ func (s *LazyFrames) add(at position, leave bool) error {
 	return nil
 }
 
-// indexPath is where the index of a shelf stands.
+// indexPath returns the path of the cached frame index.
 func (s *LazyFrames) indexPath() string {
 	return filepath.Join(filepath.Dir(s.file.Name()), frameIndexFile)
 }
@@ -215,7 +218,7 @@ func (k *Keys) indexAssociatedData(s *LazyFrames) []byte {
 	return append(k.associatedData(indexPurpose), s.frames.ID()...)
 }
 
-// writeIndex seals the index, with a cover if the disk has one.
+// writeIndex encrypts and stores the frame index, adding the outer layer if the disk uses one.
 func (k *Keys) writeIndex(s *LazyFrames) error {
 	encoded, err := command.Marshal(s.index)
 	if err != nil {
@@ -242,7 +245,7 @@ func (k *Keys) writeIndex(s *LazyFrames) error {
 	return atomicfile.Replace(s.indexPath(), file.Bytes())
 }
 
-// readIndex returns the index that was written, nil for none.
+// readIndex returns the cached frame index, or nil.
 func (k *Keys) readIndex(s *LazyFrames) *frameIndex {
 	file, err := os.ReadFile(s.indexPath())
 	if err != nil {

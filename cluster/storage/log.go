@@ -14,38 +14,39 @@ import (
 
 func isEOF(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
 
-// logStore is the log with an authentication code on each entry, kept in its Extensions field, and a high-water mark.
-// What it returns is what Raft stored, or an error that names the damaged entry. Goroutines may share it, as Raft demands.
+// logStore adds a MAC to each log entry, in its Extensions field, and maintains the high-water mark. Reads return
+// exactly what Raft stored or an error that names the damaged entry. It is safe for concurrent use.
 type logStore struct {
 	store raft.LogStore
 	keys  *Keys
 	mark  *highWaterMark
-	// markErr is why the mark could not be raised, nil when it could. The entries themselves are durable then, so Raft
-	// must not learn that they are not.
+	// markErr is the last error from raising the mark, or nil. It is not returned to Raft, because the entries
+	// themselves are durable.
 	markErr atomic.Pointer[error]
-	// lastIndex is the index of the newest entry, 0 before it is known.
+	// lastIndex is the index of the last entry, or 0 if unknown.
 	lastIndex    atomic.Uint64
 	writeLatency latencyWindow
-	// writeStartedAt is since when a write goes on, in nanoseconds since 1970; 0 when none does.
+	// writeStartedAt is the start of the write in progress, in Unix nanoseconds, or 0.
 	writeStartedAt atomic.Int64
 
 	onLogConflict func(error)
-	// startupCache are the entries that verify has read and Raft reads twice more at a start; nil once they are applied.
+	// startupCache holds the entries read by verify, which Raft reads twice more at startup. It is nil once they are
+	// applied.
 	startupCache atomic.Pointer[entryRun]
 
-	applied            atomic.Uint64  // the newest entry that the state machine has applied
-	externalMark       *highWaterMark // outside of the directory, nil for none
-	externalMarkAtOpen uint64         // what it said when it was opened, of which it keeps the most
+	applied            atomic.Uint64  // last applied index
+	externalMark       *highWaterMark // outside the directory; may be nil
+	externalMarkAtOpen uint64         // its value at Open; appends never lower it
 }
 
-// entryRun is an immutable run of consecutive entries, as GetLog returns them. They do not change.
+// entryRun is an immutable run of consecutive log entries.
 type entryRun struct {
 	first uint64
 	list  []raft.Log
-	bytes int // of their commands
+	bytes int // total size of their commands
 }
 
-// maxStartupCacheBytes bounds the commands that stay in memory at a start. Of a longer log Raft reads the rest from the disk again.
+// maxStartupCacheBytes limits the startup cache. Raft reads further entries from disk.
 const maxStartupCacheBytes = 16 << 20
 
 func (e *entryRun) get(index uint64) *raft.Log {
@@ -57,7 +58,8 @@ func (e *entryRun) get(index uint64) *raft.Log {
 
 func (e *entryRun) last() uint64 { return e.first + uint64(len(e.list)) - 1 }
 
-// extend returns these entries, of which there may be none, and those that follow. Both share memory, so only the newest may be continued.
+// extend returns e, which may be nil, followed by logs. The result shares memory with e, so only the latest run may be
+// extended.
 func (e *entryRun) extend(logs []*raft.Log) *entryRun {
 	next := &entryRun{first: logs[0].Index}
 	if e != nil {
@@ -69,7 +71,7 @@ func (e *entryRun) extend(logs []*raft.Log) *entryRun {
 	return next
 }
 
-// add takes the next entry, unless there is no room for it or for one before.
+// add appends an entry, unless the cache has exceeded maxStartupCacheBytes.
 func (e *entryRun) add(l *raft.Log) {
 	if len(e.list) == 0 {
 		e.first = l.Index
@@ -79,19 +81,19 @@ func (e *entryRun) add(l *raft.Log) {
 	}
 }
 
-// FirstIndex returns the index of the oldest entry, 0 when there is none.
+// FirstIndex returns the index of the first entry, or 0 if the log is empty.
 func (s *logStore) FirstIndex() (_ uint64, err error) {
 	defer RecoverDamage("the log", &err)
 	return s.store.FirstIndex()
 }
 
-// LastIndex returns the index of the newest entry, 0 when there is none.
+// LastIndex returns the index of the last entry, or 0 if the log is empty.
 func (s *logStore) LastIndex() (_ uint64, err error) {
 	defer RecoverDamage("the log", &err)
 	return s.store.LastIndex()
 }
 
-// GetLog reads an entry and verifies its code.
+// GetLog reads an entry and verifies its MAC.
 func (s *logStore) GetLog(index uint64, l *raft.Log) (err error) {
 	if known := s.startupCache.Load().get(index); known != nil {
 		*l = *known
@@ -123,8 +125,8 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) (err error) {
 // StoreLog stores one entry.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs stores entries durably, in one transaction. The caller's entries are left as they are. Entries that do not follow the
-// newest one come after a snapshot that the leader sent in place of what is between: the older ones go then.
+// StoreLogs stores entries durably and atomically, without modifying them. A gap before the new entries means that a
+// snapshot was installed, so the older entries are deleted.
 func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 	defer RecoverDamage("the log", &err)
 	if len(logs) == 0 {
@@ -142,9 +144,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 	authenticated := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		c := *l
-		c.AppendedAt = c.AppendedAt.Round(0).UTC() // what survives being stored, since the code covers it
+		c.AppendedAt = c.AppendedAt.Round(0).UTC() // normalize to the stored form, which the MAC covers
 		if c.AppendedAt.IsZero() {
-			// Of the first entry. A zero field can be lost unseen: the decoder skips names that it does not know.
+			// The bootstrap entry has no time. Loss of a zero field would be undetectable, because the decoder skips
+			// unknown names.
 			c.AppendedAt = time.Unix(0, 0).UTC()
 		}
 		if err := s.keys.sealOuter(&c); err != nil {
@@ -156,12 +159,12 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 		authenticated[i] = &c
 	}
 	if err := s.store.StoreLogs(authenticated); err != nil {
-		return fmt.Errorf("store log entries: %w", err) // without their index, so that the same trouble has the same text
+		return fmt.Errorf("store log entries: %w", err) // omit the index so that repeated errors are deduplicated
 	}
 	end := logs[len(logs)-1].Index
 	s.lastIndex.Store(end)
 	if s.externalMark != nil && end > s.externalMarkAtOpen {
-		_ = s.externalMark.set(end) // a hint: the next one makes up for it
+		_ = s.externalMark.set(end) // best effort; the next write updates it
 	}
 	if err := s.mark.set(end); err != nil {
 		s.markErr.Store(&err)
@@ -173,7 +176,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 	return nil
 }
 
-// closeGap drops all entries when the next one does not follow them.
+// closeGap deletes all entries if next would leave a gap after them.
 func (s *logStore) closeGap(next uint64) error {
 	if s.lastIndex.Load()+1 == next {
 		return nil
@@ -202,7 +205,8 @@ func (s *logStore) clear() error {
 	return s.drop(first, last, last)
 }
 
-// DeleteRange drops the entries from lowest to highest. Of the newest ones only those may go that are not committed.
+// DeleteRange deletes the entries from lowest to highest. It returns ErrLogConflict instead of truncating applied
+// entries from the end of the log.
 func (s *logStore) DeleteRange(lowest, highest uint64) (err error) {
 	defer RecoverDamage("the log", &err)
 	last, err := s.store.LastIndex()
@@ -219,7 +223,7 @@ func (s *logStore) DeleteRange(lowest, highest uint64) (err error) {
 	return s.drop(lowest, highest, last)
 }
 
-// drop drops entries of a log that ends at last. When the newest are among them the marks go down first.
+// drop deletes entries from a log that ends at last. If they include the last entry, it lowers the marks first.
 func (s *logStore) drop(lowest, highest, last uint64) error {
 	s.startupCache.Store(nil)
 	if highest >= last && lowest > 0 {
@@ -234,7 +238,7 @@ func (s *logStore) drop(lowest, highest, last uint64) error {
 		s.lastIndex.Store(0)
 		return s.store.DeleteRange(lowest, highest)
 	}
-	// Old entries go from the oldest on, so that a crash leaves no gap.
+	// Delete from the oldest entry onward, so that a crash leaves no gap.
 	for ; lowest+deleteBatchSize <= highest; lowest += deleteBatchSize {
 		if err := s.store.DeleteRange(lowest, lowest+deleteBatchSize-1); err != nil {
 			return err
@@ -243,11 +247,11 @@ func (s *logStore) drop(lowest, highest, last uint64) error {
 	return s.store.DeleteRange(lowest, highest)
 }
 
-// deleteBatchSize is how many old entries go at once: a write that comes meanwhile waits about 10 ms for them.
+// deleteBatchSize is the number of entries deleted per transaction. A batch delays concurrent writes by about 10 ms.
 const deleteBatchSize = 2048
 
-// verify reads the whole log and returns how many entries it holds. The entries must follow each other without a gap and
-// reach the mark at least. Those that the newest snapshot does not cover are kept for Raft, which reads them next.
+// verify reads the whole log and returns its entry count. The entries must be consecutive and extend at least to reach.
+// Those after the snapshot index covered are cached for Raft.
 func (s *logStore) verify(reach, covered uint64) (n int, err error) {
 	first, err := s.FirstIndex()
 	if err != nil {
@@ -288,7 +292,7 @@ type latencyWindow struct {
 	current, previous time.Duration
 }
 
-// latencyInterval is how long a span is.
+// latencyInterval is the length of one interval.
 const latencyInterval = 10 * time.Second
 
 func (s *latencyWindow) add(at time.Time, took time.Duration) {
@@ -307,7 +311,7 @@ func (s *latencyWindow) rotate(at time.Time) {
 	}
 }
 
-// longest returns the longest time of the last ten to twenty seconds.
+// longest returns the maximum latency of the last 10 to 20 seconds.
 func (s *latencyWindow) longest() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

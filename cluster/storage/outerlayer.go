@@ -13,20 +13,21 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Commands and snapshots travel from node to node as they were sealed once, under the storage key of the first master key: a node that joins
-// has no other. After a new master key each node seals them once more for its own disk, under a storage key of the new one. That is a cover.
+// Commands and snapshots are replicated encrypted under the storage key of the first master key, the only one that a
+// joining node has. After a master key rotation, each node adds an outer layer on its own disk, under the storage key
+// of the new generation.
 //
-// A covered command is
+// A command with an outer layer is
 //
-//	0xFF || uint32(generation) || blob, sealed with the associated data lp("cryptoserve/log-cover/1") lp(cluster id)
+//	0xFF || uint32(generation) || blob, sealed with the associated data lp("cryptoserve/log-cover/1") lp(cluster ID)
 //
-// and a covered snapshot
+// and a snapshot is
 //
-//	magic(8) = "cscover" version(1) || uint32(generation) || a stream of frames, with "cryptoserve/snapshot-cover/1"
+//	magic(8) = "cscover" version(1) || uint32(generation) || frame stream, with "cryptoserve/snapshot-cover/1"
 //
-// whose frames have outerFrameBytes bytes, but for the last.
+// where every frame but the last holds outerFrameBytes bytes.
 const (
-	outerMarker      = 0xFF // no sealed blob begins so
+	outerMarker      = 0xFF // never the first byte of a sealed blob
 	outerMarkerBytes = 1 + 4
 
 	outerMagic       = "cscover\x01"
@@ -34,19 +35,19 @@ const (
 	outerFrameBytes  = 64 << 10
 )
 
-// ErrNoOuterKey means that the token does not have the master key under which this disk is sealed.
+// ErrNoOuterKey means that the HSM lacks the master key under which this disk is encrypted.
 var ErrNoOuterKey = errors.New("the token of this node lacks the master key under which its disk is sealed: put back the token that it had, or " +
 	"remove the node from the cluster and have the machine join again as a new one")
 
-// outerKeys holds the storage keys of later master key generations. Goroutines may share them.
+// outerKeys holds the storage keys of later master key generations. It is safe for concurrent use.
 type outerKeys struct {
 	mu   sync.RWMutex
 	keys map[uint32]*seal.Key
-	// current is the generation under which this disk is written, 0 for none: the newest that was read from it, or that somebody set.
+	// current is the generation used for writes, or 0: the highest that was read from disk or set with UseOuterKey.
 	current uint32
 }
 
-// AddOuterKey gives the storage key of a later generation, which must stay as it is while the keys are used.
+// AddOuterKey registers the storage key of a later generation. It must not be modified while the Keys are in use.
 func (k *Keys) AddOuterKey(generation uint32, storageKey secret.Bytes) error {
 	key, err := seal.New(storageKey)
 	if err != nil {
@@ -61,13 +62,13 @@ func (k *Keys) AddOuterKey(generation uint32, storageKey secret.Bytes) error {
 	return nil
 }
 
-// UseOuterKey has everything written under a generation from here on, unless that is a later one already.
+// UseOuterKey selects the generation for future writes, unless a later one is already in use.
 func (k *Keys) UseOuterKey(generation uint32) error {
 	_, err := k.activateOuterKey(generation)
 	return err
 }
 
-// activateOuterKey returns the key of a generation that is on the disk, or comes there now. The disk is never written under an earlier one again.
+// activateOuterKey returns the key of a generation and ensures that no earlier generation is used for writes again.
 func (k *Keys) activateOuterKey(generation uint32) (*seal.Key, error) {
 	key, err := k.outerKey(generation)
 	if err == nil {
@@ -76,7 +77,7 @@ func (k *Keys) activateOuterKey(generation uint32) (*seal.Key, error) {
 	return key, err
 }
 
-// outerKey returns the key of a generation that the disk claims to be under.
+// outerKey returns the key of a generation, or ErrNoOuterKey.
 func (k *Keys) outerKey(generation uint32) (*seal.Key, error) {
 	k.outer.mu.RLock()
 	defer k.outer.mu.RUnlock()
@@ -87,7 +88,7 @@ func (k *Keys) outerKey(generation uint32) (*seal.Key, error) {
 	return key, nil
 }
 
-// observeGeneration notes a generation that is on the disk.
+// observeGeneration raises the generation used for writes to at least generation.
 func (k *Keys) observeGeneration(generation uint32) {
 	k.outer.mu.RLock()
 	known := k.outer.current >= generation
@@ -100,14 +101,14 @@ func (k *Keys) observeGeneration(generation uint32) {
 	k.outer.current = max(k.outer.current, generation)
 }
 
-// currentOuterKey returns the key under which the disk is written; nil is none.
+// currentOuterKey returns the key used for writes, or nil if the disk has no outer layer.
 func (k *Keys) currentOuterKey() (generation uint32, key *seal.Key) {
 	k.outer.mu.RLock()
 	defer k.outer.mu.RUnlock()
 	return k.outer.current, k.outer.keys[k.outer.current]
 }
 
-// sealOuter seals the command of an entry for this disk.
+// sealOuter adds the outer layer to an entry's command.
 func (k *Keys) sealOuter(l *raft.Log) error {
 	generation, key := k.currentOuterKey()
 	if key == nil || l.Type != raft.LogCommand || len(l.Data) == 0 {
@@ -120,7 +121,7 @@ func (k *Keys) sealOuter(l *raft.Log) error {
 	return err
 }
 
-// openOuter is the reverse of cover. The entry's code was verified.
+// openOuter reverses sealOuter. The caller must have verified the entry's MAC.
 func (k *Keys) openOuter(l *raft.Log) error {
 	generation, sealed := outerGeneration(l)
 	if generation <= 1 {
@@ -164,7 +165,7 @@ func (k *Keys) newOuterWriter(w io.Writer) (*outerWriter, error) {
 	return &outerWriter{frames, make([]byte, 0, outerFrameBytes)}, err
 }
 
-// Write keeps the last frame back, which end seals as such.
+// Write buffers the last frame, which finish seals as final.
 func (c *outerWriter) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
 		if len(c.buffer) == outerFrameBytes {
@@ -185,7 +186,7 @@ func (c *outerWriter) finish() error { return c.frames.Write(c.buffer, true) }
 func (k *Keys) openOuterSnapshot(r io.ReaderAt, size int64) (io.ReaderAt, int64, error) {
 	head := make([]byte, outerHeaderBytes)
 	if n, _ := r.ReadAt(head, 0); n < outerHeaderBytes || string(head[:len(outerMagic)]) != outerMagic {
-		return r, size, nil // what is too short is told by whoever reads it
+		return r, size, nil // the snapshot reader reports truncation
 	}
 	generation := binary.BigEndian.Uint32(head[len(outerMagic):])
 	key, err := k.outerKey(generation)
@@ -203,18 +204,18 @@ func (k *Keys) openOuterSnapshot(r io.ReaderAt, size int64) (io.ReaderAt, int64,
 	return &outerReader{frames: frames, size: content, onVerified: func() { k.observeGeneration(generation) }}, content, nil
 }
 
-// outerSealedFrameBytes is how long a frame of a cover is, but for the last.
+// outerSealedFrameBytes is the encrypted size of every outer frame but the last.
 const outerSealedFrameBytes = outerFrameBytes + seal.FrameOverhead
 
-// outerReader decrypts the outer layer of a snapshot. Goroutines may share it.
+// outerReader decrypts the outer layer of a snapshot. It is safe for concurrent use.
 type outerReader struct {
 	frames     *seal.FrameFile
 	size       int64
-	onVerified func() // called when a frame has opened: anybody can write a head
+	onVerified func() // called once a frame decrypts; the header alone is unauthenticated
 
 	mu        sync.Mutex
-	number    int64  // of the frame that was read last
-	plaintext []byte // its content, nil for none
+	number    int64  // number of the cached frame
+	plaintext []byte // content of the cached frame, or nil
 }
 
 func (c *outerReader) ReadAt(b []byte, from int64) (n int, err error) {
@@ -237,7 +238,7 @@ func (c *outerReader) ReadAt(b []byte, from int64) (n int, err error) {
 	return n, nil
 }
 
-// open reads a frame unless it was the last that was read.
+// open decrypts a frame into the cache, unless it is already cached.
 func (c *outerReader) open(number int64) (err error) {
 	if c.plaintext != nil && c.number == number {
 		return nil
@@ -250,7 +251,7 @@ func (c *outerReader) open(number int64) (err error) {
 	return err
 }
 
-// EncryptedUnder reports whether nothing on the disk is sealed under an earlier master key alone.
+// EncryptedUnder reports whether all commands and snapshots on disk have an outer layer of at least this generation.
 func (s *Store) EncryptedUnder(generation uint32) (bool, error) {
 	metas, err := s.snaps.List()
 	if err != nil {
@@ -276,7 +277,7 @@ func (s *Store) EncryptedUnder(generation uint32) (bool, error) {
 	for i := first; i <= last && first != 0; i++ {
 		var l raft.Log
 		if err := s.logs.store.GetLog(i, &l); err != nil {
-			if errors.Is(err, raft.ErrLogNotFound) { // the log was shortened meanwhile
+			if errors.Is(err, raft.ErrLogNotFound) { // compacted concurrently
 				continue
 			}
 			return false, err

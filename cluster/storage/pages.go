@@ -34,18 +34,18 @@ const (
 
 var native = binary.NativeEndian
 
-// pageCheck verifies the structure of raft.db before bbolt opens it. bbolt keeps checksums over its two meta pages only,
-// and takes the older one without a word when the newer is damaged: the newest transaction would be gone. A damaged tree
-// page makes it panic, partly in goroutines of its own where nobody can recover, or hides entries. What the entries say
-// is not checked here: they carry authentication codes.
+// pageCheck verifies the structure of raft.db before bbolt opens it. bbolt checksums only its two meta pages and
+// silently falls back to the older one, which loses the last transaction. A corrupt tree page can hide entries or cause
+// a panic, sometimes in a goroutine where it cannot be recovered. Entry contents are not checked here, because they
+// have MACs.
 //
-// Pages that no tree refers to are free, and not looked at.
+// Pages that no tree references are free and are skipped.
 type pageCheck struct {
 	file     io.ReaderAt
-	size     int64 // of the file
+	size     int64 // file size
 	pageSize int64
-	pages    uint64          // all pages are below this number
-	seen     map[uint64]bool // pages of the trees
+	pages    uint64          // upper bound on page IDs
+	seen     map[uint64]bool // pages referenced by the trees
 }
 
 // checkPages returns an error that names the first damaged page of the database file at path.
@@ -54,7 +54,7 @@ func checkPages(path string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // only read from
+	defer func() { _ = f.Close() }() // read-only
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func damagedPage(id uint64, format string, args ...any) error {
 
 // meta checks both meta pages and returns the root page of the newest transaction.
 func (c *pageCheck) meta() (root uint64, err error) {
-	// The size of a page stands in the first meta page; when that is wrong the checksum is too.
+	// The page size comes from the first meta page; if it is wrong, the checksum fails too.
 	var head [pageHeaderBytes + metaBytes]byte
 	if _, err := c.file.ReadAt(head[:], 0); err != nil {
 		return 0, damagedPage(0, "it cannot be read: %v", err)
@@ -111,7 +111,7 @@ func (c *pageCheck) meta() (root uint64, err error) {
 	return root, nil
 }
 
-// buckets walks the root bucket, which holds the two buckets of raft-boltdb and nothing else.
+// buckets walks the root bucket, which must contain exactly the two raft-boltdb buckets.
 func (c *pageCheck) buckets(root uint64) error {
 	var names []string
 	err := c.tree(root, nil, nil, 0, func(page uint64, flags uint32, key, value []byte) error {
@@ -147,7 +147,7 @@ func plainValue(page uint64, flags uint32, _, _ []byte) error {
 
 type visitLeaf func(page uint64, flags uint32, key, value []byte) error
 
-// tree walks the tree below a page. Its keys are at least from, and below to; nil means no bound.
+// tree walks the subtree rooted at a page. Its keys must be in [from, to), where nil is unbounded.
 func (c *pageCheck) tree(id uint64, from, to []byte, depth int, visit visitLeaf) error {
 	if depth > maxDepth {
 		return damagedPage(id, "the tree is deeper than any that was written")
@@ -233,9 +233,9 @@ func (c *pageCheck) page(id uint64) ([]byte, error) {
 	return p, nil
 }
 
-// elements calls visit for each element of a page, whose flags must be as given, and returns how many there are. bbolt
-// writes keys and values in the order of the elements and without gaps, which is what shows a wrong count: the first key
-// begins where the elements end. For a branch the value is the number of the child page.
+// elements calls visit for each element of a page, which must have the given flags, and returns the element count.
+// bbolt writes keys and values contiguously in element order, so a wrong count is detected when the first key does not
+// start right after the elements. For a branch page, the value is the child page ID.
 func (c *pageCheck) elements(id uint64, p []byte, flags uint16, visit visitLeaf) (int, error) {
 	if len(p) < pageHeaderBytes || native.Uint16(p[8:]) != flags {
 		return 0, damagedPage(id, "it is not of the type that its place demands")

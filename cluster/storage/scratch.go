@@ -10,18 +10,19 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Scratch keeps frames that are too many for the memory in a file without a name, sealed under a key that nothing else has. So nothing that can be
-// read is left behind by a power cut or on a stolen disk, and the file is gone when nobody holds the Scratch any more.
+// Scratch stores frames that do not fit in memory in an unlinked file, encrypted under an ephemeral key. Nothing
+// readable remains after a power failure or on a stolen disk, and the file is released when the Scratch is garbage
+// collected.
 type Scratch struct {
 	file    *os.File
 	writer  *seal.FrameWriter
-	frames  *seal.FrameFile // once it is complete
+	frames  *seal.FrameFile // set by Complete
 	key     *seal.Key
 	offsets []int64
 	end     int64
 }
 
-// NewScratch makes the file in a folder.
+// NewScratch creates a Scratch in dir.
 func NewScratch(dir string) (*Scratch, error) {
 	file, err := os.CreateTemp(dir, "scratch-") // mode 0600
 	if err != nil {
@@ -42,7 +43,7 @@ func NewScratch(dir string) (*Scratch, error) {
 	return s, nil
 }
 
-// Add adds a frame.
+// Add appends a frame.
 func (s *Scratch) Add(content []byte) error {
 	if err := s.writer.Write(content, false); err != nil {
 		return err
@@ -52,7 +53,7 @@ func (s *Scratch) Add(content []byte) error {
 	return nil
 }
 
-// Complete makes the frames readable. No more come.
+// Complete finishes writing and makes the frames readable.
 func (s *Scratch) Complete() error {
 	if err := s.writer.Write(nil, true); err != nil {
 		return err
@@ -65,7 +66,7 @@ func (s *Scratch) Complete() error {
 	return err
 }
 
-// Frame returns one, counted from 0.
+// Frame returns frame i, numbered from 0.
 func (s *Scratch) Frame(i int) ([]byte, error) {
 	content, _, err := s.frames.From(uint64(i), s.offsets[i]).Next() //nolint:gosec // not negative
 	return content, err

@@ -10,20 +10,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// scrubPages is how many pages are overwritten while Raft waits: a megabyte of the usual ones.
+// scrubPages is the number of pages scrubbed per lock acquisition, usually 1 MiB.
 const scrubPages = 256
 
-// scrubber overwrites the pages of raft.db that no tree refers to: bbolt leaves in them what they held, until it needs them.
+// scrubber zeroes the free pages of raft.db, in which bbolt leaves old data until it reuses them.
 //
-// All use of the database goes through its lock, so that there is no transaction while pages are looked for and overwritten.
-// Then the newest meta page tells which pages are in use, and nobody reads any other: the older meta page is only of use while
-// the newer one is being written. A crash in between leaves some pages overwritten, which is as good as free.
+// All database access goes through its lock, so no transaction runs while pages are scrubbed. The newest meta page then
+// determines which pages are in use; the older one matters only while the newer is being written. A crash during
+// scrubbing is harmless, because only free pages are modified.
 type scrubber struct {
 	path string
 	mu   sync.RWMutex
 }
 
-// scrub overwrites what is free, a part of the file at a time.
+// scrub zeroes all free pages, one range at a time.
 func (s *scrubber) scrub(ctx context.Context) (err error) {
 	f, err := os.OpenFile(s.path, os.O_RDWR, 0)
 	if err != nil {
@@ -41,8 +41,8 @@ func (s *scrubber) scrub(ctx context.Context) (err error) {
 	return f.Sync()
 }
 
-// scrubRange overwrites the free ones of the pages that begin at an offset, and returns the offset of the next and the size of the
-// file.
+// scrubRange zeroes the free pages among the scrubPages that start at offset from. It returns the next offset and the
+// file size.
 func (s *scrubber) scrubRange(f *os.File, from int64) (next, size int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,7 +79,7 @@ func (s *scrubber) scrubRange(f *os.File, from int64) (next, size int64, err err
 	return next, c.size, nil
 }
 
-// wrapLog returns a log store whose every use waits for the scrubber.
+// wrapLog returns a log store that takes the scrubber's lock for every operation.
 func (s *scrubber) wrapLog(store raft.LogStore) raft.LogStore { return &lockedLogStore{store, &s.mu} }
 
 // wrapStable does the same for a stable store.

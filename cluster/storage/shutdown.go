@@ -13,7 +13,7 @@ import (
 // removed: the next entry invalidates it.
 const shutdownFile = "shutdown"
 
-// shutdownMarker is that file.
+// shutdownMarker reads and writes shutdownFile.
 type shutdownMarker struct {
 	path string
 	keys *Keys

@@ -16,30 +16,30 @@ import (
 
 // A snapshot is
 //
-//	magic(8) = "cssnap" 0 version(1) || a stream of frames, as package seal says
+//	magic(8) = "cssnap" 0 version(1) || a frame stream (see package seal)
 //
-// whose associated data is lp("cryptoserve/snapshot/1") lp(cluster id). The first frame is the header, the last one the trailer; those
-// between hold records, one behind the other, which are never split between frames.
+// with the associated data lp("cryptoserve/snapshot/1") lp(cluster ID). The first frame is the header and the last is
+// the trailer. The frames in between hold consecutive records, which are never split across frames.
 const (
 	snapshotMagic   = "cssnap\x00\x01"
 	snapshotPurpose = "cryptoserve/snapshot/1"
-	// A frame holds about frameBytes and never more than one record above it.
+	// frameBytes is the target frame size. A frame exceeds it by at most one record.
 	frameBytes = 64 << 10
 )
 
-// snapshotHeader repeats what Raft's meta.json says in clear, which nothing else protects.
+// snapshotHeader is an authenticated copy of Raft's otherwise unprotected meta.json.
 type snapshotHeader struct {
 	Cluster            string   `cbor:"1,keyasint"`
-	Applied            uint64   `cbor:"2,keyasint"` // index of the last entry in the state
-	Index              uint64   `cbor:"3,keyasint"` // as meta.json, and so on
+	Applied            uint64   `cbor:"2,keyasint"` // last applied log index
+	Index              uint64   `cbor:"3,keyasint"` // this and the following fields mirror meta.json
 	Term               uint64   `cbor:"4,keyasint"`
 	ConfigurationIndex uint64   `cbor:"5,keyasint"`
 	Configuration      [32]byte `cbor:"6,keyasint"` // SHA-256 of the encoded configuration
 }
 
 type snapshotTrailer struct {
-	Count  uint64   `cbor:"1,keyasint"` // of records
-	Digest [32]byte `cbor:"2,keyasint"` // SHA-256 over the records: the digest of the state
+	Count  uint64   `cbor:"1,keyasint"` // number of records
+	Digest [32]byte `cbor:"2,keyasint"` // SHA-256 of the records, equal to the state digest
 }
 
 func (k *Keys) header(applied uint64, meta *raft.SnapshotMeta) snapshotHeader {
@@ -49,10 +49,10 @@ func (k *Keys) header(applied uint64, meta *raft.SnapshotMeta) snapshotHeader {
 	}
 }
 
-// Records calls yield with each encoded record of a state, in an order that equal states share.
+// Records calls yield with each encoded record of a state, in deterministic order.
 type Records func(yield func(encoded []byte) error) error
 
-// WriteSnapshot writes the state that the entry applied gave, as a snapshot with these metadata.
+// WriteSnapshot writes a snapshot of the state at index applied.
 func (k *Keys) WriteSnapshot(w io.Writer, meta *raft.SnapshotMeta, applied uint64, records Records) error {
 	if _, err := io.WriteString(w, snapshotMagic); err != nil {
 		return err
@@ -97,8 +97,8 @@ func writeFrame(f *seal.FrameWriter, content any, last bool) error {
 	return f.Write(encoded, last)
 }
 
-// ReadSnapshot hands the records of a snapshot over, some at a time, and returns the index of the last entry in the state. add returns
-// how many they were. What was handed over counts only when there is no error.
+// ReadSnapshot passes a snapshot's records to add, one frame at a time, and returns the last applied index. add returns
+// the number of records in the frame. On error, the caller must discard the records.
 func (k *Keys) ReadSnapshot(r io.Reader, add func(encoded []byte) (uint64, error)) (applied uint64, err error) {
 	f, header, err := k.openSnapshot(r)
 	if err != nil {
@@ -107,7 +107,7 @@ func (k *Keys) ReadSnapshot(r io.Reader, add func(encoded []byte) (uint64, error
 	return header.Applied, readRecords(f, add)
 }
 
-// openSnapshot reads as far as the header.
+// openSnapshot reads and verifies the magic and header.
 func (k *Keys) openSnapshot(r io.Reader) (f *seal.FrameReader, header snapshotHeader, err error) {
 	head := make([]byte, len(snapshotMagic))
 	if _, err := io.ReadFull(r, head); err != nil {
@@ -138,7 +138,8 @@ func (k *Keys) openSnapshot(r io.Reader) (f *seal.FrameReader, header snapshotHe
 	return f, header, nil
 }
 
-// readRecords reads the rest of a snapshot, and whether it is whole. Without add nobody counts the records: the digest covers them.
+// readRecords reads the frames after the header and verifies the trailer. If add is nil, it checks only the digest and
+// not the record count.
 func readRecords(f *seal.FrameReader, add func([]byte) (uint64, error)) error {
 	r := recordReader{frames: f, digest: sha256.New(), uncounted: add == nil}
 	for {
@@ -157,16 +158,16 @@ func readRecords(f *seal.FrameReader, add func([]byte) (uint64, error)) error {
 	}
 }
 
-// recordReader reads the frames of a snapshot behind its header.
+// recordReader reads the frames that follow a snapshot's header.
 type recordReader struct {
 	frames *seal.FrameReader
 	digest hash.Hash
-	// count is of the records that were read, which the caller counts, or says that nobody does.
+	// count is the number of records read, maintained by the caller unless uncounted is set.
 	count     uint64
 	uncounted bool
 }
 
-// next returns the records of the next frame, or that there is none and the snapshot is whole.
+// next returns the records of the next frame. At the trailer, it verifies the snapshot and sets last.
 func (r *recordReader) next() (encoded []byte, last bool, err error) {
 	b, last, err := r.frames.Next()
 	if err != nil {

@@ -19,46 +19,47 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// retainedSnapshots is how many snapshots stay on disk: the newest, and one that an operator can look at.
+// retainedSnapshots is the number of snapshots kept on disk: the latest, and one more for inspection.
 const retainedSnapshots = 2
 
-// SnapshotVersion is what Raft calls the version of a snapshot's metadata under protocol version 3.
+// SnapshotVersion is the snapshot metadata version of Raft protocol version 3.
 const SnapshotVersion raft.SnapshotVersion = 1
 
-// snapshotStore is raft.FileSnapshotStore without its forgiving sides. That one leaves out a snapshot whose meta.json it
-// cannot read, and Raft goes on with an older snapshot when the newest does not load; either way acknowledged state would
-// be gone without a word. Here the newest snapshot is the only one, and a damaged one is an error that names it.
+// snapshotStore is a strict raft.FileSnapshotStore. The original skips snapshots with an unreadable meta.json, and Raft
+// falls back to an older snapshot if the latest fails to load; both silently lose acknowledged writes. This store
+// exposes only the latest snapshot and reports a damaged one as an error.
 type snapshotStore struct {
 	files        *raft.FileSnapshotStore
 	dir          string
 	keys         *Keys
-	beforeCreate func() error // before each snapshot; may be nil
+	beforeCreate func() error // called before each snapshot; may be nil
 
 	mu  sync.Mutex
-	err error // why a snapshot did not open: Raft drops the reason
+	err error // last error from Open, which Raft discards
 }
 
-// Sink is what a snapshot is written into. It knows Raft's metadata, which are sealed into the snapshot.
+// Sink is a raft.SnapshotSink that knows the snapshot's Raft metadata, so that it can be included in the authenticated
+// header.
 //
-// What a leader sends goes through it too, and is read before it becomes a snapshot: the newest one is the only one, so that one
-// which does not open would keep the node from starting again.
+// A snapshot from the leader is verified as it streams in. Only the latest snapshot is ever loaded, so accepting an
+// unreadable one would prevent the node from restarting.
 type Sink struct {
 	raft.SnapshotSink
 	Meta  raft.SnapshotMeta
 	keys  *Keys
-	outer *outerWriter // nil for none
-	local bool         // this node writes it
+	outer *outerWriter // nil without an outer layer
+	local bool         // written by this node, not received
 	ended bool
 	check *streamVerifier
 }
 
-// WriteState writes the state of this node after the entry applied.
+// WriteState writes this node's state at index applied.
 func (s *Sink) WriteState(applied uint64, records Records) error {
 	s.local = true
 	return s.keys.WriteSnapshot(s, &s.Meta, applied, records)
 }
 
-// Write writes a part, and has it checked when a leader sent it.
+// Write writes part of the snapshot, verifying it if it comes from the leader.
 func (s *Sink) Write(b []byte) (int, error) {
 	if s.fromLeader() {
 		if err := s.check.write(b); err != nil {
@@ -71,7 +72,7 @@ func (s *Sink) Write(b []byte) (int, error) {
 	return s.SnapshotSink.Write(b)
 }
 
-// fromLeader reports whether a leader sends what is written, and begins the check of it.
+// fromLeader reports whether the snapshot is being received from the leader, and starts its verification if so.
 func (s *Sink) fromLeader() bool {
 	if s.local || s.ended {
 		return false
@@ -86,7 +87,7 @@ func unusableSnapshot(err error) error {
 	return fmt.Errorf("the snapshot that the leader sent is not used: %w", err)
 }
 
-// Close makes what was written a snapshot, unless a leader sent it and it is not whole.
+// Close commits the snapshot. A snapshot from the leader that fails verification is discarded.
 func (s *Sink) Close() error {
 	if s.fromLeader() {
 		s.ended = true
@@ -103,16 +104,16 @@ func (s *Sink) Close() error {
 	return s.SnapshotSink.Close()
 }
 
-// Cancel drops what was written.
+// Cancel discards the snapshot.
 func (s *Sink) Cancel() error {
 	if s.check != nil && !s.ended {
 		s.ended = true
-		_ = s.check.finish() // it is dropped in any case
+		_ = s.check.finish() // the snapshot is discarded anyway
 	}
 	return s.SnapshotSink.Cancel()
 }
 
-// streamVerifier reads a snapshot while it is being written.
+// streamVerifier verifies a snapshot while it is being written.
 type streamVerifier struct {
 	pipe   *io.PipeWriter
 	result chan error
@@ -126,7 +127,7 @@ func newStreamVerifier(keys *Keys, meta *raft.SnapshotMeta) *streamVerifier {
 		if err == nil {
 			err = readRecords(f, nil)
 		}
-		r.CloseWithError(err) // ends writes too
+		r.CloseWithError(err) // also fails pending writes
 		c.result <- err
 	}()
 	return c
@@ -137,13 +138,13 @@ func (c *streamVerifier) write(b []byte) error {
 	return err
 }
 
-// finish tells that there is no more, and returns what is wrong with the stream.
+// finish ends the stream and returns the result of the verification.
 func (c *streamVerifier) finish() error {
 	_ = c.pipe.Close() // returns no error
 	return <-c.result
 }
 
-// openVerified opens a snapshot whose sealed header must agree with these metadata.
+// openVerified opens a snapshot and verifies that its header matches meta.
 func (k *Keys) openVerified(r io.Reader, meta *raft.SnapshotMeta) (*seal.FrameReader, error) {
 	f, header, err := k.openSnapshot(r)
 	if err == nil && header != k.header(header.Applied, meta) {
@@ -178,7 +179,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	}}, nil
 }
 
-// List returns the newest snapshot, if there is one. A directory that is no readable snapshot is an error.
+// List returns the latest snapshot, if any. It fails if any snapshot directory has invalid metadata.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -186,7 +187,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	}
 	for _, e := range entries {
 		if !e.IsDir() || strings.HasSuffix(e.Name(), unfinishedSuffix) {
-			continue // a snapshot that was never finished: the log still has what it would have held
+			continue // unfinished; the log still has its entries
 		}
 		if err := s.checkMeta(e.Name()); err != nil {
 			return nil, err
@@ -205,7 +206,7 @@ func (s *snapshotStore) hasOld() bool {
 	return err == nil && len(metas) > 1
 }
 
-// dropOld removes all snapshots but the newest one. Whoever reads from one goes on: a file lives until it is closed.
+// dropOld removes all snapshots but the latest. Readers with an open file are unaffected.
 func (s *snapshotStore) dropOld() error {
 	metas, err := s.files.List()
 	if err != nil || len(metas) < 2 {
@@ -219,7 +220,7 @@ func (s *snapshotStore) dropOld() error {
 	return nil
 }
 
-// drop removes a snapshot. A crash leaves all of it, or what counts as one that was never finished.
+// drop removes a snapshot. A crash leaves it either intact or marked as unfinished.
 func (s *snapshotStore) drop(id string) error {
 	path := filepath.Join(s.dir, id)
 	if err := os.Rename(path, path+unfinishedSuffix); err != nil {
@@ -228,13 +229,13 @@ func (s *snapshotStore) drop(id string) error {
 	return errors.Join(atomicfile.SyncDir(s.dir), os.RemoveAll(path+unfinishedSuffix))
 }
 
-// unfinishedSuffix ends the name of a folder that Raft has not finished yet.
+// unfinishedSuffix marks a snapshot directory that Raft has not finished writing.
 const unfinishedSuffix = ".tmp"
 
-// dropUnfinished removes what a crash left of snapshots that were being written. Raft must not run yet.
+// dropUnfinished removes partial snapshots left by a crash. It must be called before Raft starts.
 func (s *snapshotStore) dropUnfinished() error {
 	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinishedSuffix))
-	// An index that was written while its snapshot was removed is alone in its folder.
+	// A frame index written during its snapshot's removal is the only file left in the directory.
 	indexes, wrong := filepath.Glob(filepath.Join(s.dir, "*", frameIndexFile))
 	err = errors.Join(err, wrong)
 	for _, path := range indexes {
@@ -249,8 +250,8 @@ func (s *snapshotStore) dropUnfinished() error {
 	return err
 }
 
-// checkMeta verifies that the meta.json of a snapshot can be read strictly and fits the name of its directory, which is
-// term, index and time. The order of snapshots depends on nothing else.
+// checkMeta verifies that a snapshot's meta.json parses strictly and matches its directory name, which consists of
+// term, index and time. Snapshots are ordered by these values alone.
 func (s *snapshotStore) checkMeta(name string) error {
 	b, err := os.ReadFile(filepath.Join(s.dir, name, "meta.json"))
 	if err != nil {
@@ -276,7 +277,7 @@ func (s *snapshotStore) checkMeta(name string) error {
 	return nil
 }
 
-// Open returns a snapshot after its header was found to agree with its meta.json.
+// Open opens a snapshot after verifying its header against its meta.json.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := s.open(id)
 	if err != nil {
@@ -310,7 +311,8 @@ func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, *SnapshotFile, erro
 	return metas[at], f, nil
 }
 
-// file opens the file of a snapshot. Raft's own way reads all of it first for a checksum, which the seals make needless.
+// file opens a snapshot's state file directly. Raft's Open would first read it all for a checksum, which authenticated
+// encryption makes redundant.
 func (s *snapshotStore) file(id string) (*os.File, error) {
 	return os.Open(filepath.Join(s.dir, id, stateFile)) // #nosec G304 -- the node's own
 }

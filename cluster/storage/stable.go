@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Keys of the stable store. Raft's own keys are LastVoteTerm and LastVoteCand; both live in keyVote.
+// Stable store keys. Raft's LastVoteTerm and LastVoteCand are stored together under keyVote.
 var (
 	keyTerm     = []byte("CurrentTerm")
 	keyVoteTerm = []byte("LastVoteTerm")
@@ -20,27 +20,27 @@ var (
 	keyVote     = []byte("Vote")
 )
 
-// stableStore keeps Raft's term and vote, each with an authentication code.
+// stableStore stores Raft's term and vote, each with a MAC.
 //
-// Raft writes the term of a vote and its candidate one after the other. A crash between the two would leave the new term
-// with the old candidate, and this node could vote a second time in that term. So the term is only noted here and written
-// together with the candidate, in one transaction (hashicorp/raft#661).
+// Raft writes a vote's term and candidate separately. A crash in between would pair the new term with the old candidate
+// and allow a second vote in that term. The term is therefore buffered and written atomically with the candidate
+// (hashicorp/raft#661).
 //
-// Raft ends the process when a term cannot be saved, which a full disk is enough for. So a write that fails is tried again
-// until it succeeds, and Raft waits: a node that cannot write its term must not take part in an election anyway. When the
-// node is closed meanwhile, the goroutine of Raft that waits ends.
+// Raft panics if it cannot save a term, for example on a full disk. Failed writes are therefore retried indefinitely,
+// blocking Raft; a node that cannot save its term must not take part in elections anyway. If the node is closed
+// meanwhile, the blocked Raft goroutine exits.
 type stableStore struct {
 	store    raft.StableStore
 	keys     *Keys
 	closed   <-chan struct{}
-	retry    time.Duration         // between tries; 0 gives up after the first, before Raft runs
-	writeErr atomic.Pointer[error] // why the last write failed, nil when it did not
+	retry    time.Duration         // delay between attempts; 0 disables retries
+	writeErr atomic.Pointer[error] // error from the last write, or nil
 
-	// voteTerm is the term of the vote that is being written. Only Raft's main goroutine votes.
+	// voteTerm is the buffered term of the vote being written. Only Raft's main goroutine accesses it.
 	voteTerm uint64
 }
 
-// errKeyNotFound has the text by which Raft tells a missing key from a failure.
+// errKeyNotFound must have exactly this text, which Raft matches to tell a missing key from a failure.
 var errKeyNotFound = errors.New("not found")
 
 // Set stores a value durably.
@@ -51,7 +51,7 @@ func (s *stableStore) Set(key, value []byte) error {
 	return s.put(key, value)
 }
 
-// SetUint64 stores a number durably, except the term of a vote, which waits for its candidate.
+// SetUint64 stores a number durably. A vote's term is only buffered until Set stores the candidate.
 func (s *stableStore) SetUint64(key []byte, n uint64) error {
 	if bytes.Equal(key, keyVoteTerm) {
 		s.voteTerm = n
@@ -101,7 +101,7 @@ func (s *stableStore) get(key []byte) (_ []byte, err error) {
 	return value, nil
 }
 
-// verify reports whether term and vote are there, as they are from the creation of the log on.
+// verify checks that the term and vote exist and are authentic. Both are written when the log is created.
 func (s *stableStore) verify() error {
 	for _, key := range [][]byte{keyTerm, keyVote} {
 		if _, err := s.get(key); errors.Is(err, errKeyNotFound) {
@@ -113,7 +113,7 @@ func (s *stableStore) verify() error {
 	return nil
 }
 
-// put stores value || code and does not return before that is durable.
+// put stores value || MAC, retrying until the write is durable.
 func (s *stableStore) put(key, value []byte) error {
 	authenticated := s.keys.appendMAC("stable/"+string(key), value)
 	for {
@@ -131,7 +131,7 @@ func (s *stableStore) put(key, value []byte) error {
 		select {
 		case <-time.After(s.retry):
 		case <-s.closed:
-			// Neither may Raft go on with a term that is not durable, nor may it end the process.
+			// Returning nil would let Raft use a term that is not durable, and returning an error would make it panic.
 			runtime.Goexit()
 		}
 	}

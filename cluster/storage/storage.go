@@ -16,12 +16,12 @@ import (
 	"cryptoserve/engine/sys/filelock"
 )
 
-// Names in the node's directory.
+// File names in the node's directory.
 const (
 	lockFile     = "lock"
 	databaseFile = "raft.db"
-	snapshotsDir = "snapshots" // the name that raft.FileSnapshotStore gives it
-	newSuffix    = ".new"      // of a file that is being made
+	snapshotsDir = "snapshots" // fixed by raft.FileSnapshotStore
+	newSuffix    = ".new"      // suffix of a file being created
 )
 
 const (
@@ -29,26 +29,28 @@ const (
 	stableRetry = 200 * time.Millisecond
 )
 
-// Config is what Open needs.
+// Config configures a Store.
 type Config struct {
-	Dir  string // of this node alone
+	Dir  string // exclusive to this node
 	Keys *Keys
 	Log  hclog.Logger
-	// Bootstrap makes the first records of an empty directory. Nil leaves them to a leader, which sends them.
+	// Bootstrap writes the initial Raft state to an empty directory. If it is nil, the node waits for a leader to send
+	// it.
 	Bootstrap func(raft.LogStore, raft.StableStore, raft.SnapshotStore) error
-	// ExternalMarkDir is a folder that is not put back together with Dir, for a mark that shows when Dir was; empty for none.
+	// ExternalMarkDir is an optional directory that is not restored together with Dir. A mark in it reveals a rollback
+	// of Dir.
 	ExternalMarkDir string
-	// MustExist refuses a directory without a log.
+	// MustExist makes Open fail if the directory has no log.
 	MustExist bool
-	// OnLogConflict is told when a leader wants to take back what is committed, which is refused: ErrLogConflict.
+	// OnLogConflict is called with ErrLogConflict when a leader's attempt to truncate committed entries is rejected.
 	OnLogConflict func(error)
-	// Closed ends the wait for a disk that cannot save a term: see stableStore.
+	// Closed aborts the retries of a term that cannot be saved; see stableStore.
 	Closed <-chan struct{}
-	// Wrap puts something between these stores and the database; nil does not. It is for tests.
+	// Wrap, if not nil, wraps the underlying stores. It is for tests.
 	Wrap func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
 }
 
-// Store is the directory of a node, opened: everything that Raft keeps. Goroutines may share it.
+// Store is a node's open Raft directory. It is safe for concurrent use.
 type Store struct {
 	lock     *filelock.Lock
 	bolt     *raftboltdb.BoltStore
@@ -61,7 +63,7 @@ type Store struct {
 	scrubber *scrubber
 
 	applied      *highWaterMark
-	externalMark *highWaterMark // nil without a folder outside
+	externalMark *highWaterMark // nil without ExternalMarkDir
 	rolledBack   bool
 
 	shutdown shutdownMarker
@@ -69,11 +71,11 @@ type Store struct {
 	hasObsoleteData bool
 }
 
-// Open opens the directory, or makes it when it is empty, and verifies all that can be verified before Raft runs: the structure of the
-// database, each log entry, term and vote, and that log and snapshot together hold everything. The content of the newest snapshot is
-// verified when Raft loads it.
+// Open opens the directory, initializing it if it is empty. It verifies the database structure, every log entry, the
+// term and vote, and that the snapshot and log leave no gap. The content of the latest snapshot is verified when Raft
+// loads it.
 //
-// Errors: ErrInUse, ErrWrongKey, ErrDamaged, each with what an operator can do next.
+// Errors include ErrInUse, ErrWrongKey and ErrDamaged, each with advice for the operator.
 func Open(cfg Config) (_ *Store, err error) {
 	path := filepath.Join(cfg.Dir, databaseFile)
 	if _, err := os.Stat(path); cfg.MustExist && errors.Is(err, os.ErrNotExist) {
@@ -91,7 +93,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	if s.lock, err = lockDir(cfg.Dir); err != nil {
 		return nil, err
 	}
-	_, missing := os.Stat(path) // behind the lock, since another process may just have made it
+	_, missing := os.Stat(path) // after locking, since another process may have just created it
 	if missing != nil && !errors.Is(missing, os.ErrNotExist) {
 		return nil, missing
 	}
@@ -137,7 +139,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, onLogConflict: cfg.OnLogConflict}
 	s.stable = &stableStore{store: stable, keys: cfg.Keys, closed: cfg.Closed, retry: stableRetry}
 	err = s.verify(reach, marked)
-	if walErr != nil && !errors.Is(err, ErrWrongKey) { // which is why the tail does not open either
+	if walErr != nil && !errors.Is(err, ErrWrongKey) { // a wrong key also explains the WAL error
 		return nil, walErr
 	}
 	if err != nil {
@@ -152,7 +154,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	return s, nil
 }
 
-// openOptionalMarks opens what tells that the past was changed: by a leader, or by whoever put the directory back.
+// openOptionalMarks opens the marks that detect a leader truncating committed entries and a rollback of the directory.
 func (s *Store) openOptionalMarks(cfg Config) error {
 	var applied, reached uint64
 	var err error
@@ -172,20 +174,20 @@ func (s *Store) openOptionalMarks(cfg Config) error {
 	return err
 }
 
-// RolledBack reports whether the directory is an older copy of itself. That it does not does not prove the contrary: the folder outside may
-// have been put back with it.
+// RolledBack reports whether the directory is known to have been rolled back. A false result proves nothing, because
+// the external mark may have been rolled back with it.
 func (s *Store) RolledBack() bool { return s.rolledBack }
 
-// SetApplied notes that the state machine has applied the log up to an entry: what is before is never removed from the end of the log.
+// SetApplied records the last applied index. Entries up to it are never truncated from the end of the log.
 func (s *Store) SetApplied(index uint64) {
 	s.logs.applied.Store(index)
 	if cache := s.logs.startupCache.Load(); cache != nil && cache.get(index+1) == nil {
 		s.logs.startupCache.Store(nil)
 	}
-	_ = s.applied.set(index) // a hint: the next one makes up for it
+	_ = s.applied.set(index) // best effort; the next call updates it
 }
 
-// LastPosition returns the place of the newest entry, in the log or in the newest snapshot.
+// LastPosition returns the position of the last entry in the log or the latest snapshot.
 func (s *Store) LastPosition() (rollback.Position, error) {
 	last, err := s.logs.LastIndex()
 	if err != nil {
@@ -206,9 +208,10 @@ func (s *Store) LastPosition() (rollback.Position, error) {
 	return rollback.Position{Term: l.Term, Index: last}, err
 }
 
-// verify reads everything but the content of snapshots, which Raft loads next.
+// verify checks everything except the snapshot content, which Raft loads next.
 //
-// A log may end before the newest snapshot: its node was so far behind that the leader sent the state instead of entries.
+// The log may end before the latest snapshot if the node was so far behind that the leader sent a snapshot instead of
+// entries.
 func (s *Store) verify(reach uint64, marked bool) error {
 	metas, listErr := s.snaps.List()
 	var covered uint64
@@ -220,7 +223,7 @@ func (s *Store) verify(reach uint64, marked bool) error {
 	}
 	n, err := s.logs.verify(reach, covered)
 	if !marked {
-		// When not one entry opens either, the key is wrong rather than everything damaged.
+		// If no entry verifies either, the cause is a wrong key and not corruption.
 		if n == 0 {
 			return fmt.Errorf("%w: neither the Raft log nor its high-water mark was written under this storage key and "+
 				"cluster id; start the node with the token that belongs to this directory", ErrWrongKey)
@@ -248,29 +251,29 @@ func (s *Store) verify(reach uint64, marked bool) error {
 	return nil
 }
 
-// Logs returns the log.
+// Logs returns the Raft log store.
 func (s *Store) Logs() raft.LogStore { return s.logs }
 
-// Stable returns what holds Raft's term and vote.
+// Stable returns the store for Raft's term and vote.
 func (s *Store) Stable() raft.StableStore { return s.stable }
 
-// Snapshots returns the store of snapshots. It lists the newest one only, and what it creates is a *Sink.
+// Snapshots returns the snapshot store. It lists only the latest snapshot, and its Create returns a *Sink.
 func (s *Store) Snapshots() raft.SnapshotStore { return s.snaps }
 
 // DropSnapshot removes a snapshot.
 func (s *Store) DropSnapshot(id string) error { return s.snaps.drop(id) }
 
-// Newest returns the snapshot that was the newest when the directory was opened, nil when there was none.
+// Newest returns the latest snapshot at the time of Open, or nil.
 func (s *Store) Newest() *raft.SnapshotMeta { return s.newest }
 
-// HasObsoleteData reports whether there were entries or snapshots that the newest snapshot makes useless: they may hold keys that were
-// destroyed before a crash.
+// HasObsoleteData reports whether Open found entries or snapshots superseded by the latest snapshot. They may contain
+// keys that were destroyed before a crash.
 func (s *Store) HasObsoleteData() bool { return s.hasObsoleteData }
 
-// SnapshotFailure returns why a snapshot could not be opened, which Raft does not tell; nil when that did not happen.
+// SnapshotFailure returns the error from opening a snapshot, which Raft discards, or nil.
 func (s *Store) SnapshotFailure() error { return s.snaps.failure() }
 
-// SlowestWrite returns the longest time that a write to the log took in the last ten to twenty seconds, or has taken until now.
+// SlowestWrite returns the longest log write of the last 10 to 20 seconds, including a write in progress.
 func (s *Store) SlowestWrite() time.Duration {
 	longest := s.logs.writeLatency.longest()
 	if began := s.logs.writeStartedAt.Load(); began != 0 {
@@ -279,7 +282,7 @@ func (s *Store) SlowestWrite() time.Duration {
 	return longest
 }
 
-// WriteError returns why something cannot be saved now, nil while all can.
+// WriteError returns the current failure to save the term or the high-water mark, or nil.
 func (s *Store) WriteError() error {
 	if err := s.stable.writeErr.Load(); err != nil {
 		return fmt.Errorf("Raft cannot save its term: %w", *err) //nolint:staticcheck // a name
@@ -290,8 +293,8 @@ func (s *Store) WriteError() error {
 	return nil
 }
 
-// TermOf returns the term of an entry that is in the state. When the log does not reach back to it, the newest snapshot
-// says it: nothing lies between the two that changed the state.
+// TermOf returns the term of an applied entry. For a compacted entry it returns the term of the latest snapshot, since
+// no entry between the two changed the state.
 func (s *Store) TermOf(index uint64) (uint64, error) {
 	var l raft.Log
 	err := s.logs.GetLog(index, &l)
@@ -311,10 +314,10 @@ func (s *Store) TermOf(index uint64) (uint64, error) {
 	return metas[0].Term, nil
 }
 
-// ClearLog drops all entries, which a snapshot must make useless.
+// ClearLog deletes all log entries. A snapshot must cover them.
 func (s *Store) ClearLog() error { return s.logs.clear() }
 
-// ResetExternalMark notes outside of the directory that the log ends at an entry: what it had reached before is given up.
+// ResetExternalMark sets the external mark to index, accepting the loss of any later entries.
 func (s *Store) ResetExternalMark(index uint64) error {
 	if s.externalMark == nil {
 		return nil
@@ -322,8 +325,8 @@ func (s *Store) ResetExternalMark(index uint64) error {
 	return s.externalMark.setSynced(index)
 }
 
-// Shred removes all snapshots but the newest one and overwrites what the tail and the database do not use any more. The log may be written
-// meanwhile.
+// Shred removes all snapshots but the latest and zeroes the WAL and the free database pages. Log writes may continue
+// concurrently.
 func (s *Store) Shred(ctx context.Context) error {
 	if err := s.snaps.dropOld(); err != nil {
 		return err
@@ -334,7 +337,7 @@ func (s *Store) Shred(ctx context.Context) error {
 	return s.scrubber.scrub(ctx)
 }
 
-// Close closes what is open. The transport and Raft must be closed before.
+// Close closes the store. Raft and its transport must be stopped first.
 func (s *Store) Close() error {
 	var errs []error
 	if s.wal != nil {

@@ -8,19 +8,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// syncIntervalBytes is how much of a snapshot is written before it is synced. If all of it had to reach the disk at its end, writes of the log would
-// wait behind hundreds of megabytes.
+// syncIntervalBytes is the amount of snapshot data written between syncs. A single sync at the end would stall log
+// writes behind hundreds of megabytes.
 const syncIntervalBytes = 4 << 20
 
-// syncingSink syncs a snapshot while it is being written, and leaves nothing of one that fails.
+// syncingSink syncs a snapshot incrementally and removes it if writing fails.
 type syncingSink struct {
 	raft.SnapshotSink
 
-	tempDir string // until the snapshot is whole
+	tempDir string // holds the snapshot until it is complete
 	file    interface {
 		Sync() error
 		Close() error
-	} // the one that the sink writes to
+	} // second handle on the sink's file
 	unsynced int
 }
 
@@ -43,9 +43,9 @@ func (s *syncingSink) Close() error { return s.cleanUp(s.SnapshotSink.Close()) }
 
 func (s *syncingSink) Cancel() error { return s.cleanUp(s.SnapshotSink.Cancel()) }
 
-// cleanUp removes what is left of a snapshot that could not be written: on a full disk Raft's sink does not get that far.
+// cleanUp removes a failed snapshot. On a full disk, Raft's sink fails before its own cleanup.
 func (s *syncingSink) cleanUp(err error) error {
-	_ = s.file.Close() // nothing was written through it, and Raft may end a sink twice
+	_ = s.file.Close() // read-only handle; Raft may close a sink twice
 	if err != nil {
 		err = errors.Join(err, os.RemoveAll(s.tempDir))
 	}

@@ -16,41 +16,41 @@ import (
 
 const (
 	walFile = "tail"
-	// walBytes is how much goes into raft.db at once: the write that finds the file full waits for that, 5 to 40 ms.
+	// walBytes is the size of the WAL. The write that fills it waits 5 to 40 ms for the checkpoint.
 	walBytes = 1 << 20
 )
 
-// keyWALID is the record in raft.db that holds the id of the tail.
+// keyWALID is the raft.db key of the current WAL ID.
 var keyWALID = []byte("Tail")
 
-// wal is a log store with a write-ahead log file in front of raft.db. The file has its room from the beginning on, so
-// what one call stores costs one sync; bbolt needs two. The entries are in memory too. When the file is full, when the
-// end of the log is cut, and when the node is closed, they go into raft.db in one transaction, and the file begins anew
-// under another id. A node that is closed has no such file.
+// wal is a log store that puts a preallocated write-ahead log in front of raft.db, so that a write costs one sync
+// instead of bbolt's two. WAL entries are also kept in memory. When the file is full, the log is truncated or the node
+// is closed, they are moved to raft.db in one transaction and the WAL restarts under a new ID. A clean shutdown removes
+// the file.
 //
-// The mark is durable from the first group on. So a log that lost its tail ends before the mark, also after a power cut, and also for an older
-// program, which does not know the file.
+// The high-water mark is synced with the first group. Loss of the WAL is therefore detected even after a power failure,
+// and by older versions that do not know the file.
 type wal struct {
 	store  raft.LogStore // raft.db
-	stable *stableStore  // there too
+	stable *stableStore  // also raft.db
 	mark   *highWaterMark
 	keys   *Keys
 	path   string
 
-	pending atomic.Pointer[entryRun] // what is not in raft.db yet; nil for nothing
+	pending atomic.Pointer[entryRun] // entries not yet in raft.db, or nil
 
-	writeMu            sync.Mutex // held by whoever changes the log or what is below
+	writeMu            sync.Mutex // guards log changes and the fields below
 	file               *os.File   // nil before start
 	id                 []byte
-	offset             int64  // where the next group goes
-	unacknowledgedFrom uint64 // from here on raft.db may hold what was not acknowledged; 0 for nothing
+	offset             int64  // offset of the next group
+	unacknowledgedFrom uint64 // first index that a failed write may have left in raft.db, or 0
 }
 
-// replay finds what the tail of a node holds that was not closed. It changes nothing.
+// replay loads the WAL left by an unclean shutdown. It does not write.
 func (t *wal) replay() error {
 	id, err := t.stable.Get(keyWALID)
 	if errors.Is(err, errKeyNotFound) {
-		return nil // the directory is new, or of an older program
+		return nil // new directory, or written before the WAL existed
 	} else if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (t *wal) replay() error {
 	}
 	if len(list) > 0 {
 		if list[0].Index <= last {
-			return nil // all of them went into raft.db, and a crash came before the new id
+			return nil // checkpointed, but the node crashed before storing the new ID
 		}
 		t.pending.Store(&entryRun{first: list[0].Index, list: list})
 		last = list[len(list)-1].Index
@@ -85,7 +85,7 @@ func damagedWAL(err error) error {
 	return Damaged("the end of the Raft log (file "+walFile+")", err.Error())
 }
 
-// start lets the tail take entries. What it holds goes into raft.db before.
+// start checkpoints any replayed entries and opens the WAL for writing.
 func (t *wal) start() error {
 	f, err := os.OpenFile(t.path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -95,7 +95,7 @@ func (t *wal) start() error {
 	return errors.Join(t.clear(), atomicfile.SyncDir(filepath.Dir(t.path)))
 }
 
-// clear empties the tail and overwrites the file with zeros. That also gives it its room.
+// clear checkpoints the WAL and overwrites the file with zeros, which also preallocates it.
 func (t *wal) clear() error {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
@@ -108,19 +108,19 @@ func (t *wal) clear() error {
 	return t.file.Sync()
 }
 
-// flushAndMark begins the tail anew, so that the next group's mark is behind all that there is.
+// flushAndMark checkpoints the WAL, so that the next group syncs a mark that covers all existing entries.
 func (t *wal) flushAndMark() error {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
 	return t.checkpoint()
 }
 
-// checkpoint puts what the tail holds into raft.db. Nothing in the file counts from then on.
+// checkpoint moves the WAL's entries to raft.db and invalidates the file's content with a new ID.
 func (t *wal) checkpoint() error {
 	if t.id != nil && t.offset == 0 {
 		return nil
 	}
-	t.offset = walBytes // until all of it has succeeded nothing may follow in the file
+	t.offset = walBytes // block appends until the checkpoint succeeds
 	if held := t.pending.Load(); held != nil {
 		logs := make([]*raft.Log, len(held.list))
 		for i := range held.list {
@@ -140,7 +140,8 @@ func (t *wal) checkpoint() error {
 	return nil
 }
 
-// close leaves a directory without a tail. When the disk has no room for that the file stays, and the next start reads it.
+// close checkpoints and removes the WAL. If that fails, as on a full disk, the file remains for the next start to
+// replay.
 func (t *wal) close() error {
 	if t.file == nil {
 		return nil
@@ -151,9 +152,9 @@ func (t *wal) close() error {
 	return errors.Join(t.file.Close(), os.Remove(t.path))
 }
 
-// FirstIndex returns the index of the oldest entry, 0 when there is none.
+// FirstIndex returns the index of the first entry, or 0 if the log is empty.
 func (t *wal) FirstIndex() (uint64, error) {
-	held := t.pending.Load() // before raft.db is asked, where they go
+	held := t.pending.Load() // load first: a checkpoint may move them to raft.db
 	first, err := t.store.FirstIndex()
 	if first == 0 && held != nil {
 		first = held.first
@@ -161,7 +162,7 @@ func (t *wal) FirstIndex() (uint64, error) {
 	return first, err
 }
 
-// LastIndex returns the index of the newest entry, 0 when there is none.
+// LastIndex returns the index of the last entry, or 0 if the log is empty.
 func (t *wal) LastIndex() (uint64, error) {
 	if held := t.pending.Load(); held != nil {
 		return held.last(), nil
@@ -181,7 +182,8 @@ func (t *wal) GetLog(index uint64, l *raft.Log) error {
 // StoreLog stores one entry.
 func (t *wal) StoreLog(l *raft.Log) error { return t.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs stores entries durably, all or none. What does not follow the newest entry, or is larger than the tail, goes into raft.db.
+// StoreLogs stores entries durably and atomically. A batch that is not contiguous with the log or exceeds the WAL size
+// goes directly to raft.db.
 func (t *wal) StoreLogs(logs []*raft.Log) (err error) {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
@@ -206,7 +208,7 @@ func (t *wal) StoreLogs(logs []*raft.Log) (err error) {
 	}
 	if !follow || size > walBytes {
 		if err := t.store.StoreLogs(logs); err != nil {
-			if follow { // else it replaces some in the middle, which Raft does not do
+			if follow { // otherwise it overwrites earlier entries, which Raft never does
 				t.unacknowledgedFrom = logs[0].Index
 				_ = t.dropUnacknowledged()
 			}
@@ -215,7 +217,7 @@ func (t *wal) StoreLogs(logs []*raft.Log) (err error) {
 		return nil
 	}
 	if err := t.write(t.keys.sealGroup(t.id, t.offset, group), logs[len(logs)-1].Index); err != nil {
-		// Nobody knows what of it is on the disk, so it must not count, and nothing may stand behind it.
+		// The write may be partly on disk. Force a checkpoint to invalidate it before anything is appended.
 		t.offset = walBytes
 		return err
 	}
@@ -240,7 +242,7 @@ func (t *wal) write(group []byte, last uint64) error {
 	return nil
 }
 
-// contiguous reports whether entries follow each other and the newest one.
+// contiguous reports whether logs continues the log without gaps.
 func (t *wal) contiguous(logs []*raft.Log) (bool, error) {
 	last, err := t.LastIndex()
 	if err != nil {
@@ -255,10 +257,10 @@ func (t *wal) contiguous(logs []*raft.Log) (bool, error) {
 	return true, nil
 }
 
-// DeleteRange drops the entries from lowest to highest. They go from raft.db, so those in the tail come there first.
+// DeleteRange deletes the entries from lowest to highest, first checkpointing the WAL if the range includes its entries.
 func (t *wal) DeleteRange(lowest, highest uint64) error {
 	if held := t.pending.Load(); held != nil && highest < held.first {
-		return t.store.DeleteRange(lowest, highest) // old ones, for which no write waits
+		return t.store.DeleteRange(lowest, highest) // compaction; does not block writes
 	}
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
@@ -268,7 +270,8 @@ func (t *wal) DeleteRange(lowest, highest uint64) error {
 	return t.store.DeleteRange(lowest, highest)
 }
 
-// dropUnacknowledged removes what a transaction that failed may have left in raft.db all the same: its last sync comes when it counts already.
+// dropUnacknowledged deletes entries that a failed transaction may have left in raft.db. A bbolt transaction can be
+// visible even though its final sync failed.
 func (t *wal) dropUnacknowledged() error {
 	if t.unacknowledgedFrom == 0 {
 		return nil

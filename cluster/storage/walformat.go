@@ -11,25 +11,25 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// Layout of the tail. It is a row of groups, each of which is what one call stored, and each begins a block of its own: no write touches what
-// was durable before.
+// The WAL is a sequence of groups, one per StoreLogs call. Each group starts on a block boundary, so no write touches
+// data that is already durable.
 //
-//	group     length of the entries(4) entries code(32), then zeros up to the end of the block
-//	entry     index(8) term(8) type(1) lp(time) lp(Extensions) length of the data(4) data
+//	group  length of entries(4) entries MAC(32), zero-padded to the end of the block
+//	entry  index(8) term(8) type(1) lp(time) lp(Extensions) length of data(4) data
 //
-// The code is an HMAC over the tail's id, the place of the group in the file and the entries. So no group counts elsewhere, or after the tail
-// has begun anew. Nothing but the length is read before the code is verified.
+// The MAC covers the WAL ID, the group's offset and the entries, so a group is invalid at any other offset or after a
+// checkpoint. Only the length is parsed before the MAC is verified.
 const (
 	blockBytes = 4096
 	walIDBytes = 16
 )
 
-// groupBytes returns how much room a group takes whose entries have a length.
+// groupBytes returns the padded size of a group with the given bytes of entries.
 func groupBytes(entries int) int64 {
 	return (int64(entries) + 4 + macBytes + blockBytes - 1) / blockBytes * blockBytes
 }
 
-// appendEntry appends an entry of a group.
+// appendEntry appends the WAL encoding of an entry.
 func appendEntry(dst []byte, l *raft.Log) ([]byte, error) {
 	at, err := l.AppendedAt.MarshalBinary()
 	if err != nil {
@@ -46,7 +46,7 @@ var errNoEntries = errors.New("it does not consist of log entries")
 
 // readEntries returns the entries of a group.
 func readEntries(b []byte) (list []raft.Log, err error) {
-	// take returns the next n bytes, or some zeros when there are not as many.
+	// loader returns the next n bytes. If too few remain, it sets err and returns zeros.
 	loader := func(n uint32) []byte {
 		if uint64(n) > uint64(len(b)) {
 			b, err = nil, errNoEntries
@@ -70,7 +70,7 @@ func readEntries(b []byte) (list []raft.Log, err error) {
 	return list, err
 }
 
-// sealGroup returns a group for a place in the tail.
+// sealGroup returns the encoded group for offset at.
 func (k *Keys) sealGroup(id []byte, at int64, entries []byte) []byte {
 	b := make([]byte, 0, groupBytes(len(entries)))
 	b = append(binary.BigEndian.AppendUint32(b, uint32(len(entries))), entries...) //nolint:gosec // as above
@@ -84,7 +84,7 @@ func (k *Keys) groupMAC(id []byte, at int64, entries []byte) []byte {
 	return k.computeMAC("tail", append(data, entries...))
 }
 
-// openGroup returns the entries of the group at a place in the tail, false when there is none that counts.
+// openGroup returns the entries of the group at offset at, or false if no valid group starts there.
 func (k *Keys) openGroup(id []byte, tail []byte, at int64) ([]byte, bool) {
 	b := tail[at:]
 	if len(b) < 4+macBytes {
@@ -97,8 +97,9 @@ func (k *Keys) openGroup(id []byte, tail []byte, at int64) ([]byte, bool) {
 	return rest[:n], hmac.Equal(rest[n:n+macBytes], k.groupMAC(id, at, rest[:n]))
 }
 
-// readGroups returns the entries of all groups from the beginning of a tail to the first that does not count. A power cut leaves such a one where
-// a write had begun. When one behind it counts, it was durable itself, and is damaged: a group is written when the one before is on the disk.
+// readGroups returns the entries of all groups up to the first invalid one, which is normally a write interrupted by a
+// power failure. If a valid group follows it, damaged is true, because a group is written only after its predecessor is
+// durable.
 func (k *Keys) readGroups(id, tail []byte) (list []raft.Log, damaged bool, err error) {
 	at, size := int64(0), int64(len(tail))
 	for at < size {

@@ -19,7 +19,7 @@ func (t *Transport) accept() {
 	for {
 		conn, err := t.listener.Accept()
 		if err == nil {
-			// In the order in which they came, so that the oldest is the oldest.
+			// Register before spawning, so that eviction follows arrival order.
 			p := t.handshakes.add(conn)
 			if p == nil || !t.spawn(func() { t.handleIncoming(conn, p) }) {
 				_ = conn.Close()
@@ -38,7 +38,7 @@ func (t *Transport) accept() {
 	}
 }
 
-// handleIncoming does the handshake of an incoming connection and hands it to what serves its protocol.
+// handleIncoming performs the TLS handshake and dispatches the connection by ALPN protocol.
 func (t *Transport) handleIncoming(raw net.Conn, p *pendingConn) {
 	conn := tls.Server(raw, t.tls.choose)
 	ctx, cancel := context.WithTimeout(t.ctx, handshakeTimeout)
@@ -75,7 +75,7 @@ func (t *Transport) handleIncoming(raw net.Conn, p *pendingConn) {
 		}
 	case protoNode:
 		t.serveCalls(c)
-	default: // forClient let it in
+	default: // unreachable: forClient rejects other protocols
 		_ = c.Close()
 	}
 }
@@ -92,8 +92,8 @@ func (t *Transport) logHandshakeFailure(err error, attrs ...slog.Attr) {
 	t.warnings.warn(kind, append(attrs, slog.Any("error", err))...)
 }
 
-// register takes a connection whose handshake is over among those of members. It asks for the member once more when a Drop or
-// a Recheck already sees it, so that none falls between the handshake and the list.
+// register adds an authenticated connection to the registry. It then verifies membership again, so that a Drop or
+// Recheck during the handshake cannot miss the connection.
 func (t *Transport) register(conn *tls.Conn, proto string, inbound bool) (*memberConn, error) {
 	cs := conn.ConnectionState()
 	if cs.NegotiatedProtocol != proto || len(cs.PeerCertificates) == 0 {
@@ -116,7 +116,7 @@ func (t *Transport) register(conn *tls.Conn, proto string, inbound bool) (*membe
 	return c, nil
 }
 
-// sendWelcome tells the dialling side that it was accepted, and this node's clock.
+// sendWelcome confirms acceptance to the dialer by sending this node's wall clock.
 func (c *memberConn) sendWelcome(now time.Time) error {
 	if err := c.SetWriteDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
@@ -128,8 +128,8 @@ func (c *memberConn) sendWelcome(now time.Time) error {
 	return c.SetDeadline(time.Time{})
 }
 
-// connect dials a node, and returns when it has accepted this one. Its errors are ErrUnreachable, with ErrRefused when one of
-// the nodes does not accept the other.
+// connect dials a node and waits until it accepts the connection. Errors wrap ErrUnreachable, and also ErrRefused if
+// either node rejects the other.
 func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memberConn, error) {
 	c, err := t.dial(ctx, peer, proto)
 	switch {
@@ -149,8 +149,8 @@ func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memb
 	return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, err)
 }
 
-// RejectionCount returns how many nodes did not accept this one when it last dialled them: a node that was removed while it was away
-// learns of it in no other way.
+// RejectionCount returns the number of peers that rejected this node's latest connection attempt. It is the only way
+// for a node removed while offline to learn of its removal.
 func (t *Transport) RejectionCount() int {
 	n := 0
 	t.rejectedBy.Range(func(_, _ any) bool { n++; return true })
@@ -172,7 +172,7 @@ func (t *Transport) dial(ctx context.Context, peer Peer, proto string) (*memberC
 	if err != nil {
 		return nil, err
 	}
-	// Until it is in the registry, the end of the transport must reach it too.
+	// Close must be able to abort the connection before it is registered.
 	stop := context.AfterFunc(t.ctx, func() { _ = raw.Close() })
 	defer stop()
 	conn := tls.Client(raw, t.clientTLS(proto, peer.ID))

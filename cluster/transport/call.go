@@ -11,23 +11,23 @@ import (
 )
 
 const (
-	// maxCallsPerNode bounds the calls to one node that are under way, and those of one node that run here.
+	// maxCallsPerNode limits the concurrent calls to each peer and from each peer.
 	maxCallsPerNode = 256
-	// redialDelay is how long a node that could not be reached is not dialled again: a caller that tries in a loop must not cost a
-	// handshake, and the token a signature, each time.
+	// redialDelay is the backoff after a failed dial, so that a retry loop does not cost a handshake and an HSM
+	// signature per attempt.
 	redialDelay = 100 * time.Millisecond
 
 	watchInterval      = 500 * time.Millisecond
-	maxUnansweredTicks = 4  // without a byte after a ping, and the peer is given up
-	idlePingTicks      = 30 // between pings while nothing is asked
+	maxUnansweredTicks = 4  // ticks without data after a ping before disconnecting
+	idlePingTicks      = 30 // ticks between pings on an idle connection
 )
 
-// Call sends a request to a node and returns its answer. ctx bounds it, and the peer learns how long that is. The request must
-// not be changed afterwards: when ctx ends early it may still be on its way.
+// Call sends a request to a node and returns its response. ctx's deadline is passed to the peer. The caller must not
+// modify request afterward, because it may still be queued when ctx is canceled.
 //
-// Errors: *RemoteError is the peer's answer; ErrUnreachable says that the request was not sent, with ErrRefused when the nodes do
-// not accept each other; ErrInterrupted that it was sent and its outcome is not known; ErrTooLarge. The last three also hold
-// ctx's error when that ended it.
+// A *RemoteError is the peer's error response. ErrUnreachable means that the request was not sent, and comes with
+// ErrRefused if either node rejects the other. ErrInterrupted means that it was sent and the outcome is unknown. Both
+// also wrap ctx's error if that was the cause. ErrTooLarge means that the request exceeds MaxMessageBytes.
 func (t *Transport) Call(ctx context.Context, peer Peer, method string, request []byte) ([]byte, error) {
 	switch {
 	case len(request) > MaxMessageBytes:
@@ -66,7 +66,7 @@ func (t *Transport) call(ctx context.Context, peer Peer, method string, request 
 			return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, err)
 		}
 		response, err := c.call(ctx, method, request)
-		// A connection that had ended unnoticed: nothing was sent, and a new one may do.
+		// The connection was already dead and nothing was sent, so retry on a new one.
 		if !fresh && errors.Is(err, ErrUnreachable) && ctx.Err() == nil && t.ctx.Err() == nil {
 			continue
 		}
@@ -82,12 +82,12 @@ type peerLink struct {
 
 	mu       sync.Mutex
 	client   *clientConn
-	dialing  chan struct{} // closed when the dial is over; nil while there is none
-	err      error         // of the last dial
+	dialing  chan struct{} // closed when the dial finishes; nil if none is running
+	err      error         // result of the last dial
 	failedAt time.Time
 }
 
-// link returns the way to a node. A node that has another address now gets a new one.
+// link returns the peerLink for a node, replacing it if the node's address has changed.
 func (t *Transport) link(peer Peer) (*peerLink, error) {
 	if !validID(peer.ID) || peer.Address == "" {
 		return nil, fmt.Errorf("%w: %q is not a node and its address", ErrUnreachable, peer.String())
@@ -120,7 +120,7 @@ func (l *peerLink) close() {
 	}
 }
 
-// get returns the connection; fresh tells that it was dialled for this.
+// get returns the connection, dialing if necessary. fresh reports whether it was dialed during this call.
 func (l *peerLink) get(ctx context.Context) (c *clientConn, fresh bool, err error) {
 	l.mu.Lock()
 	if l.client != nil && !l.client.isClosed() {
@@ -156,7 +156,7 @@ func (l *peerLink) get(ctx context.Context) (c *clientConn, fresh bool, err erro
 	return l.client, true, nil
 }
 
-// dial makes the connection, on the transport's time: who asked first may give up sooner than the others.
+// dial connects under the transport's context, because the first caller may give up before the others.
 func (l *peerLink) dial(dialing chan struct{}) {
 	conn, err := l.t.connect(l.t.ctx, l.peer, protoNode)
 	l.mu.Lock()
@@ -182,14 +182,14 @@ type clientConn struct {
 	mu      sync.Mutex
 	lastID  uint64
 	pending map[uint64]*pendingCall
-	pinged  time.Time // of the last ping, guarded by mu
+	pinged  time.Time // time of the last ping, guarded by mu
 }
 
 // pendingCall is a call that awaits its response.
 type pendingCall struct {
 	state  atomic.Int32
 	began  time.Time
-	result chan callResult // one place
+	result chan callResult // capacity 1
 }
 
 type callResult struct {
@@ -200,7 +200,7 @@ type callResult struct {
 const (
 	stateQueued int32 = iota
 	stateSent
-	stateAbandoned // before it was sent; it never will be
+	stateAbandoned // abandoned before sending; never sent
 )
 
 func (c *clientConn) call(ctx context.Context, method string, request []byte) ([]byte, error) {
@@ -230,7 +230,7 @@ func (c *clientConn) call(ctx context.Context, method string, request []byte) ([
 		return a.body, a.err
 	case <-c.done:
 		select {
-		case a := <-w.result: // the last thing that arrived
+		case a := <-w.result: // the response arrived just before the close
 			return a.body, a.err
 		default:
 			return nil, c.noResponseError(w, c.err)
@@ -244,7 +244,8 @@ func (c *clientConn) call(ctx context.Context, method string, request []byte) ([
 	}
 }
 
-// noResponseError says what a call without an answer comes to: a request that was not sent by now never will be.
+// noResponseError returns ErrUnreachable if the request is still queued, and ensures that it is never sent. Otherwise
+// it returns ErrInterrupted.
 func (c *clientConn) noResponseError(w *pendingCall, cause error) error {
 	if w.state.CompareAndSwap(stateQueued, stateAbandoned) {
 		return fmt.Errorf("node %s: %w: %w", c.conn.node, ErrUnreachable, cause)
@@ -258,7 +259,7 @@ func (c *clientConn) removePending(id uint64) {
 	delete(c.pending, id)
 }
 
-// readLoop hands answers to those that wait, until the connection ends.
+// readLoop delivers responses to waiting callers until the connection closes.
 func (c *clientConn) readLoop() {
 	r := bufio.NewReaderSize(c.framedConn, bufferBytes)
 	for {
@@ -304,7 +305,7 @@ func (c *clientConn) handleFrame(f frame) error {
 	w := c.pending[f.id]
 	delete(c.pending, f.id)
 	c.mu.Unlock()
-	if w == nil { // its caller has gone
+	if w == nil { // the caller gave up
 		return nil
 	}
 	c.t.recordSkew(c.conn.node, clock.wall, time.Since(w.began)-clock.elapsed)
@@ -312,8 +313,8 @@ func (c *clientConn) handleFrame(f frame) error {
 	return nil
 }
 
-// keepAliveLoop gives the connection up when the peer is silent. It counts its own ticks, so that a pause of this process is no
-// silence of the peer.
+// keepAliveLoop closes the connection if the peer stops responding. It counts ticks instead of elapsed time, so that a
+// pause of this process is not blamed on the peer.
 func (c *clientConn) keepAliveLoop() {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()

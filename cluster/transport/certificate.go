@@ -14,22 +14,22 @@ import (
 const (
 	uriScheme = "cryptoserve"
 
-	// CertificateLifetime is how long a node certificate is valid from its issue, CertificateBackdate how long before it,
-	// for peers whose clocks are behind.
+	// CertificateLifetime is the validity of a node certificate after issuance. CertificateBackdate extends it into the
+	// past, for peers whose clocks are behind.
 	CertificateLifetime = 24 * time.Hour
 	CertificateBackdate = 5 * time.Minute
 )
 
-// NodeURI is the name of a node in its certificate, the one URI among the subject alternative names.
+// NodeURI returns the URI subject alternative name that identifies a node in its certificate.
 func NodeURI(clusterID, nodeID string) *url.URL {
 	return &url.URL{Scheme: uriScheme, Host: clusterID, Path: "/" + nodeID}
 }
 
-// KeyHash is the SHA-256 of a certificate's SubjectPublicKeyInfo (DER), by which a member is known.
+// KeyHash returns the SHA-256 of a certificate's DER SubjectPublicKeyInfo, which identifies a member.
 func KeyHash(c *x509.Certificate) [32]byte { return sha256.Sum256(c.RawSubjectPublicKeyInfo) }
 
-// NodeCertificate issues the certificate of a node's key for the cluster port, DER: for both ends of TLS, valid from
-// CertificateBackdate before now for CertificateLifetime after it, but never beyond the CA's own.
+// NodeCertificate issues a DER client and server certificate for a node's cluster port. It is valid from
+// now-CertificateBackdate until now+CertificateLifetime or the CA's expiry, whichever is earlier.
 func NodeCertificate(ca *x509.Certificate, caKey crypto.Signer, clusterID, nodeID string, key crypto.PublicKey, now time.Time) (
 	[]byte, error,
 ) {

@@ -8,22 +8,22 @@ import (
 	"sync"
 )
 
-// Limits of connections. Over a limit the oldest one goes: of two that claim a place, the newer one is alive.
+// Connection limits. At a limit the oldest connection is evicted, because the newer one is more likely to be alive.
 const (
 	maxHandshakes           = 64 // not authenticated yet
 	maxHandshakesPerAddress = 32
-	maxStreamsPerNode       = 64 // of Raft, from one node
-	maxCallersPerNode       = 4  // one is the rule; others are left over from a process that died
+	maxStreamsPerNode       = 64 // inbound Raft streams per peer
+	maxCallersPerNode       = 4  // normally one; the rest are left over from crashed processes
 )
 
-// memberConn is a connection whose other end is a member. Close ends it at once, without TLS's close_notify: what goes over
-// it has lengths, so that a cut is noticed, and a close must not wait for a peer that does not read.
+// memberConn is a connection to an authenticated member. Close skips the TLS close_notify alert: all messages are
+// length-prefixed, so truncation is detected, and closing must not block on a peer that does not read.
 type memberConn struct {
 	*tls.Conn
 	node    string
 	leaf    *x509.Certificate
 	key     [32]byte         // KeyHash of leaf
-	usage   x509.ExtKeyUsage // what the peer uses its certificate for
+	usage   x509.ExtKeyUsage // required usage of the peer's certificate
 	proto   string
 	inbound bool
 
@@ -31,13 +31,13 @@ type memberConn struct {
 	element *list.Element
 }
 
-// Close ends the connection.
+// Close unregisters and closes the connection.
 func (c *memberConn) Close() error {
 	c.owner.remove(c)
 	return c.NetConn().Close()
 }
 
-// connRegistry knows the open connections with members, oldest first.
+// connRegistry tracks the open member connections, oldest first.
 type connRegistry struct {
 	mu   sync.Mutex
 	all  *list.List // of *memberConn
@@ -46,8 +46,8 @@ type connRegistry struct {
 
 func (r *connRegistry) init() { r.all = list.New() }
 
-// add takes a connection; false when the transport is closed. Of too many that the node opened for this protocol it closes
-// the oldest.
+// add registers a connection and returns false if the transport is closed. If the peer exceeds its inbound limit for
+// the protocol, its oldest connection is closed.
 func (r *connRegistry) add(c *memberConn) bool {
 	limit := maxStreamsPerNode
 	if c.proto == protoNode {
@@ -92,7 +92,7 @@ func (r *connRegistry) remove(c *memberConn) {
 	}
 }
 
-// closeIf closes the connections that f picks, and returns how many. f runs without the lock.
+// closeIf closes the connections for which f returns true and returns their number. f runs without the lock.
 func (r *connRegistry) closeIf(f func(*memberConn) bool) int {
 	n := 0
 	for _, c := range r.list() {
@@ -114,15 +114,15 @@ func (r *connRegistry) list() []*memberConn {
 	return out
 }
 
-// stop refuses connections from now on.
+// stop makes later calls to add fail.
 func (r *connRegistry) stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.done = true
 }
 
-// handshakeSet tracks the connections that are in their handshake, oldest first. A stranger that keeps connections open
-// without a handshake pushes out its own.
+// handshakeSet tracks the connections in their TLS handshake, oldest first. A client that holds many open evicts its
+// own connections first.
 type handshakeSet struct {
 	mu   sync.Mutex
 	all  *list.List // of *pendingConn
@@ -137,7 +137,7 @@ type pendingConn struct {
 
 func (p *handshakeSet) init() { p.all = list.New() }
 
-// add takes a connection; nil when the transport is closed.
+// add registers a connection. It returns nil if the transport is closed.
 func (p *handshakeSet) add(conn net.Conn) *pendingConn {
 	c := &pendingConn{conn: conn, host: hostOf(conn)}
 	p.mu.Lock()
@@ -172,7 +172,7 @@ func (p *handshakeSet) evict(c *pendingConn) {
 	_ = c.conn.Close()
 }
 
-// remove tells that the handshake of a connection is over.
+// remove unregisters a connection whose handshake has finished.
 func (p *handshakeSet) remove(c *pendingConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -191,7 +191,7 @@ func (p *handshakeSet) closeAll() {
 	}
 }
 
-// hostOf returns the address of the other end without its port.
+// hostOf returns the remote address without its port.
 func hostOf(conn net.Conn) string {
 	host, _, err := net.SplitHostPort(conn.RemoteAddr().String())
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// MaxMessageBytes bounds a request and an answer.
+// MaxMessageBytes is the size limit for a request or response.
 const MaxMessageBytes = 4 << 20
 
 const (
@@ -21,16 +21,16 @@ const (
 	maxDetailBytes = 4 << 10
 
 	frameHeaderBytes = 4 + 1 + 8
-	// maxBodyBytes is what can follow the head of a frame.
+	// maxBodyBytes is the size limit for a frame after its header.
 	maxBodyBytes = MaxMessageBytes + 1<<10
 	clockBytes   = 8 + 8
 
 	bufferBytes  = 32 << 10
 	queueFrames  = 256
-	writeTimeout = 10 * time.Second // for what lies in the queue
+	writeTimeout = 10 * time.Second // for flushing the queued frames
 )
 
-// The kinds of frames.
+// Frame kinds.
 const (
 	kindRequest  byte = 1
 	kindResponse byte = 2
@@ -42,14 +42,14 @@ const (
 
 var errFrame = errors.New("not a frame of calls")
 
-// frame is what arrives: kind, id and the rest, whose layout doc.go has.
+// frame is a received frame. See the package documentation for the body layouts.
 type frame struct {
 	kind byte
 	id   uint64
 	body []byte
 }
 
-// readFrame reads one frame. It takes memory as the bytes arrive, not as the length promises.
+// readFrame reads one frame. For large frames it allocates as data arrives instead of trusting the length field.
 func readFrame(r *bufio.Reader) (frame, error) {
 	var head [frameHeaderBytes]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -79,13 +79,13 @@ func unexpectedEOF(err error) error {
 	return err
 }
 
-// appendHeader begins a frame of which after bytes follow those that the caller appends to the head, extra.
+// appendHeader appends the header of a frame whose body has extra bytes.
 func appendHeader(b []byte, kind byte, id uint64, extra int) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(frameHeaderBytes-4+extra)) //nolint:gosec // bounded by maxBodyBytes
 	return binary.BigEndian.AppendUint64(append(b, kind), id)
 }
 
-// requestHeader returns a request up to its payload. A limit of 0 is none.
+// requestHeader returns a request frame without its payload. A limit of 0 means no timeout.
 func requestHeader(id uint64, limit time.Duration, method string, payload int) []byte {
 	extra := 4 + 1 + len(method) + payload
 	b := appendHeader(make([]byte, 0, frameHeaderBytes+5+len(method)), kindRequest, id, extra)
@@ -106,7 +106,7 @@ func parseRequest(body []byte) (limit time.Duration, method string, payload []by
 	return limit, string(body[5:n]), body[n:], nil
 }
 
-// timing is what an answer tells about time: the wall clock of the peer and how long it worked.
+// timing is the peer's wall clock and processing time, as sent in a response.
 type timing struct {
 	wall    time.Time
 	elapsed time.Duration
@@ -125,7 +125,7 @@ func parseTiming(body []byte) (timing, []byte, error) {
 	return timing{wall: time.Unix(0, wall), elapsed: time.Duration(taken)}, body[clockBytes:], nil
 }
 
-// responseHeader returns an answer up to its payload.
+// responseHeader returns a response frame without its payload.
 func responseHeader(id uint64, c timing, payload int) []byte {
 	return c.append(appendHeader(make([]byte, 0, frameHeaderBytes+clockBytes), kindResponse, id, clockBytes+payload))
 }
@@ -146,31 +146,31 @@ func parseErrorFrame(body []byte) (*RemoteError, error) {
 
 func truncate(s string, n int) string { return s[:min(len(s), n)] }
 
-// outgoingFrame is a frame on its way out, in two parts so that a large payload is not copied.
+// outgoingFrame is a queued frame, split so that a large payload is not copied.
 type outgoingFrame struct {
 	head, payload []byte
-	// claim is asked before the first byte is sent; the frame is left out if it says no. May be nil.
+	// claim, if not nil, is called just before sending. The frame is skipped if it returns false.
 	claim func() bool
 }
 
-// framedConn is one connection of calls: a queue of frames with one goroutine that writes them, and its end.
+// framedConn is an RPC connection with a frame queue that one goroutine writes.
 type framedConn struct {
 	conn      *memberConn
 	queue     chan outgoingFrame
-	done      chan struct{} // closed after the connection
-	bytesRead atomic.Uint64 // bytes that arrived
-	// writingLarge is true while a large payload is written: a ping behind it gets no answer yet.
+	done      chan struct{} // closed after conn is closed
+	bytesRead atomic.Uint64 // total bytes received
+	// writingLarge is set while a large payload is being written, which delays any queued ping.
 	writingLarge atomic.Bool
 
 	once sync.Once
-	err  error // why it ended; set before done is closed
+	err  error // reason for closing; set before done is closed
 }
 
 func newFramedConn(c *memberConn) *framedConn {
 	return &framedConn{conn: c, queue: make(chan outgoingFrame, queueFrames), done: make(chan struct{})}
 }
 
-// closeWithError closes the connection. Nothing is sent any more when done is closed.
+// closeWithError closes the connection. Nothing is sent after done is closed.
 func (p *framedConn) closeWithError(err error) {
 	p.once.Do(func() {
 		p.err = err
@@ -188,14 +188,14 @@ func (p *framedConn) isClosed() bool {
 	}
 }
 
-// Read counts what arrives.
+// Read reads from the connection and updates bytesRead.
 func (p *framedConn) Read(b []byte) (int, error) {
 	n, err := p.conn.Read(b)
 	p.bytesRead.Add(uint64(n)) //nolint:gosec // a count
 	return n, err
 }
 
-// enqueue queues a frame, unless the connection ends before there is room.
+// enqueue queues a frame, blocking until there is room or the connection closes.
 func (p *framedConn) enqueue(o outgoingFrame) {
 	select {
 	case p.queue <- o:
@@ -211,7 +211,7 @@ func (p *framedConn) tryEnqueue(o outgoingFrame) {
 	}
 }
 
-// writeLoop sends what is queued until the connection ends. Frames that wait go out together.
+// writeLoop writes queued frames in batches until the connection closes.
 func (p *framedConn) writeLoop() {
 	w := bufio.NewWriterSize(p.conn, bufferBytes)
 	for {

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Limits of the endpoint that strangers reach.
+// Limits for the unauthenticated join endpoint.
 const (
 	maxJoins           = 32
 	maxJoinsPerAddress = 4
@@ -33,7 +33,7 @@ type joinServer struct {
 	once   sync.Once
 
 	mu   sync.Mutex
-	open map[string]int // by address
+	open map[string]int // open connections per source address
 	all  int
 }
 
@@ -57,7 +57,7 @@ func (s *joinServer) close() {
 	_ = s.server.Close()
 }
 
-// accept hands over a connection, unless there are too many, or too many from its address.
+// accept passes a connection to the HTTP server, or closes it if the total or per-address limit is reached.
 func (s *joinServer) accept(conn net.Conn) {
 	host := hostOf(conn)
 	s.mu.Lock()
@@ -84,7 +84,7 @@ func (s *joinServer) accept(conn net.Conn) {
 	}
 }
 
-// Accept makes joinServer the listener of its HTTP server.
+// Accept implements net.Listener.
 func (s *joinServer) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.conns:
@@ -97,10 +97,10 @@ func (s *joinServer) Accept() (net.Conn, error) {
 // Addr returns the address of the port.
 func (s *joinServer) Addr() net.Addr { return s.addr }
 
-// Close does nothing: close does.
+// Close implements net.Listener and does nothing; see close.
 func (s *joinServer) Close() error { return nil }
 
-// plainConn hides from net/http that a connection is one of TLS: it would refuse an ALPN protocol that it does not know.
+// plainConn hides the *tls.Conn type from net/http, which would reject the unknown ALPN protocol.
 type plainConn struct {
 	net.Conn
 	once   sync.Once
@@ -115,11 +115,12 @@ func (c *plainConn) Close() error {
 	return c.Conn.Close()
 }
 
-// JoinClient returns the HTTP client of a node that wants to join, for https URLs with the address of a member's cluster port.
-// It knows the cluster by the SHA-256 of its CA's certificate (DER), from the invitation: the server must show that CA and a
-// certificate that the CA issued for a node of the cluster. An empty clusterID accepts any cluster of that CA.
+// JoinClient returns an HTTP client for a joining node, for https URLs on a member's cluster port. fingerprint is the
+// SHA-256 of the cluster's DER CA certificate, taken from the invitation. The server must present that CA and a node
+// certificate issued by it. An empty clusterID accepts any cluster under that CA.
 //
-// It cannot tell whether that node was removed: whoever answers a join must prove more than this.
+// The client cannot detect that the server was removed from the cluster, so the join protocol must authenticate it
+// further.
 func JoinClient(fingerprint [32]byte, clusterID string) *http.Client {
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS13, MaxVersion: tls.VersionTLS13, NextProtos: []string{protoJoin}, SessionTicketsDisabled: true,

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// maxCallTime is how long a handler may work for a caller that set no limit, or a longer one.
+	// maxCallTime caps a handler's timeout, and applies if the caller set none.
 	maxCallTime = time.Minute
-	// rpcIdleTimeout ends a connection from which nothing comes; a caller that lives pings more often.
+	// rpcIdleTimeout closes an idle connection. A live client pings more often than this.
 	rpcIdleTimeout = time.Minute
 )
 
@@ -30,7 +30,7 @@ type serverConn struct {
 	running map[uint64]context.CancelFunc
 }
 
-// serveCalls answers calls until the connection ends.
+// serveCalls serves RPCs until the connection closes.
 func (t *Transport) serveCalls(c *memberConn) {
 	slots, _ := t.slots.LoadOrStore(c.node, make(chan struct{}, maxCallsPerNode))
 	s := &serverConn{
@@ -86,8 +86,8 @@ func (s *serverConn) handleFrame(f frame) error {
 	}
 }
 
-// startRequest starts the handler of a request. That the caller is a member still is asked each time: a removal counts from the
-// moment in which this node has it.
+// startRequest starts the handler for a request. It verifies the caller's membership each time, so a removal takes
+// effect as soon as this node applies it.
 func (s *serverConn) startRequest(f frame) error {
 	limit, method, payload, err := parseRequest(f.body)
 	if err != nil {
@@ -161,7 +161,7 @@ func (s *serverConn) respond(ctx context.Context, h Handler, id uint64, began ti
 	s.enqueue(outgoingFrame{head: responseHeader(id, s.timing(began), len(response)), payload: response})
 }
 
-// handle calls the handler. A panic in it is the end of the call, not of the node.
+// handle calls the handler and converts a panic into CodeInternal.
 func (s *serverConn) handle(ctx context.Context, h Handler, method string, request []byte) (response []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// StreamLayer is raft.StreamLayer with A = raft.ServerAddress: what Raft's network transport accepts and dials. Addresses are
-// the text form of a Peer, NODE@HOST:PORT, also in Raft's configuration, so that a message for one member never reaches another
-// that has its address now: Raft would take the answer for that of the first, and count one copy as two.
+// StreamLayer implements raft.StreamLayer when A is raft.ServerAddress. Addresses have the form NODE@HOST:PORT, so that
+// a message never reaches a different member that has taken over the address. Raft would attribute the response to the
+// wrong node and count one replica twice.
 type StreamLayer[A ~string] struct {
 	t *Transport
 	q *streamQueue
 }
 
-// Streams opens the port for Raft. Before, and after Close of what it returns, dials for Raft are refused. A second call
-// ends what the first returned.
+// Streams enables Raft streams on the port. They are rejected before this call and after the returned layer is closed.
+// A second call closes the previous layer.
 func Streams[A ~string](t *Transport) *StreamLayer[A] {
 	q := &streamQueue{conns: make(chan net.Conn), done: make(chan struct{})}
 	if old := t.streams.Swap(q); old != nil {
@@ -35,12 +35,12 @@ type streamQueue struct {
 	once  sync.Once
 }
 
-// put hands over a stream; false when Raft has ended or does not accept.
+// put passes a stream to Raft. It returns false if the layer is closed or Raft does not accept the stream in time.
 func (q *streamQueue) put(c net.Conn) bool {
 	limit := time.NewTimer(handshakeTimeout)
 	defer limit.Stop()
 	select {
-	case <-q.done: // also when somebody accepts
+	case <-q.done: // takes priority over a waiting Accept
 		return false
 	default:
 	}
@@ -52,7 +52,7 @@ func (q *streamQueue) put(c net.Conn) bool {
 		return false
 	}
 	select {
-	case <-q.done: // in the same moment: Close may not have seen it
+	case <-q.done: // Close may have missed this stream
 		return false
 	default:
 		return true
@@ -71,7 +71,7 @@ func (s *StreamLayer[A]) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial opens a stream to NODE@HOST:PORT and returns when that node has accepted it. It fails when another node answers.
+// Dial opens a stream to NODE@HOST:PORT and waits until that node accepts it. It fails if a different node responds.
 func (s *StreamLayer[A]) Dial(address A, timeout time.Duration) (net.Conn, error) {
 	peer, err := ParsePeer(string(address))
 	if err != nil {
@@ -93,7 +93,7 @@ func (s *StreamLayer[A]) Dial(address A, timeout time.Duration) (net.Conn, error
 		return nil, err
 	}
 	select {
-	case <-s.q.done: // while it was dialled, so that Close did not see it
+	case <-s.q.done: // closed during the dial, so Close missed this stream
 		_ = c.Close()
 		return nil, net.ErrClosed
 	default:
@@ -101,7 +101,7 @@ func (s *StreamLayer[A]) Dial(address A, timeout time.Duration) (net.Conn, error
 	}
 }
 
-// Close ends Raft's streams, in both directions, and refuses new ones. Calls go on.
+// Close closes all inbound and outbound Raft streams and rejects new ones. Peer RPCs are unaffected.
 func (s *StreamLayer[A]) Close() error {
 	s.q.close()
 	if s.t.streams.CompareAndSwap(s.q, nil) {

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// logInterval is how often one kind of event is written to the log, whoever causes it.
+// logInterval is the minimum time between two log lines with the same message.
 const logInterval = time.Second
 
-// throttledLog writes to the log what strangers can cause as often as they like: of each kind one line in a second, with the
-// number of those left out before it.
+// throttledLog rate-limits warnings that unauthenticated clients can trigger. It logs each message at most once per
+// logInterval, with the number of suppressed occurrences.
 type throttledLog struct {
 	log *slog.Logger
 
@@ -31,7 +31,7 @@ func newThrottledLog(log *slog.Logger) *throttledLog {
 	return &throttledLog{log: log, last: map[string]*logThrottle{}}
 }
 
-// warn writes a line. The kinds are constants, so that there are few.
+// warn logs a warning. kind must be a constant, which bounds the size of the map.
 func (n *throttledLog) warn(kind string, attrs ...slog.Attr) {
 	now := time.Now()
 	n.mu.Lock()
@@ -54,7 +54,7 @@ func (n *throttledLog) warn(kind string, attrs ...slog.Attr) {
 	n.log.LogAttrs(context.Background(), slog.LevelWarn, kind, attrs...) //nolint:sloglint // the kinds are constants of this package
 }
 
-// The kinds of notices.
+// Warning messages.
 const (
 	msgHandshakeFailed        = "cluster port: a connection was refused in its handshake"
 	msgCertificateRejected    = "cluster port: a certificate was refused"

@@ -10,22 +10,22 @@ import (
 	"time"
 )
 
-// The ALPN protocols. A change of what goes over one of them needs a new number.
+// ALPN protocols. An incompatible change to a protocol requires a new version number.
 const (
 	protoRaft = "cryptoserve-raft/1"
 	protoNode = "cryptoserve-node/1"
 	protoJoin = "cryptoserve-join/1"
 )
 
-// handshakeTimeout is how long a handshake may take, at either end.
+// handshakeTimeout bounds the TLS handshake on both sides.
 const handshakeTimeout = 5 * time.Second
 
-// connectTimeout is how long the TCP part of a dial may take. TCP asks again after 1, 3 and 7 seconds, so that a dial that
-// began in a partition would go on waiting long after it.
+// connectTimeout bounds the TCP connect. TCP retransmits after 1, 3 and 7 seconds, so a dial started during a partition
+// would otherwise keep waiting long after it healed.
 const connectTimeout = time.Second
 
-// serverTLS holds the settings of the port. None has session tickets, so that every connection is judged by a full
-// handshake.
+// serverTLS holds the port's TLS configurations. Session tickets are disabled, so every connection is verified by a
+// full handshake.
 type serverTLS struct {
 	choose, raft, node, join *tls.Config
 }
@@ -39,7 +39,7 @@ func (t *Transport) newServerTLS() serverTLS {
 	}
 	members := func(proto string) *tls.Config {
 		c := base(proto)
-		// The chain is verified in VerifyConnection, together with all the rest.
+		// VerifyConnection verifies the chain along with membership.
 		c.ClientAuth = tls.RequireAnyClientCert
 		c.VerifyConnection = t.verifyPeer(x509.ExtKeyUsageClientAuth, "")
 		return c
@@ -52,8 +52,8 @@ func (t *Transport) newServerTLS() serverTLS {
 	return s
 }
 
-// forClient chooses the settings by the one protocol that a client offers. One that offers none or several gets no further:
-// a choice would have to be made for it, and one of the protocols wants no certificate.
+// forClient selects the TLS configuration by ALPN protocol. The client must offer exactly one, because the join
+// protocol needs no certificate and negotiation must not choose between security levels.
 func (t *Transport) forClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if len(hello.SupportedProtos) != 1 {
 		return nil, errors.New("the client must offer exactly one ALPN protocol")
@@ -71,8 +71,8 @@ func (t *Transport) forClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	return nil, errors.New("the client offers an ALPN protocol that is not served here")
 }
 
-// clientTLS returns the settings of a dial to a node. The name in its certificate is a URI, which the verification of the
-// standard library does not know, so that VerifyConnection does all of it.
+// clientTLS returns the TLS configuration for dialing a node. crypto/tls cannot match URI names, so VerifyConnection
+// does all verification.
 func (t *Transport) clientTLS(proto, node string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, MaxVersion: tls.VersionTLS13, NextProtos: []string{proto}, SessionTicketsDisabled: true,
@@ -82,7 +82,7 @@ func (t *Transport) clientTLS(proto, node string) *tls.Config {
 	}
 }
 
-// certificate returns this node's own, with a key that tells in the log when it cannot sign.
+// certificate returns this node's certificate, with a key that logs signing failures.
 func (t *Transport) certificate() (*tls.Certificate, error) {
 	c, err := t.cfg.Certificate()
 	if err == nil && (c == nil || len(c.Certificate) == 0) {
@@ -103,7 +103,7 @@ func (t *Transport) certificate() (*tls.Certificate, error) {
 	return &watched, nil
 }
 
-// loggingSigner logs the failures of a key.
+// loggingSigner is a crypto.Signer that logs signing failures.
 type loggingSigner struct {
 	crypto.Signer
 	warnings *throttledLog

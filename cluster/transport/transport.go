@@ -15,34 +15,34 @@ import (
 	"time"
 )
 
-// recheckInterval is how often the transport judges its open connections by itself, for certificates that run out.
+// recheckInterval is how often open connections are checked for expired certificates.
 const recheckInterval = time.Minute
 
-// closeTimeout bounds the wait of Close for handlers that do not heed their context.
+// closeTimeout bounds how long Close waits for handlers that ignore their context.
 const closeTimeout = 5 * time.Second
 
-// Config is what Listen needs. Its functions are called by many goroutines, at every handshake and call, and must be fast.
+// Config configures a Transport. Its functions are called concurrently on every handshake and call, and must be fast.
 type Config struct {
 	ClusterID, NodeID string // letters, digits, and "_-."
-	// Listen is the address of the port, host:port; port 0 lets the system choose. Advertise is what other nodes dial;
-	// empty means the address of the listener.
+	// Listen is the host:port to listen on; port 0 picks a free port. Advertise is the address that peers dial, and
+	// defaults to the listener's address.
 	Listen, Advertise string
-	// Certificate returns this node's newest certificate (NodeCertificate) followed by the CA's, and its key. The key may be
-	// in a token that is away: an error, or one of the key's Sign, ends that handshake and is logged.
+	// Certificate returns this node's current certificate (see NodeCertificate), the CA certificate and the private
+	// key. The key may be in an unavailable HSM: an error from this function or from signing fails the handshake and is
+	// logged.
 	Certificate func() (*tls.Certificate, error)
-	// Authority returns the certificate of the cluster CA; nil refuses every peer.
+	// Authority returns the cluster CA certificate. If it returns nil, every peer is rejected.
 	Authority func() *x509.Certificate
-	// Member returns the SHA-256 of the SubjectPublicKeyInfo of a node that is a member now; ok is false for a stranger and
-	// for one that was removed.
+	// Member returns the SHA-256 of a current member's SubjectPublicKeyInfo. ok is false for unknown and removed nodes.
 	Member func(nodeID string) (key [32]byte, ok bool)
-	// Unknown is called, at most once a second and never twice at a time, when a peer has a certificate of this cluster and
-	// is not a member here: this node may be behind, and can look for a newer list. May be nil.
+	// Unknown, if not nil, is called when a peer has a valid cluster certificate but is not a known member, so that a
+	// stale node can refresh its member list. It is called at most once per second and never concurrently.
 	Unknown func(ctx context.Context, nodeID string)
-	// Join answers requests without a client certificate. It is the only thing that does. Nil refuses them.
+	// Join is the only handler for requests without a client certificate. If it is nil, they are rejected.
 	Join http.Handler
-	// Dial makes the TCP connections; nil means a net.Dialer. Tests put delays and partitions here.
+	// Dial opens TCP connections; the default is a net.Dialer. Tests use it to inject delays and partitions.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// ClockOffset is what is added to the clock of this node. For tests.
+	// ClockOffset is added to this node's clock. It is for tests.
 	ClockOffset time.Duration
 	Log         *slog.Logger // nil discards
 }
@@ -59,7 +59,7 @@ func (c Config) validate() error {
 
 func (c Config) now() time.Time { return time.Now().Add(c.ClockOffset) }
 
-// Peer is a node and where it listens. Its text form is ID@host:port.
+// Peer is a node ID and its address. Its text form is ID@host:port.
 type Peer struct {
 	ID      string
 	Address string
@@ -67,7 +67,7 @@ type Peer struct {
 
 func (p Peer) String() string { return p.ID + "@" + p.Address }
 
-// ParsePeer reads what Peer.String wrote.
+// ParsePeer parses the output of Peer.String.
 func ParsePeer(s string) (Peer, error) {
 	id, address, ok := strings.Cut(s, "@")
 	if !ok || !validID(id) || address == "" {
@@ -76,12 +76,12 @@ func ParsePeer(s string) (Peer, error) {
 	return Peer{ID: id, Address: address}, nil
 }
 
-// Handler answers the calls of other nodes. from is the authenticated id of the caller. ctx ends when the caller no longer waits,
-// its connection ends or it is no member any more. An error that is not a *RemoteError reaches the caller as CodeInternal
-// without its text. It is called by many goroutines at the same time.
+// Handler handles peer RPCs and is called concurrently. from is the caller's authenticated node ID. ctx is canceled
+// when the caller gives up, disconnects or is removed. Errors other than *RemoteError reach the caller as CodeInternal,
+// without their text.
 type Handler func(ctx context.Context, from, method string, request []byte) ([]byte, error)
 
-// Transport is the cluster port of this node and its connections to other nodes. Goroutines may share it.
+// Transport is a node's cluster port and its connections to peers. It is safe for concurrent use.
 type Transport struct {
 	cfg        Config
 	listener   net.Listener
@@ -93,12 +93,12 @@ type Transport struct {
 	join       *joinServer
 	handler    atomic.Pointer[Handler]
 	streams    atomic.Pointer[streamQueue]
-	skews      sync.Map // node id -> time.Duration
-	rejectedBy sync.Map // node id -> struct{}, of nodes that did not accept this one when it last dialled them
-	slots      sync.Map // node id -> chan struct{}, for calls of that node that run here
+	skews      sync.Map // node ID -> time.Duration
+	rejectedBy sync.Map // IDs of peers that rejected this node's last dial
+	slots      sync.Map // node ID -> semaphore for its inbound calls
 
 	linksMu sync.Mutex
-	links   map[string]*peerLink // by node id
+	links   map[string]*peerLink // by node ID
 
 	unknownMu   sync.Mutex
 	unknownAt   time.Time
@@ -144,13 +144,13 @@ func Listen(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// keepAlive ends connections whose other side has gone without a word, after 25 s.
+// keepAlive detects a dead peer after 25 s.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}
 
 // Addr returns the address that other nodes dial.
 func (t *Transport) Addr() string { return t.address }
 
-// Handle sets what answers calls. Until then they are refused with CodeNotReady; nil sets that again.
+// Handle sets the handler for peer RPCs. Without one, calls fail with CodeNotReady.
 func (t *Transport) Handle(h Handler) {
 	if h == nil {
 		t.handler.Store(nil)
@@ -159,16 +159,16 @@ func (t *Transport) Handle(h Handler) {
 	t.handler.Store(&h)
 }
 
-// Drop closes every connection with a node, at both ends, and ends its calls. It does not keep the node out: Config.Member must
-// refuse it already.
+// Drop closes all inbound and outbound connections with a node and cancels its calls. It does not prevent reconnection;
+// Config.Member must already reject the node.
 func (t *Transport) Drop(nodeID string) {
 	if n := t.conns.closeIf(func(c *memberConn) bool { return c.node == nodeID }); n > 0 {
 		t.warnings.warn(msgConnectionsClosed, slog.String("node", nodeID), slog.Int("connections", n))
 	}
 }
 
-// Recheck closes the connections whose node is no member any more, or has another key now, or whose certificate has run out.
-// It happens by itself once a minute.
+// Recheck closes connections whose peer is no longer a member, has a different key or has an expired certificate. It
+// also runs automatically once a minute.
 func (t *Transport) Recheck() {
 	t.conns.closeIf(func(c *memberConn) bool {
 		node, err := t.verifyMember(c.leaf, c.usage)
@@ -193,8 +193,8 @@ func (t *Transport) recheckLoop() {
 	}
 }
 
-// Skew tells how far the clock of a node is ahead of this node's, negative when it is behind, as measured by the newest
-// message from it. Half a second of it may be the network. Zero when it is not known.
+// Skew returns how far a peer's clock is ahead of this node's, as measured by its latest message, or 0 if unknown.
+// Network delay can add an error of up to half a second.
 func (t *Transport) Skew(nodeID string) time.Duration {
 	if d, ok := t.skews.Load(nodeID); ok {
 		return d.(time.Duration)
@@ -202,8 +202,8 @@ func (t *Transport) Skew(nodeID string) time.Duration {
 	return 0
 }
 
-// recordSkew notes the clock of a node: peer is what it said, waited how long the message and its answer were under way. A
-// measurement across a pause of this process is worth nothing and left out.
+// recordSkew records a peer's clock skew from its reported time and the round-trip time. It discards samples with a
+// round trip over one second, such as those that span a process pause.
 func (t *Transport) recordSkew(nodeID string, peer time.Time, waited time.Duration) {
 	if waited < 0 || waited > time.Second {
 		return
@@ -211,7 +211,7 @@ func (t *Transport) recordSkew(nodeID string, peer time.Time, waited time.Durati
 	t.skews.Store(nodeID, peer.Add(waited/2).Sub(t.cfg.now()))
 }
 
-// reportUnknownNode tells the owner of a node that has a certificate and is no member here.
+// reportUnknownNode calls Config.Unknown, subject to its rate limit.
 func (t *Transport) reportUnknownNode(nodeID string) {
 	if t.cfg.Unknown == nil {
 		return
@@ -234,7 +234,7 @@ func (t *Transport) reportUnknownNode(nodeID string) {
 	})
 }
 
-// spawn runs f in a goroutine that Close waits for; false after Close.
+// spawn runs f in a goroutine that Close waits for. It returns false after Close.
 func (t *Transport) spawn(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -245,7 +245,7 @@ func (t *Transport) spawn(f func()) bool {
 	return true
 }
 
-// Close closes the port and every connection, and waits until nothing of the transport runs, for at most five seconds.
+// Close closes the port and all connections, and waits up to five seconds for running goroutines.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	if t.closed {

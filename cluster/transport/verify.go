@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// maxNodeIDBytes bounds what a certificate may call a node.
+// maxNodeIDBytes limits the node ID in a certificate.
 const maxNodeIDBytes = 128
 
-// validID reports whether an id of a cluster or a node can stand in a URI and in an address as it is.
+// validID reports whether a cluster or node ID can be used unescaped in a URI and an address.
 func validID(id string) bool {
 	if id == "" || len(id) > maxNodeIDBytes {
 		return false
@@ -25,15 +25,15 @@ func validID(id string) bool {
 	return true
 }
 
-// verifyIssued checks that the CA issued leaf for this use of it, that it is valid now, and returns the node that it names in the
-// cluster; an empty clusterID accepts any. It does not tell whether that node is a member.
+// verifyIssued verifies that leaf was issued by ca for usage and is valid at now, and returns its node ID. An empty
+// clusterID accepts any cluster. It does not check membership.
 func verifyIssued(leaf, ca *x509.Certificate, usage x509.ExtKeyUsage, clusterID string, now time.Time) (nodeID string, err error) {
 	roots := x509.NewCertPool()
 	roots.AddCert(ca)
 	if leaf.IsCA {
 		return "", rejectCertificate("", "the certificate is one of a CA, not of a node")
 	}
-	// Without intermediates: the CA itself must have signed it.
+	// No intermediates: the CA must have signed the leaf directly.
 	_, err = leaf.Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
 	})
@@ -53,14 +53,14 @@ func verifyIssued(leaf, ca *x509.Certificate, usage x509.ExtKeyUsage, clusterID 
 	if clusterID == "" {
 		clusterID = u.Host
 	}
-	// Built again and compared, so that nothing else of a URI (user, query, escapes) can be in it.
+	// Rebuild and compare the URI to exclude user info, queries and escapes.
 	if !validID(nodeID) || !validID(clusterID) || u.String() != NodeURI(clusterID, nodeID).String() {
 		return "", rejectCertificate("", "the certificate names %q, which is no node of cluster %s", u.String(), clusterID)
 	}
 	return nodeID, nil
 }
 
-// nodeOf returns the node that a certificate names. It says nothing before issued has said yes.
+// nodeOf returns the node ID in a certificate. It is untrusted until verifyIssued succeeds.
 func nodeOf(leaf *x509.Certificate) string {
 	if len(leaf.URIs) != 1 {
 		return ""
@@ -68,8 +68,8 @@ func nodeOf(leaf *x509.Certificate) string {
 	return strings.TrimPrefix(leaf.URIs[0].Path, "/")
 }
 
-// verifyMember checks that a certificate is the one of a member now, and returns its id. It is the one decision about peers: at
-// every handshake in both directions and at each Recheck; still is its short form in between.
+// verifyMember verifies that a certificate belongs to a current member and returns its ID. It runs in every handshake,
+// on both sides, and in Recheck. verifyStillMember is the cheaper per-call check.
 func (t *Transport) verifyMember(leaf *x509.Certificate, usage x509.ExtKeyUsage) (nodeID string, err error) {
 	ca := t.cfg.Authority()
 	if ca == nil {
@@ -93,7 +93,8 @@ func (t *Transport) verifyMember(leaf *x509.Certificate, usage x509.ExtKeyUsage)
 	return nodeID, nil
 }
 
-// verifyPeer returns the check of a handshake. expected is the node that was dialled, empty where this node accepts.
+// verifyPeer returns the VerifyConnection function for a handshake. expected is the dialed node, or empty on the server
+// side.
 func (t *Transport) verifyPeer(usage x509.ExtKeyUsage, expected string) func(tls.ConnectionState) error {
 	return func(cs tls.ConnectionState) error {
 		if len(cs.PeerCertificates) == 0 {
@@ -110,8 +111,8 @@ func (t *Transport) verifyPeer(usage x509.ExtKeyUsage, expected string) func(tls
 	}
 }
 
-// verifyStillMember tells whether the node of an open connection is a member at this moment, with the key that it proved, and its
-// certificate has not run out: what can change from one call to the next, without a signature to verify.
+// verifyStillMember checks that a connection's peer is still a member with the same key and that its certificate has
+// not expired. It needs no signature verification.
 func (t *Transport) verifyStillMember(c *memberConn) error {
 	key, ok := t.cfg.Member(c.node)
 	switch {
