@@ -84,7 +84,8 @@ func (n *Node) awaitBarrier(ctx context.Context, get func(context.Context) (uint
 			return index, nil
 		}
 		if !n.sleep(ctx, pause) {
-			return 0, fault.Wrap(fault.LedgerUnavailable, "cluster.Barrier", "this node cannot tell whether it is up to date", err)
+			return 0, fault.Wrap(fault.LedgerUnavailable, "cluster.Barrier", "this node cannot confirm that it is "+
+				"up to date; retry, or use another node", err)
 		}
 	}
 }
@@ -135,7 +136,7 @@ func (n *Node) appendBarrier(ctx context.Context, mark bool) (uint64, error) {
 
 func (n *Node) serveBarrier(ctx context.Context, c barrierRequest) leaderResponse {
 	if !n.isLeader() {
-		return leaderResponse{Code: resultNotLeader, Detail: "the node that was asked does not lead"}
+		return leaderResponse{Code: resultNotLeader, Detail: "the contacted node is not the leader"}
 	}
 	get := n.sharedBarrierIndex
 	if c.Mark {

@@ -24,7 +24,7 @@ func (n *Node) Compact(ctx context.Context) error {
 	}
 	release, err := n.lockSnapshots(ctx)
 	if err != nil {
-		return fmt.Errorf("cluster: remove destroyed keys: %w", err)
+		return fmt.Errorf("cluster: purge destroyed keys: %w", err)
 	}
 	done := make(chan error, 1)
 	go func() { // close waits for this goroutine
@@ -37,7 +37,7 @@ func (n *Node) Compact(ctx context.Context) error {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("cluster: remove destroyed keys: %w", err)
+		return fmt.Errorf("cluster: purge destroyed keys: %w", err)
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (n *Node) snapshot(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-time.After(snapshotTimeout):
-		return fmt.Errorf("the snapshot was not taken within %v", snapshotTimeout)
+		return fmt.Errorf("snapshot timed out after %v", snapshotTimeout)
 	}
 }
 

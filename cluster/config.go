@@ -84,7 +84,7 @@ type Config struct {
 func (c Config) validate() error {
 	switch {
 	case c.Dir == "" || c.NodeID == "" || c.ClusterID == "":
-		return errors.New("cluster: directory, node id and cluster id must be given")
+		return errors.New("cluster: directory, node ID and cluster ID are required")
 	case c.StorageKey.Len() != seal.KeyBytes:
 		return fmt.Errorf("cluster: the storage key has %d bytes, not %d", c.StorageKey.Len(), seal.KeyBytes)
 	}

@@ -31,7 +31,7 @@ func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
 func RecoverIf(cfg Config, check func(*View) error) (*Recovered, error) {
 	r, err := forceNewCluster(cfg, check)
 	if err != nil {
-		return nil, fmt.Errorf("cluster: go on alone with %s: %w", cfg.Dir, err)
+		return nil, fmt.Errorf("cluster: force a new cluster from %s: %w", cfg.Dir, err)
 	}
 	return r, nil
 }
@@ -102,7 +102,8 @@ func (n *Node) replay(s *storage.Store) (last raft.Log, err error) {
 		last.Index, last.Term = l.Index, l.Term
 	}
 	if last.Index == 0 {
-		return last, errors.New("the directory holds no state: the node never received any; nothing can go on from it")
+		return last, errors.New("the directory contains no replicated state, because this node never received " +
+			"any; recover from another node or a backup")
 	}
 	return last, nil
 }

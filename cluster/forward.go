@@ -24,8 +24,8 @@ const (
 )
 
 var (
-	errNoLeader  = errors.New("there is no leader")
-	errNewLeader = errors.New("another node leads now")
+	errNoLeader  = errors.New("the cluster has no leader")
+	errNewLeader = errors.New("the leader changed")
 )
 
 // submitError describes one failed attempt to commit an entry.
@@ -60,7 +60,7 @@ func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (comm
 	}
 	if err := n.fence.WaitApplied(ctx, index); err != nil {
 		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose,
-			"the change was made, but this node has not seen it yet", err)
+			"the write was committed, but this node has not applied it yet; check the result before retrying", err)
 	}
 	if !fenced || outcome.Refused != 0 {
 		return outcome, nil
@@ -72,9 +72,9 @@ func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (comm
 func (n *Node) awaitFence(ctx context.Context, index uint64, outcome command.Outcome) (command.Outcome, error) {
 	waited, err := n.fence.Wait(ctx, index, n.peerIDs(), n.awaitPeerApplied)
 	if err != nil {
-		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose, fmt.Sprintf("the change was made, but it is not known "+
-			"that every node has seen it: one that is cut off may act on the old state for %v more; repeating the change is safe, and "+
-			"answers when that is over", fenceLease), err)
+		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose, fmt.Sprintf("the write was committed, but "+
+			"not every node has confirmed it, and a partitioned node may use the old state for up to %v; it is "+
+			"safe to retry, and the retry returns after that period", fenceLease), err)
 	}
 	outcome.Fenced = max(waited, 1)
 	return outcome, nil
@@ -101,7 +101,8 @@ func (n *Node) submitWithRetry(ctx context.Context, data []byte, fenced bool) (u
 			if maybeLogged {
 				return 0, command.Outcome{}, unavailable(failed)
 			}
-			return 0, command.Outcome{}, fault.Wrap(fault.NotLeader, opPropose, "no leader took the change, and nothing was changed", failed)
+			return 0, command.Outcome{}, fault.Wrap(fault.NotLeader, opPropose, "no leader accepted the write, "+
+				"and nothing was changed; retry, or check that a quorum of nodes is running", failed)
 		}
 	}
 }
@@ -224,21 +225,21 @@ func mayForward(from string, once command.Once) bool {
 func (n *Node) servePropose(ctx context.Context, from string, c proposeRequest) leaderResponse {
 	encoded, err := n.fsm.keys.OpenCommand(c.Data)
 	if err != nil {
-		return leaderResponse{Code: resultRejected, Detail: "the entry does not open"}
+		return leaderResponse{Code: resultRejected, Detail: "the forwarded entry cannot be decrypted"}
 	}
 	decoded, err := command.Decode(encoded)
 	if err != nil {
-		return leaderResponse{Code: resultRejected, Detail: "the entry holds no command that this node knows"}
+		return leaderResponse{Code: resultRejected, Detail: "the forwarded entry contains a command that the leader cannot decode"}
 	}
 	once, ok := decoded.(command.Once)
 	if !ok {
-		return leaderResponse{Code: resultRejected, Detail: "the entry is not one that takes effect once"}
+		return leaderResponse{Code: resultRejected, Detail: "the forwarded entry has no deduplication ID"}
 	}
 	if !mayForward(from, once) {
-		return leaderResponse{Code: resultRejected, Detail: "a member does not ask for this on behalf of others"}
+		return leaderResponse{Code: resultRejected, Detail: "this node is not allowed to forward this command"}
 	}
 	if !n.isLeader() {
-		return leaderResponse{Code: resultNotLeader, Detail: "the node that was asked does not lead"}
+		return leaderResponse{Code: resultNotLeader, Detail: "the contacted node is not the leader"}
 	}
 	if err := n.checkCommandVersion(once); err != nil {
 		return leaderResponse{Code: resultRejected, Detail: err.Error()}
@@ -252,7 +253,7 @@ func (n *Node) servePropose(ctx context.Context, from string, c proposeRequest) 
 		n.announceCommit()
 		return leaderResponse{Code: resultOK, Index: index, Outcome: &state.StoredOutcome{ID: once.ID, Index: index, Outcome: outcome}}
 	case mayBeLogged(err):
-		return leaderResponse{Code: resultIndeterminate, Detail: "it is not known whether the entry was committed: " + err.Error()}
+		return leaderResponse{Code: resultIndeterminate, Detail: "the entry may or may not have been committed: " + err.Error()}
 	default:
 		return leaderResponse{Code: resultNotLeader, Detail: err.Error()}
 	}
@@ -272,8 +273,9 @@ func (n *Node) checkCommandVersion(c command.Command) error {
 	if needs <= allowed {
 		return nil
 	}
-	return fault.New(fault.Conflict, opPropose, fmt.Sprintf("the change needs version %d of the cluster, which is finalised at version %d: "+
-		"upgrade every node, then finalise version %d", needs, allowed, needs))
+	return fault.New(fault.Conflict, opPropose, fmt.Sprintf("the operation requires cluster protocol version %d, "+
+		"but the cluster is finalized at version %d; upgrade every node, then run 'cryptoserve cluster finalise "+
+		"%d'", needs, allowed, needs))
 }
 
 // peerIDs returns the IDs of all other current and former members.

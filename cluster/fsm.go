@@ -187,8 +187,8 @@ func (f *fsm) publish(e effects) {
 // removed.
 func (f *fsm) clusterChanged(v *state.View) {
 	if c := v.Cluster(); c != nil && c.CommandVersion > command.LatestVersion() {
-		f.fail(fmt.Errorf("the cluster was finalised at command version %d, and this program knows up to %d: install the program that the "+
-			"other nodes have, and start the node again; nothing was changed", c.CommandVersion, command.LatestVersion()))
+		f.fail(fmt.Errorf("the cluster is finalized at protocol version %d, but this node supports only up to %d; "+
+			"nothing was changed; install the version that the other nodes run and restart this node", c.CommandVersion, command.LatestVersion()))
 	}
 	if m := v.Member(f.node); m != nil && m.Status == directory.MemberRemoved && !f.nodeRemoved.Swap(true) {
 		f.fence.Revoke()
@@ -306,7 +306,7 @@ type fsmSnapshot struct {
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	own, ok := sink.(*storage.Sink)
 	if !ok {
-		return errors.Join(fmt.Errorf("cluster: a snapshot cannot be written into a %T", sink), sink.Cancel())
+		return errors.Join(fmt.Errorf("cluster: cannot write a snapshot to a %T", sink), sink.Cancel())
 	}
 	if err := own.WriteState(s.view.Applied(), s.items); err != nil {
 		return errors.Join(fmt.Errorf("cluster: write snapshot: %w", err), sink.Cancel())
@@ -315,7 +315,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		return err
 	}
 	if err := s.fsm.offloadKeys(own.ID(), s); err != nil {
-		return fmt.Errorf("cluster: read the snapshot that was written: %w", err)
+		return fmt.Errorf("cluster: read back the new snapshot: %w", err)
 	}
 	s.fsm.newLegacyKeys.Add(-s.newLegacyKeys)
 	return nil

@@ -55,10 +55,10 @@ func (n *Node) refreshLoop() {
 
 func (n *Node) serveRefresh(from string, c refreshRequest) error {
 	if !n.isLeader() {
-		return errors.New("this node does not lead")
+		return errors.New("this node is not the leader")
 	}
 	if !n.refreshes.Add(fence.Refresh{Node: from, Nonce: c.Nonce}) {
-		return errors.New("there are too many nodes")
+		return errors.New("too many nodes are requesting leases")
 	}
 	return nil
 }

@@ -30,8 +30,8 @@ const (
 )
 
 // ErrRemoved means that this node is no longer a member of the cluster.
-var ErrRemoved = errors.New("this node was removed from the cluster; stop it, and to use the machine again clear its data " +
-	"directory and let it join as a new node")
+var ErrRemoved = errors.New("this node was removed from the cluster; to reuse the host, stop the node, clear its " +
+	"data directory and join it as a new node")
 
 // reconcileLoop brings the Raft configuration in line with the member records, one change at a time.
 func (n *Node) reconcileLoop() {
@@ -45,7 +45,7 @@ func (n *Node) reconcileLoop() {
 		}
 		n.updateConnections(&r, r.hadLease && !before)
 		if err := n.reconcile(n.ctx, &r); err != nil && n.ctx.Err() == nil {
-			n.cfg.raftLog().Warn("the membership is not yet as recorded", "error", err.Error())
+			n.cfg.raftLog().Warn("failed to reconcile Raft membership", "error", err.Error())
 		}
 		select {
 		case <-t.C:
@@ -129,7 +129,7 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 			if !r.gracePeriodOver(id) {
 				continue
 			}
-			return n.awaitConfigChange(ctx, "remove the node "+id, n.raft.RemoveServer(raft.ServerID(id), index, configChangeTimeout))
+			return n.awaitConfigChange(ctx, "remove node "+id, n.raft.RemoveServer(raft.ServerID(id), index, configChangeTimeout))
 		}
 	}
 	for _, m := range v.ActiveMembers() {
@@ -137,14 +137,14 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 			if err := n.leaveSolo(ctx); err != nil {
 				return err
 			}
-			return n.awaitConfigChange(ctx, "add the node "+m.ID,
+			return n.awaitConfigChange(ctx, "add non-voter "+m.ID,
 				n.raft.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.ID), index, configChangeTimeout))
 		}
 	}
 	for _, s := range servers {
 		if s.Suffrage == raft.Nonvoter && n.caughtUp(ctx, string(s.ID), r.caughtUpSince) {
 			delete(r.caughtUpSince, string(s.ID))
-			return n.awaitConfigChange(ctx, "give the node "+string(s.ID)+" a vote", n.raft.AddVoter(s.ID, s.Address, index, configChangeTimeout))
+			return n.awaitConfigChange(ctx, "promote node "+string(s.ID)+" to voter", n.raft.AddVoter(s.ID, s.Address, index, configChangeTimeout))
 		}
 	}
 	if n.fsm.nodeRemoved.Load() {
@@ -154,7 +154,7 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 		case 2: // the other voter cannot win an election without this node, which it now rejects
 			return n.awaitConfigChange(ctx, "leave", n.raft.RemoveServer(raft.ServerID(n.cfg.NodeID), index, configChangeTimeout))
 		}
-		return n.awaitConfigChange(ctx, "hand over the leadership", n.raft.LeadershipTransfer())
+		return n.awaitConfigChange(ctx, "transfer leadership", n.raft.LeadershipTransfer())
 	}
 	if len(servers) == 1 && string(servers[0].ID) == n.cfg.NodeID && !n.solo.Load() {
 		return n.enterSolo(ctx)
@@ -172,10 +172,10 @@ func (n *Node) awaitTermBarrier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout)
 	defer cancel()
 	if _, err := n.appendBarrier(ctx, false); err != nil {
-		return fmt.Errorf("apply what was committed before this node led: %w", err)
+		return fmt.Errorf("apply entries from earlier terms: %w", err)
 	}
 	if n.raft.CurrentTerm() != term {
-		return errors.New("the leader changes")
+		return errors.New("the leader changed")
 	}
 	n.barrierTerm = term
 	return nil
@@ -196,14 +196,14 @@ func (n *Node) configuration() (index uint64, servers []raft.Server, err error) 
 		before := n.raft.Stats()["latest_configuration_index"]
 		future := n.raft.GetConfiguration()
 		if err := future.Error(); err != nil {
-			return 0, nil, fmt.Errorf("read the membership: %w", err)
+			return 0, nil, fmt.Errorf("read Raft configuration: %w", err)
 		}
 		if n.raft.Stats()["latest_configuration_index"] == before {
 			index, err = strconv.ParseUint(before, 10, 64)
 			return index, future.Configuration().Servers, err
 		}
 	}
-	return 0, nil, errors.New("read the membership: it changes all the time")
+	return 0, nil, errors.New("read Raft configuration: too many concurrent changes")
 }
 
 // servers returns the servers in the latest Raft configuration.

@@ -37,7 +37,7 @@ type resolver struct {
 func (r resolver) Dial(node raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	address, ok := r.address(string(node))
 	if !ok {
-		return nil, fmt.Errorf("the node %s is not a member", node)
+		return nil, fmt.Errorf("node %s is not a member", node)
 	}
 	return r.StreamLayer.Dial(node+"@"+raft.ServerAddress(address), timeout)
 }

@@ -183,9 +183,10 @@ func (n *Node) storageConfig() storage.Config {
 
 // failOnLogConflict stops the node when the leader's log lacks entries that this node knows to be committed.
 func (n *Node) failOnLogConflict(err error) {
-	n.fail(fmt.Errorf("%w. It serves nothing any more and keeps its records, since key versions in them may be on no other node: before you "+
-		"remove it, copy its data directory and token to a machine that no other node reaches, run 'cryptoserved cluster force-new' there, and "+
-		"decrypt what only it can open", err))
+	n.fail(fmt.Errorf("%w. This node has stopped serving and keeps its state, which may contain key versions that "+
+		"no other node has. Before you remove it, copy its data directory and PKCS#11 token to an isolated "+
+		"host, run 'cryptoserved cluster force-new' there, and decrypt the data that depends on those key "+
+		"versions", err))
 }
 
 // singleNodeConfiguration returns a Raft configuration with this node as the only voter.
@@ -215,15 +216,15 @@ func (n *Node) start() (err error) {
 func (n *Node) startSingleNode(ctx context.Context) error {
 	configuration := n.raft.GetConfiguration()
 	if err := configuration.Error(); err != nil {
-		return fmt.Errorf("read the membership: %w", err)
+		return fmt.Errorf("read Raft configuration: %w", err)
 	}
 	servers := configuration.Configuration().Servers
 	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == raft.ServerID(n.cfg.NodeID) }) {
-		return fmt.Errorf("the node %q is not a member of the cluster in this directory; start it with the node id that the "+
-			"directory was made with", n.cfg.NodeID)
+		return fmt.Errorf("node %q is not a member of the cluster in this directory; start it with the node ID "+
+			"that created the directory", n.cfg.NodeID)
 	}
 	if len(servers) > 1 {
-		return fmt.Errorf("the cluster in this directory has %d nodes: start this one with a cluster port", len(servers))
+		return fmt.Errorf("the cluster in this directory has %d nodes; configure a cluster port for this node", len(servers))
 	}
 	for {
 		select {
@@ -234,7 +235,7 @@ func (n *Node) startSingleNode(ctx context.Context) error {
 		case err := <-n.fsm.failures:
 			return err
 		case <-ctx.Done():
-			return fmt.Errorf("wait until this node leads: %w", context.Cause(ctx))
+			return fmt.Errorf("wait for leadership: %w", context.Cause(ctx))
 		}
 		err := n.await(ctx, n.raft.Barrier(0))
 		if failure := n.fsm.failure(); failure != nil {
@@ -262,7 +263,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	}
 	for n.fence.Remaining() < fenceLease/2 {
 		if !n.sleep(ctx, pollInterval) {
-			return fmt.Errorf("cluster: this node is given no lease: %w", errors.Join(context.Cause(ctx), n.stoppedErr()))
+			return fmt.Errorf("cluster: this node could not obtain a lease: %w", errors.Join(context.Cause(ctx), n.stoppedErr()))
 		}
 	}
 	return nil
@@ -283,8 +284,8 @@ func (n *Node) fail(err error) {
 // failOnCommitStall stops a leader that cannot commit, so that another voter can take over.
 func (n *Node) failOnCommitStall() {
 	if countVoters(n.servers()) > 1 {
-		n.fail(fmt.Errorf("an entry of this node, which led, was not committed within %v: the disk of its Raft log hangs or is very slow, "+
-			"or its leadership was handed over only half; check the disk and start the node again", commitWatchdogTimeout))
+		n.fail(fmt.Errorf("this node was the leader but could not commit an entry within %v, because its Raft log "+
+			"disk is stalled or a leadership transfer did not complete; check the disk and restart the node", commitWatchdogTimeout))
 	}
 }
 
@@ -356,7 +357,7 @@ func (n *Node) close() error {
 	defer cancel()
 	release, err := n.lockSnapshots(ctx)
 	if err != nil {
-		return fmt.Errorf("cluster: the data directory is still written to: %w", err)
+		return fmt.Errorf("cluster: a snapshot is still being written to the data directory: %w", err)
 	}
 	defer release()
 	return errors.Join(n.trans.Close(), n.markShutdown(verified), n.storage.Close())
@@ -376,6 +377,6 @@ func (n *Node) stopRaft() error {
 		}
 		return nil
 	case <-time.After(closeTimeout):
-		return fmt.Errorf("cluster: Raft did not stop within %v: its disk does not answer", closeTimeout)
+		return fmt.Errorf("cluster: Raft did not stop within %v; its disk is not responding", closeTimeout)
 	}
 }

@@ -152,7 +152,7 @@ func (n *Node) offloadLoop() {
 		}
 		if err := n.snapshotForOffload(); err != nil && n.ctx.Err() == nil {
 			if n.cfg.Log != nil {
-				n.cfg.Log.Warn("imported keys stay in memory: no snapshot could be taken", "error", err)
+				n.cfg.Log.Warn("failed to offload imported keys to a snapshot", "error", err)
 			}
 			n.sleep(n.ctx, offloadRetryDelay)
 		}

@@ -88,7 +88,7 @@ func (n *Node) statusOf(ctx context.Context, id string) directory.NodeStatus {
 	err := n.call(ctx, id, methodStatus, struct{}{}, &r)
 	if err != nil || r.Status.ID != id {
 		if err == nil {
-			err = fmt.Errorf("it says that it is %q", r.Status.ID)
+			err = fmt.Errorf("the node identified itself as %q", r.Status.ID)
 		}
 		return directory.NodeStatus{ID: id, Reason: err.Error(), Voter: n.isVoter(id)}
 	}
@@ -144,7 +144,7 @@ func (n *Node) serveDigest(ctx context.Context, c indexRequest) (digestResponse,
 	}
 	v := n.fsm.markedViews.at(c.Index)
 	if v == nil {
-		return digestResponse{}, fmt.Errorf("the node does not have the state at entry %d any more", c.Index)
+		return digestResponse{}, fmt.Errorf("the node no longer has the state at log index %d", c.Index)
 	}
 	digest := v.Digest()
 	return digestResponse{digest}, v.DiskKeyError()
@@ -157,7 +157,7 @@ func (n *Node) TransferLeadership(ctx context.Context, to string) error {
 	leader := n.leader()
 	for ; leader == ""; leader = n.leader() {
 		if !n.sleep(ctx, pollInterval) {
-			return fault.Wrap(fault.LedgerUnavailable, opTransfer, "there is no leader", errNoLeader)
+			return fault.Wrap(fault.LedgerUnavailable, opTransfer, "the cluster has no leader; retry after the election", errNoLeader)
 		}
 	}
 	switch leader {
@@ -168,7 +168,7 @@ func (n *Node) TransferLeadership(ctx context.Context, to string) error {
 	}
 	var r leaderResponse
 	if err := n.call(ctx, leader, methodTransfer, transferRequest{to}, &r); err != nil {
-		return fault.Wrap(fault.LedgerUnavailable, opTransfer, "the leader did not answer", err)
+		return fault.Wrap(fault.LedgerUnavailable, opTransfer, "the leader did not respond; retry", err)
 	}
 	switch r.Code {
 	case resultOK:
@@ -188,7 +188,7 @@ func (n *Node) serveTransfer(ctx context.Context, c transferRequest) leaderRespo
 	case errors.Is(err, fault.Conflict):
 		return leaderResponse{Code: resultRejected, Detail: detailOf(err)}
 	default:
-		return leaderResponse{Code: resultIndeterminate, Detail: "the leadership was not handed over: " + err.Error()}
+		return leaderResponse{Code: resultIndeterminate, Detail: "leadership transfer failed: " + err.Error()}
 	}
 }
 
@@ -208,9 +208,10 @@ func (n *Node) transferLeadership(ctx context.Context, to string) error {
 	case to == n.cfg.NodeID:
 		return nil
 	case countVoters(servers) < 2:
-		return fault.New(fault.Conflict, opTransfer, "no other node has a vote")
+		return fault.New(fault.Conflict, opTransfer, "leadership cannot be transferred because the cluster has no "+
+			"other voter")
 	case to != "" && !n.isVoter(to):
-		return fault.New(fault.Conflict, opTransfer, "the node has no vote: it is no member, or has not caught up yet")
+		return fault.New(fault.Conflict, opTransfer, "the target node is not a voter; choose a member that has caught up")
 	}
 	var f raft.Future
 	if to == "" {
@@ -219,7 +220,7 @@ func (n *Node) transferLeadership(ctx context.Context, to string) error {
 		f = n.raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to))
 	}
 	if err := n.await(ctx, f); err != nil {
-		return fault.Wrap(fault.LedgerUnavailable, opTransfer, "the leadership was not handed over", err)
+		return fault.Wrap(fault.LedgerUnavailable, opTransfer, "leadership transfer failed; retry", err)
 	}
 	return nil
 }

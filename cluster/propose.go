@@ -38,7 +38,7 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	}
 	if len(encoded) > maxCommandBytes {
 		return command.Outcome{}, fault.New(fault.TooLarge, opPropose,
-			fmt.Sprintf("the change takes %d bytes, and at most %d are allowed", len(encoded), maxCommandBytes))
+			fmt.Sprintf("the write is %d bytes, which exceeds the limit of %d; split it into smaller requests", len(encoded), maxCommandBytes))
 	}
 	if err := n.checkCommandVersion(c); err != nil {
 		return command.Outcome{}, err
@@ -56,7 +56,8 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 }
 
 func unavailable(err error) error {
-	return fault.Wrap(fault.LedgerUnavailable, opPropose, "the change could not be made sure", err)
+	return fault.Wrap(fault.LedgerUnavailable, opPropose, "the write could not be confirmed and may or may not "+
+		"have been applied; check the result before retrying", err)
 }
 
 // stoppedErr returns why the node has stopped, or nil if it is running.
@@ -130,7 +131,7 @@ func (n *Node) raftApply(ctx context.Context, data []byte) (uint64, command.Outc
 		case error:
 			return 0, command.Outcome{}, r
 		default:
-			return 0, command.Outcome{}, fmt.Errorf("the state machine answered with a %T", r)
+			return 0, command.Outcome{}, fmt.Errorf("unexpected state machine response of type %T", r)
 		}
 	case <-ctx.Done():
 		return 0, command.Outcome{}, context.Cause(ctx)
@@ -161,7 +162,7 @@ func enqueueTimeout(ctx context.Context) time.Duration {
 func (n *Node) raftError(err error) error {
 	if errors.Is(err, raft.ErrNotLeader) {
 		if _, id := n.raft.LeaderWithID(); id != "" && id != raft.ServerID(n.cfg.NodeID) {
-			return fault.Wrap(fault.NotLeader, opPropose, "another node leads", err)
+			return fault.Wrap(fault.NotLeader, opPropose, "another node is the leader; retry", err)
 		}
 	}
 	return unavailable(err)

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-var errReencryptIncomplete = errors.New("something older is left on the disk")
+var errReencryptIncomplete = errors.New("data under an older master key remains on disk")
 
 // Cover adds an outer layer of encryption to this node's disk, under the storage key of a later master key generation.
 // Every later start needs that key in Config.Covers. Cover returns once all data on disk has the layer. It is
@@ -20,7 +20,7 @@ func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.B
 		err = n.reencryptDisk(ctx, generation, storageKey)
 	}
 	if err != nil {
-		return fmt.Errorf("cluster: seal the disk under generation %d of the master key: %w", generation, err)
+		return fmt.Errorf("cluster: re-encrypt the disk under master key generation %d: %w", generation, err)
 	}
 	return nil
 }

@@ -32,11 +32,12 @@ const (
 // error the restore may still take effect, so check the state.
 func (n *Node) Restore(ctx context.Context, s *state.Backup, at int64) error {
 	if !n.isLeader() {
-		return fault.New(fault.NotLeader, opRestore, fmt.Sprintf("only the node that leads restores a backup: run it on %q", n.leader()))
+		return fault.New(fault.NotLeader, opRestore, fmt.Sprintf("only the leader can restore a backup; run the restore on node %q", n.leader()))
 	}
 	unlock, err := n.blockProposals(ctx)
 	if err != nil {
-		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
+		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore failed and nothing was changed; check "+
+			"the cluster's health and retry", err)
 	}
 	err = n.restore(ctx, s, at)
 	unlock()
@@ -68,7 +69,7 @@ func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
 	case <-held:
 		return n.proposalMu.Unlock, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("entries are not committed: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("wait for pending writes to commit: %w", context.Cause(ctx))
 	}
 }
 
@@ -76,17 +77,19 @@ func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
 // a leader change is detected by its new term.
 func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	if err := n.stoppedErr(); err != nil {
-		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
+		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore failed and nothing was changed; check "+
+			"the cluster's health and retry", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	term := n.raft.CurrentTerm()
 	if err := n.await(ctx, n.raft.Barrier(restoreTimeout)); err != nil {
-		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
+		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore failed and nothing was changed; check "+
+			"the cluster's health and retry", err)
 	}
 	merged, err := s.MergeInto(n.View(), at, n.newScratch)
 	if err := errors.Join(err, n.fsm.failure()); err != nil {
-		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
+		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore failed and nothing was changed; check the node's log", err)
 	}
 	source := &restoreSource{term: term, view: merged}
 	err = n.raft.Restore(&raft.SnapshotMeta{Version: storage.SnapshotVersion}, source, restoreTimeout)
@@ -98,11 +101,14 @@ func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 		n.renewSoloLease()
 		return nil
 	case source.written:
-		return fault.Wrap(fault.LedgerUnavailable, opRestore, "it is not sure that the restore took place: look at the state", err)
+		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore may or may not have taken effect; "+
+			"check the cluster's state before retrying", err)
 	case errors.Is(err, raft.ErrNotLeader):
-		return fault.Wrap(fault.NotLeader, opRestore, fmt.Sprintf("nothing was restored: %q leads by now", n.leader()), err)
+		return fault.Wrap(fault.NotLeader, opRestore, fmt.Sprintf("the leader changed and nothing was restored; "+
+			"run the restore on node %q", n.leader()), err)
 	default:
-		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
+		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore failed and nothing was changed; check "+
+			"the cluster's health and retry", err)
 	}
 }
 
@@ -116,7 +122,7 @@ type restoreSource struct {
 
 // Read is never called: io.Copy prefers WriteTo.
 func (*restoreSource) Read([]byte) (int, error) {
-	return 0, errors.New("cluster: a restore is written, not read")
+	return 0, errors.New("cluster: restore source supports only WriteTo")
 }
 
 var _ io.WriterTo = (*restoreSource)(nil)
@@ -126,10 +132,10 @@ var _ io.WriterTo = (*restoreSource)(nil)
 func (r *restoreSource) WriteTo(w io.Writer) (int64, error) {
 	sink, ok := w.(*storage.Sink)
 	if !ok {
-		return 0, fmt.Errorf("cluster: a snapshot cannot be written into a %T", w)
+		return 0, fmt.Errorf("cluster: cannot write a snapshot to a %T", w)
 	}
 	if sink.Meta.Term != r.term {
-		return 0, errors.New("cluster: another node has led meanwhile")
+		return 0, errors.New("cluster: the leader changed during the restore")
 	}
 	if err := sink.WriteState(sink.Meta.Index, r.view.EncodeItems); err != nil {
 		return 0, err

@@ -76,7 +76,8 @@ func (n *Node) runRollbackCheck() {
 		if slices.Equal(asked, voters) {
 			n.reviewQuorum(voters, comparisons)
 			if _, wasRolledBack = n.guard.Decide(n.cfg.NodeID, voters, comparisons, wasRolledBack); wasRolledBack && !n.rolledBack.Swap(true) {
-				n.cfg.raftLog().Error("the records of this node were put back to an older copy: it has no vote until it has caught up")
+				n.cfg.raftLog().Error("this node was rolled back to an older copy; it cannot vote until it has " +
+					"caught up")
 			}
 		}
 		if n.awaitRollbackCatchUp() {

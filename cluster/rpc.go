@@ -89,11 +89,11 @@ type statusResponse struct {
 // call sends a peer RPC. response may be nil.
 func (n *Node) call(ctx context.Context, to, method string, request, response any) error {
 	if n.net == nil {
-		return fmt.Errorf("ask node %s: this node has no network", to)
+		return fmt.Errorf("call node %s: this node has no cluster port", to)
 	}
 	address, ok := n.Address(to)
 	if !ok {
-		return fmt.Errorf("ask node %s: it is not an active member", to)
+		return fmt.Errorf("call node %s: not an active member", to)
 	}
 	sent, err := command.Marshal(request)
 	if err != nil {
@@ -101,7 +101,7 @@ func (n *Node) call(ctx context.Context, to, method string, request, response an
 	}
 	got, err := n.net.Call(ctx, to, address, method, sent)
 	if err != nil {
-		return fmt.Errorf("ask node %s: %w", to, err)
+		return fmt.Errorf("call node %s: %w", to, err)
 	}
 	if response == nil {
 		return nil
@@ -112,7 +112,7 @@ func (n *Node) call(ctx context.Context, to, method string, request, response an
 // serve handles a peer RPC. from is the authenticated caller.
 func (n *Node) serve(ctx context.Context, from, method string, request []byte) ([]byte, error) {
 	if _, ok := n.Member(from); !ok {
-		return nil, fmt.Errorf("the node %s is not an active member", from)
+		return nil, fmt.Errorf("node %s is not an active member", from)
 	}
 	var response any
 	var err error

@@ -23,7 +23,7 @@ type rpcFilter struct {
 	once     sync.Once
 }
 
-var errRollbackCheckPending = errors.New("this node is not sure yet that its records are the newest that it had")
+var errRollbackCheckPending = errors.New("this node has not completed its startup rollback check")
 
 // withRPCFilter returns t with the rollback guard applied to incoming RPCs.
 func (t raftTransport) withRPCFilter(n *Node) raftTransport {

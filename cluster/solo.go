@@ -14,10 +14,10 @@ func (n *Node) enterSolo(ctx context.Context) error {
 	defer cancel()
 	index, err := n.appendBarrier(ctx, false)
 	if err != nil {
-		return fmt.Errorf("go on as the only node: %w", err)
+		return fmt.Errorf("switch to single-node mode: %w", err)
 	}
 	if _, err := n.fence.Wait(ctx, index, n.peerIDs(), n.awaitPeerApplied); err != nil {
-		return fmt.Errorf("go on as the only node: %w", err)
+		return fmt.Errorf("switch to single-node mode: %w", err)
 	}
 	servers := n.servers()
 	if len(servers) != 1 || !n.isLeader() || n.stoppedErr() != nil || len(n.View().ActiveMembers()) > 1 {

@@ -54,16 +54,17 @@ func (n *Node) unhealthyReason(leads bool) string {
 		return err.Error()
 	}
 	if n.watchdog.tripped() {
-		return fmt.Sprintf("an entry was not committed within %v: the disk of the Raft log is slow, here or on the other nodes, or they have just started", commitWatchdogTimeout)
+		return fmt.Sprintf("an entry was not committed within %v; a Raft log disk is slow on this or another "+
+			"node, or the other nodes have just started", commitWatchdogTimeout)
 	}
 	if reason := n.votingSuspendedReason(); reason != "" {
 		return reason
 	}
 	if !leads && n.leader() == "" {
-		return "there is no leader"
+		return "the cluster has no leader"
 	}
 	if n.Expired(n.Lease()) {
-		return "this node has no lease: it does not keep up with the leader, or cannot reach it"
+		return "this node has no lease because it is lagging behind the leader or cannot reach it"
 	}
 	return ""
 }

@@ -210,13 +210,13 @@ func (p *Port) Call(ctx context.Context, node, _, method string, request []byte)
 	}
 	other := n.port(node)
 	if other == nil || other.isClosed() || !other.allows(p.node) || !p.allows(node) {
-		return nil, fmt.Errorf("clustertest: the node %s does not answer", node)
+		return nil, fmt.Errorf("clustertest: node %s is unreachable", node)
 	}
 	other.mu.Lock()
 	handler := other.handler
 	other.mu.Unlock()
 	if handler == nil {
-		return nil, fmt.Errorf("clustertest: the node %s is not ready", node)
+		return nil, fmt.Errorf("clustertest: node %s is not ready", node)
 	}
 	if twice {
 		go func() {
@@ -245,7 +245,7 @@ func (p *Port) Call(ctx context.Context, node, _, method string, request []byte)
 			return nil, fmt.Errorf("%w: %w", errPartitioned, ctx.Err())
 		}
 		if a.err != nil {
-			return nil, fmt.Errorf("clustertest: the node %s says: %w", node, a.err)
+			return nil, fmt.Errorf("clustertest: node %s: %w", node, a.err)
 		}
 		return a.b, sleep(ctx, n.currentDelay())
 	case <-ctx.Done():
@@ -326,7 +326,7 @@ func (s *streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.C
 	}
 	other := n.port(node)
 	if other == nil || other.isClosed() || !other.allows(p.node) || !p.allows(node) {
-		return nil, fmt.Errorf("clustertest: the node %s does not answer", node)
+		return nil, fmt.Errorf("clustertest: node %s is unreachable", node)
 	}
 	a, b := net.Pipe()
 	mine, theirs := p.conn(a, node), other.conn(b, p.node)
@@ -339,7 +339,7 @@ func (s *streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.C
 	}
 	_ = mine.Close()
 	_ = theirs.Close()
-	return nil, fmt.Errorf("clustertest: the node %s does not answer", node)
+	return nil, fmt.Errorf("clustertest: node %s is unreachable", node)
 }
 
 // conn is one end of a stream.

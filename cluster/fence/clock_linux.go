@@ -13,7 +13,7 @@ func BootClock() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
 		// No fallback value is safe: a large one would end waits early, and a small one would extend leases.
-		panic(fmt.Sprintf("fence: CLOCK_BOOTTIME cannot be read (Linux 2.6.39 or newer has it): %v", err))
+		panic(fmt.Sprintf("fence: cannot read CLOCK_BOOTTIME (requires Linux 2.6.39 or later): %v", err))
 	}
 	return t.Nano()
 }

@@ -34,7 +34,8 @@ func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 		select {
 		case <-moved:
 		case <-ctx.Done():
-			return fmt.Errorf("fence: this node has applied entry %d and waits for %d; is there a leader? %w", applied, index, ctx.Err())
+			return fmt.Errorf("fence: this node has applied entry %d and is still waiting for entry %d; check "+
+				"that the cluster has a leader: %w", applied, index, ctx.Err())
 		}
 	}
 }
@@ -91,8 +92,8 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Wai
 // unconfirmedError returns the error for a wait that ended before the nodes in left confirmed.
 func unconfirmedError(index uint64, left map[string]peerDeadline, cause error) error {
 	nodes := slices.Sorted(maps.Keys(left))
-	return fmt.Errorf("fence: entry %d stands, but %s may not know it yet and may still honour what it takes away, "+
-		"for a few seconds at most; repeat the call to be sure: %w", index, strings.Join(nodes, ", "), cause)
+	return fmt.Errorf("fence: entry %d is committed, but %s has not confirmed it and may honor the revoked "+
+		"permission for a few more seconds; retry to confirm: %w", index, strings.Join(nodes, ", "), cause)
 }
 
 // peerDeadline is the time until which to wait for a peer. It is valid only while Fence.steppedBack equals steppedBack.

@@ -55,7 +55,8 @@ type restrictions struct {
 
 // Start suspends all participation in Raft until Decide allows it.
 func (g *Guard) Start() {
-	g.restrictions.Store(&restrictions{waiting: true, reason: "this node has just started and asks the others whether its records are the newest that it had"})
+	g.restrictions.Store(&restrictions{waiting: true, reason: "this node has just started and is comparing its " +
+		"log with the other voters to rule out a rollback"})
 }
 
 // Release lifts all restrictions.
@@ -98,7 +99,7 @@ func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comp
 	}
 	l.reason = "this node has just started and cannot vote until it has caught up with " + newest
 	if rolledBack {
-		l.reason = "the records of this node were put back to an older copy: it catches up, and has no vote before"
+		l.reason = "this node was rolled back to an older copy and cannot vote until it has caught up"
 	}
 	majority := len(voters)/2 + 1
 	decided = len(unreachable) < majority-1 || !rolledBack && consistentCount >= majority
@@ -106,12 +107,12 @@ func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comp
 	decided = decided || l.quorum && g.trusted.Load() && (!rolledBack || g.acceptLoss.Load())
 	if !decided {
 		slices.Sort(unreachable)
-		what := "it is not sure that the records of this node are the newest that it had"
+		what := "this node cannot rule out that it was rolled back"
 		if rolledBack {
-			what = "the records of this node were put back to an older copy"
+			what = "this node was rolled back to an older copy"
 		}
 		l.waiting = true
-		l.reason = fmt.Sprintf("%s, and the nodes that answer cannot tell what is missing: start %s",
+		l.reason = fmt.Sprintf("%s, and the reachable nodes cannot determine which writes are missing: start %s",
 			what, strings.Join(unreachable, " or "))
 	}
 	g.restrictions.Store(l)

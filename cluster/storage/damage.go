@@ -12,13 +12,13 @@ var (
 	ErrWrongKey = errors.New("wrong storage key")
 	// ErrLogConflict means that the leader's log lacks entries that this node knows to be committed, because other
 	// nodes were rolled back.
-	ErrLogConflict = errors.New("the other nodes contradict what was committed")
+	ErrLogConflict = errors.New("the leader's log conflicts with committed entries")
 	// ErrInUse means that another process, or another node in this process, has the directory open.
 	ErrInUse = errors.New("in use")
 )
 
-const damageAdvice = "nothing was changed: keep a copy of the directory, check the disk, and put back a copy of the whole " +
-	"directory that was made before the damage"
+const damageAdvice = "nothing was changed: keep a copy of the directory, check the disk, and restore the whole " +
+	"directory from a copy taken before the damage"
 
 // Damaged returns an ErrDamaged that names the damaged item and the symptom, and advises the operator.
 func Damaged(what, how string) error {
@@ -29,6 +29,6 @@ func Damaged(what, how string) error {
 // defer it.
 func RecoverDamage(what string, err *error) {
 	if r := recover(); r != nil {
-		*err = Damaged(what, fmt.Sprintf("reading it failed with %v", r))
+		*err = Damaged(what, fmt.Sprintf("read failed: %v", r))
 	}
 }

@@ -22,13 +22,13 @@ func lockDir(dir string) (*filelock.Lock, error) {
 		return nil, inUse(dir)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("lock the directory of the Raft log: %w", err)
+		return nil, fmt.Errorf("lock the Raft directory: %w", err)
 	}
 	return lock, nil
 }
 
 func inUse(dir string) error {
-	return fmt.Errorf("the directory %s is %w by another process; stop that one first, or give this one a directory of its own",
+	return fmt.Errorf("directory %s is %w by another process; stop that process or use a different directory",
 		dir, ErrInUse)
 }
 
@@ -60,13 +60,13 @@ func createDatabase(cfg Config, snaps *snapshotStore) (err error) {
 		return err
 	}
 	if err := createMark(cfg.Dir, markFile, cfg.Keys, 0); err != nil {
-		return fmt.Errorf("make the high-water mark of the log: %w", err)
+		return fmt.Errorf("create the log's high-water mark: %w", err)
 	}
 	if err := fillDatabase(cfg, snaps, path+newSuffix); err != nil {
-		return fmt.Errorf("make the Raft log: %w", err)
+		return fmt.Errorf("create the Raft log: %w", err)
 	}
 	if err := os.Rename(path+newSuffix, path); err != nil {
-		return fmt.Errorf("make the Raft log: %w", err)
+		return fmt.Errorf("create the Raft log: %w", err)
 	}
 	return atomicfile.SyncDir(cfg.Dir)
 }
@@ -93,7 +93,7 @@ func fillDatabase(cfg Config, snaps *snapshotStore, path string) (err error) {
 // checkEmpty prevents creating a new log in a directory that had one, which would look like a cluster that lost all its
 // data.
 func checkEmpty(dir string, keys *Keys) error {
-	const how = "it is missing, although other files of the log are there"
+	const how = "the file is missing, although other Raft files exist"
 	entries, err := os.ReadDir(filepath.Join(dir, snapshotsDir))
 	if err != nil {
 		return err

@@ -75,7 +75,7 @@ func openOptionalMark(dir, name string, keys *Keys) (m *highWaterMark, index uin
 		}
 	}
 	if err != nil {
-		return nil, 0, fmt.Errorf("the mark %s of the log: %w", name, err)
+		return nil, 0, fmt.Errorf("open log mark %s: %w", name, err)
 	}
 	return m, index, nil
 }
@@ -87,7 +87,7 @@ func (k *Keys) encodeMark(name string, index uint64) []byte {
 
 func (m *highWaterMark) set(index uint64) error {
 	if _, err := m.file.WriteAt(m.keys.encodeMark(m.name, index), 0); err != nil {
-		return fmt.Errorf("write the high-water mark of the log: %w", err)
+		return fmt.Errorf("write the log's high-water mark: %w", err)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (m *highWaterMark) setSynced(index uint64) error {
 		return err
 	}
 	if err := m.file.Sync(); err != nil {
-		return fmt.Errorf("sync the high-water mark of the log: %w", err)
+		return fmt.Errorf("sync the log's high-water mark: %w", err)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func NewKeys(storageKey secret.Bytes, cluster string) (*Keys, error) {
 	}
 	mac, err := hkdf.Expand(sha256.New, storageKey.Reveal(), string(lp.Append(nil, "cryptoserve/log-mac/1")), macBytes)
 	if err != nil {
-		return nil, fmt.Errorf("derive the key of authentication codes: %w", err)
+		return nil, fmt.Errorf("derive the log MAC key: %w", err)
 	}
 	return &Keys{cluster: cluster, seal: sealing, mac: mac}, nil
 }
@@ -85,7 +85,7 @@ func (k *Keys) verifyMAC(purpose string, b []byte) ([]byte, bool) {
 func (k *Keys) entryMAC(l *raft.Log) ([]byte, error) {
 	at, err := l.AppendedAt.MarshalBinary()
 	if err != nil {
-		return nil, fmt.Errorf("time of log entry %d: %w", l.Index, err)
+		return nil, fmt.Errorf("encode the timestamp of log entry %d: %w", l.Index, err)
 	}
 	data := make([]byte, 0, 17+2+len(at)+len(l.Data))
 	data = binary.BigEndian.AppendUint64(data, l.Index)

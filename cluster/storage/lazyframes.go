@@ -196,7 +196,7 @@ func (s *LazyFrames) add(at position, leave bool) error {
 	begun, ended := s.size() > 0, s.index.Behind.Number > 0
 	switch {
 	case leave && ended:
-		return errors.New("the records that are left there do not follow each other")
+		return errors.New("the frames left on disk are not consecutive")
 	case leave && !begun:
 		s.index.First = at
 	case !leave && begun && !ended:

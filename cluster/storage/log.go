@@ -110,7 +110,7 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) (err error) {
 	}
 	code, err := s.keys.entryMAC(&got)
 	if err != nil || got.Index != index || !hmac.Equal(code, got.Extensions) {
-		return Damaged(what, "its authentication code does not fit")
+		return Damaged(what, "MAC verification failed")
 	}
 	got.Extensions = nil
 	if err := s.keys.openOuter(&got); errors.Is(err, ErrNoOuterKey) {
@@ -214,7 +214,8 @@ func (s *logStore) DeleteRange(lowest, highest uint64) (err error) {
 		return err
 	}
 	if applied := s.applied.Load(); highest >= last && lowest <= applied {
-		err := fmt.Errorf("%w: a leader wants to take back the entries from %d on, and this node has applied up to %d", ErrLogConflict, lowest, applied)
+		err := fmt.Errorf("%w: the leader tried to truncate the log from entry %d, but this node has applied up "+
+			"to entry %d", ErrLogConflict, lowest, applied)
 		if s.onLogConflict != nil {
 			s.onLogConflict(err)
 		}
@@ -262,7 +263,7 @@ func (s *logStore) verify(reach, covered uint64) (n int, err error) {
 		return 0, err
 	}
 	if first == 0 && last != 0 {
-		return 0, Damaged("log entry 0", "there is no such entry: the index of another was changed")
+		return 0, Damaged("log entry 0", "index 0 is invalid, so another entry's index was altered")
 	}
 	var l raft.Log
 	cache := new(entryRun)

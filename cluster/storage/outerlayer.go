@@ -36,8 +36,8 @@ const (
 )
 
 // ErrNoOuterKey means that the HSM lacks the master key under which this disk is encrypted.
-var ErrNoOuterKey = errors.New("the token of this node lacks the master key under which its disk is sealed: put back the token that it had, or " +
-	"remove the node from the cluster and have the machine join again as a new one")
+var ErrNoOuterKey = errors.New("this node's HSM lacks the master key under which its disk is encrypted; restore " +
+	"the node's original HSM, or remove the node from the cluster and join the host as a new node")
 
 // outerKeys holds the storage keys of later master key generations. It is safe for concurrent use.
 type outerKeys struct {

@@ -76,16 +76,16 @@ func (c *pageCheck) meta() (root uint64, err error) {
 	// The page size comes from the first meta page; if it is wrong, the checksum fails too.
 	var head [pageHeaderBytes + metaBytes]byte
 	if _, err := c.file.ReadAt(head[:], 0); err != nil {
-		return 0, damagedPage(0, "it cannot be read: %v", err)
+		return 0, damagedPage(0, "read failed: %v", err)
 	}
 	c.pageSize = int64(native.Uint32(head[pageHeaderBytes+8:]))
 	if c.pageSize < minPageSizeBytes || c.pageSize > maxPageSizeBytes || c.pageSize&(c.pageSize-1) != 0 {
-		return 0, damagedPage(0, "it names a page size of %d bytes", c.pageSize)
+		return 0, damagedPage(0, "invalid page size of %d bytes", c.pageSize)
 	}
 	var newest uint64
 	for id := range uint64(2) {
 		if _, err := c.file.ReadAt(head[:], int64(id)*c.pageSize); err != nil {
-			return 0, damagedPage(id, "it cannot be read: %v", err)
+			return 0, damagedPage(id, "read failed: %v", err)
 		}
 		m := head[pageHeaderBytes:]
 		sum := fnv.New64a()
@@ -93,20 +93,20 @@ func (c *pageCheck) meta() (root uint64, err error) {
 		txid := native.Uint64(m[48:])
 		switch {
 		case native.Uint32(m) != metaMagic || native.Uint32(m[4:]) != metaVersion:
-			return 0, damagedPage(id, "it is not a meta page of this format")
+			return 0, damagedPage(id, "unknown meta page magic or version")
 		case native.Uint64(m[56:]) != sum.Sum64():
-			return 0, damagedPage(id, "its checksum does not fit")
+			return 0, damagedPage(id, "checksum mismatch")
 		case int64(native.Uint32(m[8:])) != c.pageSize || txid%2 != id || native.Uint64(head[:]) != id:
-			return 0, damagedPage(id, "it is a meta page of another place")
+			return 0, damagedPage(id, "the meta page has the wrong ID, page size or transaction")
 		case id == 1 && txid != newest+1 && newest != txid+1:
-			return 0, damagedPage(id, "it does not belong to the transaction next to that of page 0")
+			return 0, damagedPage(id, "its transaction ID is not adjacent to that of page 0")
 		}
 		if id == 0 || txid > newest {
 			newest, root, c.pages = txid, native.Uint64(m[16:]), native.Uint64(m[40:])
 		}
 	}
 	if c.pages > uint64(c.size/c.pageSize) { //nolint:gosec // a file size is not negative
-		return 0, Damaged("raft.db", fmt.Sprintf("it is cut: %d bytes for %d pages of %d", c.size, c.pages, c.pageSize))
+		return 0, Damaged("raft.db", fmt.Sprintf("the file is truncated: %d bytes for %d pages of %d bytes", c.size, c.pages, c.pageSize))
 	}
 	return root, nil
 }
@@ -116,13 +116,13 @@ func (c *pageCheck) buckets(root uint64) error {
 	var names []string
 	err := c.tree(root, nil, nil, 0, func(page uint64, flags uint32, key, value []byte) error {
 		if flags != bucketFlag || len(value) < bucketBytes {
-			return damagedPage(page, "it holds something other than a bucket")
+			return damagedPage(page, "the root contains an element that is not a bucket")
 		}
 		names = append(names, string(key))
 		id := native.Uint64(value)
 		if id != 0 {
 			if len(value) != bucketBytes {
-				return damagedPage(page, "a bucket has %d bytes", len(value))
+				return damagedPage(page, "a bucket header has an invalid size of %d bytes", len(value))
 			}
 			return c.tree(id, nil, nil, 0, plainValue)
 		}
@@ -133,14 +133,14 @@ func (c *pageCheck) buckets(root uint64) error {
 		return err
 	}
 	if len(names) != 2 || names[0] != "conf" || names[1] != "logs" {
-		return damagedPage(root, "it does not hold the buckets of a Raft log")
+		return damagedPage(root, "the Raft log buckets are missing")
 	}
 	return nil
 }
 
 func plainValue(page uint64, flags uint32, _, _ []byte) error {
 	if flags != 0 {
-		return damagedPage(page, "it holds something other than values")
+		return damagedPage(page, "a leaf contains an element that is not a plain value")
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ type visitLeaf func(page uint64, flags uint32, key, value []byte) error
 // tree walks the subtree rooted at a page. Its keys must be in [from, to), where nil is unbounded.
 func (c *pageCheck) tree(id uint64, from, to []byte, depth int, visit visitLeaf) error {
 	if depth > maxDepth {
-		return damagedPage(id, "the tree is deeper than any that was written")
+		return damagedPage(id, "the tree exceeds the maximum depth")
 	}
 	p, err := c.page(id)
 	if err != nil {
@@ -158,7 +158,7 @@ func (c *pageCheck) tree(id uint64, from, to []byte, depth int, visit visitLeaf)
 	}
 	bounded := func(key []byte) error {
 		if bytes.Compare(key, from) < 0 || to != nil && bytes.Compare(key, to) >= 0 {
-			return damagedPage(id, "a key is outside of the range of the page")
+			return damagedPage(id, "a key is outside the page's range")
 		}
 		return nil
 	}
@@ -170,7 +170,7 @@ func (c *pageCheck) tree(id uint64, from, to []byte, depth int, visit visitLeaf)
 			return visit(page, flags, key, value)
 		})
 		if err == nil && n == 0 && depth > 0 {
-			return damagedPage(id, "it is empty")
+			return damagedPage(id, "the page is empty")
 		}
 		return err
 	}
@@ -187,7 +187,7 @@ func (c *pageCheck) tree(id uint64, from, to []byte, depth int, visit visitLeaf)
 		return err
 	}
 	if len(children) == 0 {
-		return damagedPage(id, "it is empty")
+		return damagedPage(id, "the page is empty")
 	}
 	for i, ch := range children {
 		next := to
@@ -204,31 +204,31 @@ func (c *pageCheck) tree(id uint64, from, to []byte, depth int, visit visitLeaf)
 // page reads a page of a tree with its overflow pages.
 func (c *pageCheck) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= c.pages {
-		return nil, damagedPage(id, "it is referred to and does not exist")
+		return nil, damagedPage(id, "the page is referenced but does not exist")
 	}
 	var header [pageHeaderBytes]byte
 	at := int64(id) * c.pageSize //nolint:gosec // below c.pages, and so within the file
 	if _, err := c.file.ReadAt(header[:], at); err != nil {
-		return nil, damagedPage(id, "it cannot be read: %v", err)
+		return nil, damagedPage(id, "read failed: %v", err)
 	}
 	flags, overflow := native.Uint16(header[8:]), uint64(native.Uint32(header[12:]))
 	switch {
 	case native.Uint64(header[:]) != id:
-		return nil, damagedPage(id, "it says that it is page %d", native.Uint64(header[:]))
+		return nil, damagedPage(id, "its header has page ID %d", native.Uint64(header[:]))
 	case flags != branchFlag && flags != leafFlag:
-		return nil, damagedPage(id, "it is of the unknown type %#x", flags)
+		return nil, damagedPage(id, "unknown page type %#x", flags)
 	case overflow >= c.pages-id:
-		return nil, damagedPage(id, "it is longer than the file")
+		return nil, damagedPage(id, "the page extends past the end of the file")
 	}
 	for i := id; i <= id+overflow; i++ {
 		if c.seen[i] {
-			return nil, damagedPage(i, "it is used twice")
+			return nil, damagedPage(i, "the page is referenced twice")
 		}
 		c.seen[i] = true
 	}
 	p := make([]byte, int64(overflow+1)*c.pageSize) //nolint:gosec // below c.pages, and so within the file
 	if _, err := c.file.ReadAt(p, at); err != nil {
-		return nil, damagedPage(id, "it cannot be read: %v", err)
+		return nil, damagedPage(id, "read failed: %v", err)
 	}
 	return p, nil
 }
@@ -238,7 +238,7 @@ func (c *pageCheck) page(id uint64) ([]byte, error) {
 // start right after the elements. For a branch page, the value is the child page ID.
 func (c *pageCheck) elements(id uint64, p []byte, flags uint16, visit visitLeaf) (int, error) {
 	if len(p) < pageHeaderBytes || native.Uint16(p[8:]) != flags {
-		return 0, damagedPage(id, "it is not of the type that its place demands")
+		return 0, damagedPage(id, "unexpected page type")
 	}
 	count := int(native.Uint16(p[10:]))
 	end := pageHeaderBytes + count*elementBytes
@@ -246,7 +246,7 @@ func (c *pageCheck) elements(id uint64, p []byte, flags uint16, visit visitLeaf)
 	for i := range count {
 		at := pageHeaderBytes + i*elementBytes
 		if end > len(p) || at+elementBytes > len(p) {
-			return 0, damagedPage(id, "its %d elements do not fit", count)
+			return 0, damagedPage(id, "its %d elements exceed the page size", count)
 		}
 		e := p[at : at+elementBytes]
 		elementFlags, pos, keyLen, valueLen := native.Uint32(e), native.Uint32(e[4:]), native.Uint32(e[8:]), native.Uint32(e[12:])
@@ -254,7 +254,7 @@ func (c *pageCheck) elements(id uint64, p []byte, flags uint16, visit visitLeaf)
 			elementFlags, pos, keyLen, valueLen = 0, native.Uint32(e), native.Uint32(e[4:]), 0
 		}
 		if uint64(at)+uint64(pos) != uint64(end) || uint64(end)+uint64(keyLen)+uint64(valueLen) > uint64(len(p)) {
-			return 0, damagedPage(id, "element %d does not begin where the one before ends", i)
+			return 0, damagedPage(id, "element %d does not start where the previous one ends", i)
 		}
 		key := p[end : end+int(keyLen)]
 		value := p[end+int(keyLen) : end+int(keyLen)+int(valueLen)]
@@ -271,7 +271,7 @@ func (c *pageCheck) elements(id uint64, p []byte, flags uint16, visit visitLeaf)
 		}
 	}
 	if c.pageSize > 0 && int64(len(p)) >= c.pageSize && int64(len(p))-int64(end) >= c.pageSize {
-		return 0, damagedPage(id, "it is longer than its content")
+		return 0, damagedPage(id, "the page has unused overflow pages")
 	}
 	return count, nil
 }

@@ -111,13 +111,13 @@ func (k *Keys) ReadSnapshot(r io.Reader, add func(encoded []byte) (uint64, error
 func (k *Keys) openSnapshot(r io.Reader) (f *seal.FrameReader, header snapshotHeader, err error) {
 	head := make([]byte, len(snapshotMagic))
 	if _, err := io.ReadFull(r, head); err != nil {
-		return nil, header, fmt.Errorf("its beginning cannot be read: %w", err)
+		return nil, header, fmt.Errorf("read snapshot header: %w", err)
 	}
 	if string(head[:len(snapshotMagic)-1]) != snapshotMagic[:len(snapshotMagic)-1] {
-		return nil, header, errors.New("it does not begin as a snapshot")
+		return nil, header, errors.New("the file is not a snapshot")
 	}
 	if v := head[len(snapshotMagic)-1]; v != snapshotMagic[len(snapshotMagic)-1] {
-		return nil, header, fmt.Errorf("its format is version %d, which this program does not know", v)
+		return nil, header, fmt.Errorf("snapshot format version %d is not supported by this version", v)
 	}
 	if f, err = seal.NewFrameReader(r, k.seal, k.associatedData(snapshotPurpose)); err != nil {
 		return nil, header, err
@@ -127,13 +127,13 @@ func (k *Keys) openSnapshot(r io.Reader) (f *seal.FrameReader, header snapshotHe
 	case err != nil:
 		return nil, header, err
 	case last:
-		return nil, header, errors.New("it ends after its header")
+		return nil, header, errors.New("the snapshot ends after its header")
 	}
 	if err := command.Unmarshal(b, &header); err != nil {
 		return nil, header, err
 	}
 	if header.Cluster != k.cluster {
-		return nil, header, errors.New("it belongs to another cluster")
+		return nil, header, errors.New("the snapshot belongs to another cluster")
 	}
 	return f, header, nil
 }
@@ -179,10 +179,10 @@ func (r *recordReader) next() (encoded []byte, last bool, err error) {
 	}
 	var t snapshotTrailer
 	if err := command.Unmarshal(b, &t); err != nil {
-		return nil, false, fmt.Errorf("its last frame: %w", err)
+		return nil, false, fmt.Errorf("decode snapshot trailer: %w", err)
 	}
 	if !r.uncounted && t.Count != r.count || !bytes.Equal(t.Digest[:], r.digest.Sum(nil)) {
-		return nil, false, fmt.Errorf("its records are not the %d that were written", t.Count)
+		return nil, false, fmt.Errorf("the records do not match the trailer's digest or its count of %d", t.Count)
 	}
 	return nil, true, nil
 }

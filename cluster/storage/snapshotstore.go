@@ -84,7 +84,7 @@ func (s *Sink) fromLeader() bool {
 }
 
 func unusableSnapshot(err error) error {
-	return fmt.Errorf("the snapshot that the leader sent is not used: %w", err)
+	return fmt.Errorf("rejected the snapshot from the leader: %w", err)
 }
 
 // Close commits the snapshot. A snapshot from the leader that fails verification is discarded.
@@ -148,7 +148,7 @@ func (c *streamVerifier) finish() error {
 func (k *Keys) openVerified(r io.Reader, meta *raft.SnapshotMeta) (*seal.FrameReader, error) {
 	f, header, err := k.openSnapshot(r)
 	if err == nil && header != k.header(header.Applied, meta) {
-		err = errors.New("its metadata do not agree with its sealed header: it is of another place in the log")
+		err = errors.New("the snapshot's metadata does not match its authenticated header")
 	}
 	return f, err
 }
@@ -272,7 +272,7 @@ func (s *snapshotStore) checkMeta(name string) error {
 	}
 	place := strconv.FormatUint(m.Term, 10) + "-" + strconv.FormatUint(m.Index, 10) + "-"
 	if m.ID != name || !strings.HasPrefix(name, place) || m.Version != SnapshotVersion || m.Size != state.Size() {
-		return damagedSnapshot(name, "its meta.json does not fit its name or its content")
+		return damagedSnapshot(name, "its meta.json does not match its name or size")
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 }
 
 func (s *stableStore) get(key []byte) (_ []byte, err error) {
-	what := fmt.Sprintf("the record %s of the Raft log", key)
+	what := fmt.Sprintf("Raft record %s", key)
 	defer RecoverDamage(what, &err)
 	b, err := s.store.Get(key)
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *stableStore) get(key []byte) (_ []byte, err error) {
 	}
 	value, ok := s.keys.verifyMAC("stable/"+string(key), b)
 	if !ok || len(value) < 8 {
-		return nil, Damaged(what, "its authentication code does not fit")
+		return nil, Damaged(what, "MAC verification failed")
 	}
 	return value, nil
 }
@@ -105,7 +105,7 @@ func (s *stableStore) get(key []byte) (_ []byte, err error) {
 func (s *stableStore) verify() error {
 	for _, key := range [][]byte{keyTerm, keyVote} {
 		if _, err := s.get(key); errors.Is(err, errKeyNotFound) {
-			return Damaged(fmt.Sprintf("the record %s of the Raft log", key), "it is missing")
+			return Damaged(fmt.Sprintf("Raft record %s", key), "it is missing")
 		} else if err != nil {
 			return err
 		}

@@ -79,10 +79,10 @@ type Store struct {
 func Open(cfg Config) (_ *Store, err error) {
 	path := filepath.Join(cfg.Dir, databaseFile)
 	if _, err := os.Stat(path); cfg.MustExist && errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("there is no replicated state in %s: check the data directory", cfg.Dir)
+		return nil, fmt.Errorf("%s contains no replicated state; check the data directory setting", cfg.Dir)
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the directory of the Raft log: %w", err)
+		return nil, fmt.Errorf("create the Raft directory: %w", err)
 	}
 	s := &Store{shutdown: shutdownMarker{filepath.Join(cfg.Dir, shutdownFile), cfg.Keys}}
 	defer func() {
@@ -99,7 +99,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, retainedSnapshots, cfg.Log)
 	if err != nil {
-		return nil, fmt.Errorf("open the snapshots: %w", err)
+		return nil, fmt.Errorf("open the snapshot store: %w", err)
 	}
 	s.snaps = &snapshotStore{files: files, dir: filepath.Join(cfg.Dir, snapshotsDir), keys: cfg.Keys}
 	if err := s.snaps.dropUnfinished(); err != nil {
@@ -149,7 +149,7 @@ func Open(cfg Config) (_ *Store, err error) {
 		return nil, err
 	}
 	if err := s.wal.start(); err != nil {
-		return nil, fmt.Errorf("make room for the end of the Raft log: %w", err)
+		return nil, fmt.Errorf("allocate the Raft write-ahead log: %w", err)
 	}
 	return s, nil
 }
@@ -225,10 +225,10 @@ func (s *Store) verify(reach uint64, marked bool) error {
 	if !marked {
 		// If no entry verifies either, the cause is a wrong key and not corruption.
 		if n == 0 {
-			return fmt.Errorf("%w: neither the Raft log nor its high-water mark was written under this storage key and "+
-				"cluster id; start the node with the token that belongs to this directory", ErrWrongKey)
+			return fmt.Errorf("%w: the Raft log and its high-water mark were written under a different storage "+
+				"key or cluster ID; start the node with the HSM that belongs to this data directory", ErrWrongKey)
 		}
-		return errors.Join(Damaged("the high-water mark (file "+markFile+")", "its authentication code does not fit"), err)
+		return errors.Join(Damaged("the high-water mark (file "+markFile+")", "MAC verification failed"), err)
 	}
 	if err != nil {
 		return err
@@ -246,7 +246,7 @@ func (s *Store) verify(reach uint64, marked bool) error {
 	s.hasObsoleteData = len(metas) > 0 && (first != 0 && first < covered || s.snaps.hasOld())
 	if first > covered+1 {
 		return Damaged(fmt.Sprintf("log entry %d", covered+1),
-			fmt.Sprintf("it is missing: the log begins at %d and no snapshot holds what was before", first))
+			fmt.Sprintf("it is missing: the log starts at %d and no snapshot covers the earlier entries", first))
 	}
 	return nil
 }

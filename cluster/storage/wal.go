@@ -76,13 +76,13 @@ func (t *wal) replay() error {
 		last = list[len(list)-1].Index
 	}
 	if damaged {
-		return Damaged(fmt.Sprintf("log entry %d", last+1), "its authentication code in the file "+walFile+" does not fit")
+		return Damaged(fmt.Sprintf("log entry %d", last+1), "its MAC in file "+walFile+" is invalid")
 	}
 	return nil
 }
 
 func damagedWAL(err error) error {
-	return Damaged("the end of the Raft log (file "+walFile+")", err.Error())
+	return Damaged("the Raft write-ahead log (file "+walFile+")", err.Error())
 }
 
 // start checkpoints any replayed entries and opens the WAL for writing.

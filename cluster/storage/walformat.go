@@ -33,7 +33,7 @@ func groupBytes(entries int) int64 {
 func appendEntry(dst []byte, l *raft.Log) ([]byte, error) {
 	at, err := l.AppendedAt.MarshalBinary()
 	if err != nil {
-		return nil, fmt.Errorf("time of log entry %d: %w", l.Index, err)
+		return nil, fmt.Errorf("encode the timestamp of log entry %d: %w", l.Index, err)
 	}
 	dst = binary.BigEndian.AppendUint64(dst, l.Index)
 	dst = binary.BigEndian.AppendUint64(dst, l.Term)
@@ -42,7 +42,7 @@ func appendEntry(dst []byte, l *raft.Log) ([]byte, error) {
 	return append(dst, l.Data...), nil
 }
 
-var errNoEntries = errors.New("it does not consist of log entries")
+var errNoEntries = errors.New("a group contains malformed log entries")
 
 // readEntries returns the entries of a group.
 func readEntries(b []byte) (list []raft.Log, err error) {

@@ -97,7 +97,7 @@ func (t *Transport) logHandshakeFailure(err error, attrs ...slog.Attr) {
 func (t *Transport) register(conn *tls.Conn, proto string, inbound bool) (*memberConn, error) {
 	cs := conn.ConnectionState()
 	if cs.NegotiatedProtocol != proto || len(cs.PeerCertificates) == 0 {
-		return nil, fmt.Errorf("the peer does not speak %s", proto)
+		return nil, fmt.Errorf("the peer does not support %s", proto)
 	}
 	leaf := cs.PeerCertificates[0]
 	c := &memberConn{
@@ -141,7 +141,7 @@ func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memb
 	case rejectedByPeer(err):
 		t.rejectedBy.Store(peer.ID, struct{}{})
 		t.warnings.warn(msgRejectedByPeer, slog.String("by", peer.String()))
-		return nil, fmt.Errorf("node %s: %w: this node is %w there: %w", peer, ErrUnreachable, ErrRefused, err)
+		return nil, fmt.Errorf("node %s: %w: this node is %w by that peer: %w", peer, ErrUnreachable, ErrRefused, err)
 	}
 	if r, ok := errors.AsType[*certificateError](err); ok {
 		t.warnings.warn(msgCertificateRejected, slog.String("to", peer.String()), slog.String("node", r.node), slog.Any("error", err))
@@ -159,7 +159,7 @@ func (t *Transport) RejectionCount() int {
 
 func (t *Transport) dial(ctx context.Context, peer Peer, proto string) (*memberConn, error) {
 	if peer.ID == t.cfg.NodeID {
-		return nil, errors.New("a node does not dial itself")
+		return nil, errors.New("a node cannot connect to itself")
 	}
 	if _, ok := t.cfg.Member(peer.ID); !ok {
 		return nil, rejectCertificate(peer.ID, "node %s is not a member", peer.ID)

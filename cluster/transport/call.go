@@ -31,9 +31,9 @@ const (
 func (t *Transport) Call(ctx context.Context, peer Peer, method string, request []byte) ([]byte, error) {
 	switch {
 	case len(request) > MaxMessageBytes:
-		return nil, fmt.Errorf("%s: %w: %d bytes of at most %d", method, ErrTooLarge, len(request), MaxMessageBytes)
+		return nil, fmt.Errorf("%s: %w: %d bytes exceeds the limit of %d", method, ErrTooLarge, len(request), MaxMessageBytes)
 	case method == "" || len(method) > maxMethodBytes:
-		return nil, fmt.Errorf("a method has 1 to %d bytes, not %d", maxMethodBytes, len(method))
+		return nil, fmt.Errorf("a method name must be 1 to %d bytes, not %d", maxMethodBytes, len(method))
 	}
 	response, err := t.call(ctx, peer, method, request)
 	if err != nil {
@@ -51,7 +51,7 @@ func (t *Transport) call(ctx context.Context, peer Peer, method string, request 
 	case l.slots <- struct{}{}:
 		defer func() { <-l.slots }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("node %s: %w: %d calls are under way: %w", peer, ErrUnreachable, maxCallsPerNode, ctx.Err())
+		return nil, fmt.Errorf("node %s: %w: %d calls are already in progress: %w", peer, ErrUnreachable, maxCallsPerNode, ctx.Err())
 	}
 	for {
 		c, fresh, err := l.get(ctx)
@@ -90,10 +90,10 @@ type peerLink struct {
 // link returns the peerLink for a node, replacing it if the node's address has changed.
 func (t *Transport) link(peer Peer) (*peerLink, error) {
 	if !validID(peer.ID) || peer.Address == "" {
-		return nil, fmt.Errorf("%w: %q is not a node and its address", ErrUnreachable, peer.String())
+		return nil, fmt.Errorf("%w: invalid peer address %q", ErrUnreachable, peer.String())
 	}
 	if _, ok := t.cfg.Member(peer.ID); !ok {
-		return nil, fmt.Errorf("node %s: %w: it is %w", peer, ErrUnreachable, ErrRefused)
+		return nil, fmt.Errorf("node %s: %w: the peer is %w", peer, ErrUnreachable, ErrRefused)
 	}
 	if t.ctx.Err() != nil {
 		return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, ErrClosed)
@@ -116,7 +116,7 @@ func (l *peerLink) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.client != nil {
-		l.client.closeWithError(errors.New("the node has another address now"))
+		l.client.closeWithError(errors.New("the peer's address changed"))
 	}
 }
 
@@ -146,7 +146,7 @@ func (l *peerLink) get(ctx context.Context) (c *clientConn, fresh bool, err erro
 	select {
 	case <-dialing:
 	case <-ctx.Done():
-		return nil, false, fmt.Errorf("node %s: %w: no connection yet: %w", l.peer, ErrUnreachable, ctx.Err())
+		return nil, false, fmt.Errorf("node %s: %w: still connecting: %w", l.peer, ErrUnreachable, ctx.Err())
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -290,7 +290,7 @@ func (c *clientConn) handleFrame(f frame) error {
 		}
 		a.err = fmt.Errorf("node %s: %w", c.conn.node, refused)
 		if refused.Code == codeTimeout {
-			a.err = fmt.Errorf("node %s: %w: the node gave up: %w", c.conn.node, ErrInterrupted, context.DeadlineExceeded)
+			a.err = fmt.Errorf("node %s: %w: the peer timed out: %w", c.conn.node, ErrInterrupted, context.DeadlineExceeded)
 		}
 	case kindPong:
 		c.mu.Lock()
@@ -299,7 +299,7 @@ func (c *clientConn) handleFrame(f frame) error {
 		c.t.recordSkew(c.conn.node, clock.wall, time.Since(pinged))
 		return nil
 	default:
-		return fmt.Errorf("%w: kind %d from the side that answers", errFrame, f.kind)
+		return fmt.Errorf("%w: unexpected kind %d from the server", errFrame, f.kind)
 	}
 	c.mu.Lock()
 	w := c.pending[f.id]
@@ -334,7 +334,7 @@ func (c *clientConn) keepAliveLoop() {
 		quiet++
 		if asked {
 			if quiet >= maxUnansweredTicks {
-				c.closeWithError(errors.New("the node is silent"))
+				c.closeWithError(errors.New("the peer stopped responding"))
 				return
 			}
 			continue

@@ -8,13 +8,13 @@ import (
 
 var (
 	// ErrUnreachable means that the request did not reach the peer, so it is safe to retry.
-	ErrUnreachable = errors.New("the node cannot be reached")
+	ErrUnreachable = errors.New("peer unreachable")
 	// ErrInterrupted means that the request was sent but no response arrived. It may or may not have been executed.
-	ErrInterrupted = errors.New("there is no answer: the outcome is not known")
+	ErrInterrupted = errors.New("no response from the peer, outcome unknown")
 	// ErrRefused means that one node does not accept the other as a member. It accompanies ErrUnreachable.
 	ErrRefused = errors.New("not accepted as a member of the cluster")
 	// ErrTooLarge means that a request exceeds MaxMessageBytes and was not sent.
-	ErrTooLarge = errors.New("the message is too large for a call between nodes")
+	ErrTooLarge = errors.New("message too large for a peer RPC")
 	// ErrClosed means that the local transport is closed.
 	ErrClosed = errors.New("the transport is closed")
 )
@@ -38,9 +38,9 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string {
 	if e.Detail == "" {
-		return "the node refused: " + e.Code
+		return "peer returned an error: " + e.Code
 	}
-	return "the node refused: " + e.Code + ": " + e.Detail
+	return "peer returned an error: " + e.Code + ": " + e.Detail
 }
 
 // certificateError explains to an operator why this node rejected a certificate.

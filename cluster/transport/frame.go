@@ -40,7 +40,7 @@ const (
 	kindPong     byte = 6
 )
 
-var errFrame = errors.New("not a frame of calls")
+var errFrame = errors.New("malformed RPC frame")
 
 // frame is a received frame. See the package documentation for the body layouts.
 type frame struct {
@@ -99,7 +99,7 @@ func requestHeader(id uint64, limit time.Duration, method string, payload int) [
 
 func parseRequest(body []byte) (limit time.Duration, method string, payload []byte, err error) {
 	if len(body) < 5 || len(body) < 5+int(body[4]) || body[4] == 0 {
-		return 0, "", nil, fmt.Errorf("%w: request", errFrame)
+		return 0, "", nil, fmt.Errorf("%w: invalid request header", errFrame)
 	}
 	limit = time.Duration(binary.BigEndian.Uint32(body)) * time.Millisecond
 	n := 5 + int(body[4])
@@ -119,7 +119,7 @@ func (c timing) append(b []byte) []byte {
 
 func parseTiming(body []byte) (timing, []byte, error) {
 	if len(body) < clockBytes {
-		return timing{}, nil, fmt.Errorf("%w: clock", errFrame)
+		return timing{}, nil, fmt.Errorf("%w: truncated timing fields", errFrame)
 	}
 	wall, taken := int64(binary.BigEndian.Uint64(body)), int64(binary.BigEndian.Uint64(body[8:])) //nolint:gosec // as i64
 	return timing{wall: time.Unix(0, wall), elapsed: time.Duration(taken)}, body[clockBytes:], nil
@@ -138,7 +138,7 @@ func errorFrame(id uint64, c timing, e *RemoteError) []byte {
 
 func parseErrorFrame(body []byte) (*RemoteError, error) {
 	if len(body) < 1 || len(body) < 1+int(body[0]) {
-		return nil, fmt.Errorf("%w: refusal", errFrame)
+		return nil, fmt.Errorf("%w: truncated error response", errFrame)
 	}
 	n := 1 + int(body[0])
 	return &RemoteError{Code: string(body[1:n]), Detail: string(body[n:])}, nil

@@ -145,7 +145,7 @@ func JoinClient(fingerprint [32]byte, clusterID string) *http.Client {
 				return &plainConn{Conn: conn}, nil
 			},
 			DialContext: func(context.Context, string, string) (net.Conn, error) {
-				return nil, errors.New("a node joins over https only")
+				return nil, errors.New("joining requires an https URL")
 			},
 			MaxIdleConnsPerHost:   1,
 			IdleConnTimeout:       joinIdleTimeout / 2,
@@ -157,15 +157,15 @@ func JoinClient(fingerprint [32]byte, clusterID string) *http.Client {
 
 func verifyJoin(cs tls.ConnectionState, fingerprint [32]byte, clusterID string) error {
 	if cs.NegotiatedProtocol != protoJoin {
-		return fmt.Errorf("the server does not speak %s: is this the address of a cluster port?", protoJoin)
+		return fmt.Errorf("the server does not support %s; check that the address is a cluster port", protoJoin)
 	}
 	if len(cs.PeerCertificates) < 2 {
-		return rejectCertificate("", "the server does not show the certificate of its CA")
+		return rejectCertificate("", "the server did not present its CA certificate")
 	}
 	ca := cs.PeerCertificates[len(cs.PeerCertificates)-1]
 	if sha256.Sum256(ca.Raw) != fingerprint {
-		return rejectCertificate("", "the CA of the server is not the one of the invitation, or was renewed since: check the address and ask "+
-			"for a new invitation")
+		return rejectCertificate("", "the server's CA does not match the invitation or has been renewed; check "+
+			"the address and request a new invitation")
 	}
 	_, err := verifyIssued(cs.PeerCertificates[0], ca, x509.ExtKeyUsageServerAuth, clusterID, time.Now())
 	return err

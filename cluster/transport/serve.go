@@ -82,7 +82,7 @@ func (s *serverConn) handleFrame(f frame) error {
 		s.enqueue(outgoingFrame{head: b})
 		return nil
 	default:
-		return fmt.Errorf("%w: kind %d from the side that calls", errFrame, f.kind)
+		return fmt.Errorf("%w: unexpected kind %d from the client", errFrame, f.kind)
 	}
 }
 
@@ -99,13 +99,13 @@ func (s *serverConn) startRequest(f frame) error {
 	began := time.Now()
 	h := s.t.handler.Load()
 	if h == nil {
-		s.sendError(f.id, began, &RemoteError{Code: CodeNotReady, Detail: "the node has not started yet, or is sealed"})
+		s.sendError(f.id, began, &RemoteError{Code: CodeNotReady, Detail: "the node is starting or sealed"})
 		return nil
 	}
 	select {
 	case s.slots <- struct{}{}:
 	default:
-		s.sendError(f.id, began, &RemoteError{Code: CodeBusy, Detail: fmt.Sprintf("%d calls of this node are under way", maxCallsPerNode)})
+		s.sendError(f.id, began, &RemoteError{Code: CodeBusy, Detail: fmt.Sprintf("%d calls from this node are already in progress", maxCallsPerNode)})
 		return nil
 	}
 	if limit <= 0 || limit > maxCallTime {
@@ -132,7 +132,7 @@ func (s *serverConn) startRequest(f frame) error {
 		cancel()
 		<-s.slots
 		if twice {
-			return fmt.Errorf("%w: request %d is there twice", errFrame, f.id)
+			return fmt.Errorf("%w: duplicate request ID %d", errFrame, f.id)
 		}
 		return ErrClosed
 	}
@@ -142,7 +142,7 @@ func (s *serverConn) startRequest(f frame) error {
 func (s *serverConn) respond(ctx context.Context, h Handler, id uint64, began time.Time, method string, request []byte) {
 	response, err := s.handle(ctx, h, method, request)
 	if err == nil && len(response) > MaxMessageBytes {
-		err = &RemoteError{Code: CodeTooLarge, Detail: fmt.Sprintf("the answer has %d bytes", len(response))}
+		err = &RemoteError{Code: CodeTooLarge, Detail: fmt.Sprintf("the response of %d bytes exceeds the size limit", len(response))}
 	}
 	if err != nil {
 		refused, ok := errors.AsType[*RemoteError](err)
@@ -152,7 +152,7 @@ func (s *serverConn) respond(ctx context.Context, h Handler, id uint64, began ti
 			refused = &RemoteError{Code: codeTimeout}
 		default:
 			refused = &RemoteError{Code: CodeInternal}
-			s.t.warnings.log.DebugContext(ctx, "a call of a node failed", slog.String("node", s.conn.node), slog.String("method", method),
+			s.t.warnings.log.DebugContext(ctx, "peer RPC failed", slog.String("node", s.conn.node), slog.String("method", method),
 				slog.Any("error", err))
 		}
 		s.sendError(id, began, refused)

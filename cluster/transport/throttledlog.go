@@ -56,12 +56,12 @@ func (n *throttledLog) warn(kind string, attrs ...slog.Attr) {
 
 // Warning messages.
 const (
-	msgHandshakeFailed        = "cluster port: a connection was refused in its handshake"
-	msgCertificateRejected    = "cluster port: a certificate was refused"
-	msgRejectedByPeer         = "cluster port: another node does not accept this one; was it removed from the cluster?"
-	msgOwnCertificateUnusable = "cluster port: the node's own certificate cannot be used; is its token away?" //nolint:gosec // no credential
-	msgAcceptFailed           = "cluster port: connections cannot be accepted"
-	msgConnectionsClosed      = "cluster port: connections of a node were closed"
-	msgMalformedFrame         = "cluster port: a node sent what is no frame of calls"
-	msgHandlerPanicked        = "cluster port: the handler of calls panicked"
+	msgHandshakeFailed        = "cluster port: TLS handshake failed"
+	msgCertificateRejected    = "cluster port: rejected peer certificate"
+	msgRejectedByPeer         = "cluster port: peer rejected this node; it may have been removed from the cluster"
+	msgOwnCertificateUnusable = "cluster port: node certificate is unusable; check the HSM" //nolint:gosec // no credential
+	msgAcceptFailed           = "cluster port: failed to accept connection"
+	msgConnectionsClosed      = "cluster port: closed peer connections"
+	msgMalformedFrame         = "cluster port: peer sent a malformed RPC frame"
+	msgHandlerPanicked        = "cluster port: RPC handler panicked"
 )

@@ -62,13 +62,13 @@ func (t *Transport) forClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	case p == protoRaft && t.streams.Load() != nil:
 		return t.tls.raft, nil
 	case p == protoRaft:
-		return nil, errors.New("this node does not run Raft now")
+		return nil, errors.New("Raft is not running on this node")
 	case p == protoNode:
 		return t.tls.node, nil
 	case p == protoJoin && t.join != nil:
 		return t.tls.join, nil
 	}
-	return nil, errors.New("the client offers an ALPN protocol that is not served here")
+	return nil, errors.New("the client offered an unsupported ALPN protocol")
 }
 
 // clientTLS returns the TLS configuration for dialing a node. crypto/tls cannot match URI names, so VerifyConnection
@@ -86,7 +86,7 @@ func (t *Transport) clientTLS(proto, node string) *tls.Config {
 func (t *Transport) certificate() (*tls.Certificate, error) {
 	c, err := t.cfg.Certificate()
 	if err == nil && (c == nil || len(c.Certificate) == 0) {
-		err = errors.New("there is no certificate yet")
+		err = errors.New("the node certificate has not been issued yet")
 	}
 	if err != nil {
 		t.warnings.warn(msgOwnCertificateUnusable, slog.Any("error", err))
@@ -94,7 +94,7 @@ func (t *Transport) certificate() (*tls.Certificate, error) {
 	}
 	key, ok := c.PrivateKey.(crypto.Signer)
 	if !ok {
-		err := errors.New("the key of the certificate cannot sign")
+		err := errors.New("the node certificate's key is not a signer")
 		t.warnings.warn(msgOwnCertificateUnusable, slog.Any("error", err))
 		return nil, err
 	}

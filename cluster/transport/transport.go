@@ -50,9 +50,10 @@ type Config struct {
 func (c Config) validate() error {
 	switch {
 	case !validID(c.ClusterID) || !validID(c.NodeID):
-		return fmt.Errorf("the ids of cluster %q and node %q must be of letters, digits, underscore, hyphen and dot", c.ClusterID, c.NodeID)
+		return fmt.Errorf("cluster ID %q and node ID %q must contain only letters, digits, underscores, hyphens "+
+			"and dots", c.ClusterID, c.NodeID)
 	case c.Certificate == nil || c.Authority == nil || c.Member == nil:
-		return errors.New("certificate, authority and members must be given")
+		return errors.New("the Certificate, Authority and Member functions are required")
 	}
 	return nil
 }
@@ -71,7 +72,7 @@ func (p Peer) String() string { return p.ID + "@" + p.Address }
 func ParsePeer(s string) (Peer, error) {
 	id, address, ok := strings.Cut(s, "@")
 	if !ok || !validID(id) || address == "" {
-		return Peer{}, fmt.Errorf("%q is not a node and its address, NODE@HOST:PORT", s)
+		return Peer{}, fmt.Errorf("invalid peer address %q; use NODE@HOST:PORT", s)
 	}
 	return Peer{ID: id, Address: address}, nil
 }
@@ -276,6 +277,6 @@ func (t *Transport) Close() error {
 	case <-ended:
 		return err
 	case <-limit.C:
-		return errors.Join(err, errors.New("cluster port: handlers of calls still run"))
+		return errors.Join(err, errors.New("cluster port: timed out waiting for RPC handlers to finish"))
 	}
 }

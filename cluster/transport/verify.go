@@ -31,7 +31,7 @@ func verifyIssued(leaf, ca *x509.Certificate, usage x509.ExtKeyUsage, clusterID 
 	roots := x509.NewCertPool()
 	roots.AddCert(ca)
 	if leaf.IsCA {
-		return "", rejectCertificate("", "the certificate is one of a CA, not of a node")
+		return "", rejectCertificate("", "the peer presented a CA certificate instead of a node certificate")
 	}
 	// No intermediates: the CA must have signed the leaf directly.
 	_, err = leaf.Verify(x509.VerifyOptions{
@@ -40,13 +40,14 @@ func verifyIssued(leaf, ca *x509.Certificate, usage x509.ExtKeyUsage, clusterID 
 	switch {
 	case err == nil:
 	case now.Before(leaf.NotBefore) || now.After(leaf.NotAfter):
-		return "", rejectCertificate("", "the certificate is valid from %s to %s, and the clock of this node says %s: compare the clocks of both nodes",
+		return "", rejectCertificate("", "the certificate is valid from %s to %s, but this node's time is %s; "+
+			"check the clocks of both nodes",
 			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	default:
 		return "", rejectCertificate("", "the certificate was not issued by this cluster's CA: %v", err)
 	}
 	if len(leaf.URIs) != 1 {
-		return "", rejectCertificate("", "the certificate has %d URIs, not the one of a node", len(leaf.URIs))
+		return "", rejectCertificate("", "the certificate has %d URIs, but a node certificate has exactly one", len(leaf.URIs))
 	}
 	u := leaf.URIs[0]
 	nodeID = nodeOf(leaf)
@@ -55,7 +56,7 @@ func verifyIssued(leaf, ca *x509.Certificate, usage x509.ExtKeyUsage, clusterID 
 	}
 	// Rebuild and compare the URI to exclude user info, queries and escapes.
 	if !validID(nodeID) || !validID(clusterID) || u.String() != NodeURI(clusterID, nodeID).String() {
-		return "", rejectCertificate("", "the certificate names %q, which is no node of cluster %s", u.String(), clusterID)
+		return "", rejectCertificate("", "the certificate names %q, which is not a node of cluster %s", u.String(), clusterID)
 	}
 	return nodeID, nil
 }
@@ -73,14 +74,14 @@ func nodeOf(leaf *x509.Certificate) string {
 func (t *Transport) verifyMember(leaf *x509.Certificate, usage x509.ExtKeyUsage) (nodeID string, err error) {
 	ca := t.cfg.Authority()
 	if ca == nil {
-		return "", rejectCertificate("", "this node does not know the cluster's CA yet")
+		return "", rejectCertificate("", "this node does not have the cluster CA certificate yet")
 	}
 	nodeID, err = verifyIssued(leaf, ca, usage, t.cfg.ClusterID, t.cfg.now())
 	if err != nil {
 		return "", err
 	}
 	if nodeID == t.cfg.NodeID {
-		return "", rejectCertificate(nodeID, "the certificate names this node itself")
+		return "", rejectCertificate(nodeID, "the certificate has this node's own ID")
 	}
 	key, ok := t.cfg.Member(nodeID)
 	if !ok {
@@ -88,7 +89,7 @@ func (t *Transport) verifyMember(leaf *x509.Certificate, usage x509.ExtKeyUsage)
 		return "", rejectCertificate(nodeID, "node %s is not a member", nodeID)
 	}
 	if KeyHash(leaf) != key {
-		return "", rejectCertificate(nodeID, "the certificate of node %s has another key than the member", nodeID)
+		return "", rejectCertificate(nodeID, "the certificate of node %s does not match its registered key", nodeID)
 	}
 	return nodeID, nil
 }
@@ -98,14 +99,14 @@ func (t *Transport) verifyMember(leaf *x509.Certificate, usage x509.ExtKeyUsage)
 func (t *Transport) verifyPeer(usage x509.ExtKeyUsage, expected string) func(tls.ConnectionState) error {
 	return func(cs tls.ConnectionState) error {
 		if len(cs.PeerCertificates) == 0 {
-			return rejectCertificate("", "the peer showed no certificate")
+			return rejectCertificate("", "the peer presented no certificate")
 		}
 		nodeID, err := t.verifyMember(cs.PeerCertificates[0], usage)
 		if err != nil {
 			return err
 		}
 		if expected != "" && nodeID != expected {
-			return rejectCertificate(nodeID, "node %s answers at the address of node %s", nodeID, expected)
+			return rejectCertificate(nodeID, "node %s responded at the address of node %s", nodeID, expected)
 		}
 		return nil
 	}
@@ -117,11 +118,11 @@ func (t *Transport) verifyStillMember(c *memberConn) error {
 	key, ok := t.cfg.Member(c.node)
 	switch {
 	case !ok:
-		return rejectCertificate(c.node, "node %s is not a member any more", c.node)
+		return rejectCertificate(c.node, "node %s is no longer a member", c.node)
 	case key != c.key:
-		return rejectCertificate(c.node, "the certificate of node %s has another key than the member", c.node)
+		return rejectCertificate(c.node, "the certificate of node %s does not match its registered key", c.node)
 	case t.cfg.now().After(c.leaf.NotAfter):
-		return rejectCertificate(c.node, "the certificate of node %s ran out at %s", c.node, c.leaf.NotAfter.UTC().Format(time.RFC3339))
+		return rejectCertificate(c.node, "the certificate of node %s expired at %s", c.node, c.leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
