@@ -123,7 +123,7 @@ func TestUnsupportedAlgorithms(t *testing.T) {
 			t.Errorf("%s is supported: %v", row.Name, err)
 		}
 	}
-	for _, name := range []algs.Name{"", "ecdsa-p256", "ECDSA-P256 ", "import pair"} {
+	for _, name := range []algs.Name{"", "ecdsa-p256", "ECDSA-P256 ", "import key pair"} {
 		if _, _, err := r.GenerateKey(t.Context(), "", name); !errors.Is(err, fault.AlgorithmDisallowed) {
 			t.Errorf("%q: %v", name, err)
 		}
