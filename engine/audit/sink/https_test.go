@@ -54,7 +54,7 @@ func TestCollectorRefusesForAWhile(t *testing.T) {
 	var body lockedBuffer
 	config.Logger = slog.New(slog.NewTextHandler(&body, nil))
 	s, _ := run(t, config)
-	for !c.all(89) || !strings.Contains(body.String(), "answered 400") {
+	for !c.all(89) || !strings.Contains(body.String(), "returned 400") {
 		time.Sleep(time.Millisecond)
 	}
 	if !s.Needs(90) || s.Needs(89) {

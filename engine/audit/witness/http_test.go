@@ -75,8 +75,8 @@ func TestWitnessesThatMisbehave(t *testing.T) {
 	}{
 		{"no connection", func() (int, string, error) { return 0, "", errors.New("connection refused") }, "connection refused"},
 		{"a web page", func() (int, string, error) { return http.StatusOK, "<html>\n", nil }, "no valid cosignature"},
-		{"not found", func() (int, string, error) { return http.StatusNotFound, "no\nsuch log\n", nil }, `it answered 404: "no\nsuch log"`},
-		{"a size that is none", func() (int, string, error) { return http.StatusConflict, "many\n", nil }, `names "many\n"`},
+		{"not found", func() (int, string, error) { return http.StatusNotFound, "no\nsuch log\n", nil }, `status 404: "no\nsuch log"`},
+		{"a size that is none", func() (int, string, error) { return http.StatusConflict, "many\n", nil }, `invalid response "many\n"`},
 		{"the same size again", func() (int, string, error) { return http.StatusConflict, "0\n", nil }, "old size 0"},
 		{"a size that changes", func() (int, string, error) {
 			size = size%4 + 1

@@ -381,7 +381,7 @@ func TestDamagedFileIsNeverTakenForNothing(t *testing.T) {
 	if err := os.WriteFile(other, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if signed, err := w.Latest("cryptoserve/bank/node-2"); err == nil || !strings.Contains(err.Error(), "file of another log") {
+	if signed, err := w.Latest("cryptoserve/bank/node-2"); err == nil || !strings.Contains(err.Error(), "belongs to another log") {
 		t.Errorf("a copy in the place of another log's file: %q, %v", signed, err)
 	}
 
