@@ -106,7 +106,7 @@ func (f *FrameReader) Offset() int64 { return f.offset }
 func (f *FrameReader) Next() (plaintext []byte, last bool, err error) {
 	var n [frameLengthBytes]byte
 	if _, err := io.ReadFull(f.r, n[:]); err != nil {
-		return nil, false, fmt.Errorf("failed to read frame %d: %w", f.number, err)
+		return nil, false, fmt.Errorf("frame %d cannot be read: %w", f.number, err)
 	}
 	length := binary.BigEndian.Uint32(n[:])
 	if length < Overhead || length > MaxFrame {
@@ -114,7 +114,7 @@ func (f *FrameReader) Next() (plaintext []byte, last bool, err error) {
 	}
 	blob := make([]byte, length)
 	if _, err := io.ReadFull(f.r, blob); err != nil {
-		return nil, false, fmt.Errorf("failed to read frame %d: %w", f.number, err)
+		return nil, false, fmt.Errorf("frame %d cannot be read: %w", f.number, err)
 	}
 	// Treat the frame as last if no data follows; the associated data authenticates that assumption.
 	_, err = f.r.Peek(1)
