@@ -16,7 +16,7 @@ import (
 //	leaf      element: flags(4) offset to its key(4) key length(4) value length(4); flag 1 marks a bucket
 //	bucket    value: root page(8) sequence(8); root page 0 means that one page follows in the value itself
 //	meta      pages 0 and 1: magic(4) version(4) page size(4) flags(4) root bucket(16) freelist(8) pages(8)
-//	          transaction(8) FNV-1a checksum(8) over what stands before
+//	          transaction(8) FNV-1a checksum(8) of the preceding fields
 const (
 	pageHeaderBytes  = 16
 	elementBytes     = 16
