@@ -81,7 +81,7 @@ func (n *Node) snapshotAndTruncate(ctx context.Context, trailing uint64) (err er
 	return n.snapshot(ctx)
 }
 
-// snapshot takes a snapshot and compacts the log. Canceling ctx ends the wait but not the snapshot.
+// snapshot takes a snapshot and compacts the log. If ctx is canceled, the snapshot continues.
 func (n *Node) snapshot(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() { done <- n.futureError(n.raft.Snapshot()) }()

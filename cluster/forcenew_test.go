@@ -87,7 +87,7 @@ func TestRecoverRefuses(t *testing.T) {
 		mustPropose(t, n, statetest.Seed()...)
 		mustClose(t, n)
 		index, digest := n.Digest()
-		if _, err := Recover(cfg); err == nil || !strings.Contains(err.Error(), "do not allow it") {
+		if _, err := Recover(cfg); err == nil || !strings.Contains(err.Error(), "cannot reset the membership") {
 			t.Fatalf("of a node that is no member: %v", err)
 		}
 		n = mustOpen(t, cfg)
@@ -99,7 +99,7 @@ func TestRecoverRefuses(t *testing.T) {
 		if err := openAndClose(waiting); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Recover(waiting); err == nil || !strings.Contains(err.Error(), "holds no state") {
+		if _, err := Recover(waiting); err == nil || !strings.Contains(err.Error(), "never received") {
 			t.Fatalf("of a node that has received nothing: %v", err)
 		}
 	})

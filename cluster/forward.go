@@ -274,8 +274,8 @@ func (n *Node) checkCommandVersion(c command.Command) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, opPropose, fmt.Sprintf("the operation requires cluster protocol version %d, "+
-		"but the cluster is finalized at version %d; upgrade every node, then run 'cryptoserve cluster finalise "+
-		"%d'", needs, allowed, needs))
+		"but the cluster is finalized at version %d; upgrade every node, then run "+
+		"'cryptoserve cluster finalise %d'", needs, allowed, needs))
 }
 
 // peerIDs returns the IDs of all other current and former members.

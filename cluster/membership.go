@@ -226,7 +226,7 @@ func (n *Node) awaitConfigChange(ctx context.Context, what string, f raft.Future
 	return nil
 }
 
-// await waits for a Raft future. Canceling ctx ends the wait but not the operation.
+// await waits for a Raft future. If ctx is canceled, the operation continues.
 func (n *Node) await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- n.futureError(f) }()

@@ -217,10 +217,10 @@ func TestOpenRefuses(t *testing.T) {
 		want   error
 		text   string
 	}{
-		"another storage key": {func(c *Config) { c.StorageKey = secret.New(statetest.Fill(32, 8)) }, storage.ErrWrongKey, "token that belongs"},
+		"another storage key": {func(c *Config) { c.StorageKey = secret.New(statetest.Fill(32, 8)) }, storage.ErrWrongKey, "HSM"},
 		"another cluster":     {func(c *Config) { c.ClusterID = "cls_fedcba9876543210" }, storage.ErrWrongKey, ""},
 		"a short key":         {func(c *Config) { c.StorageKey = secret.New(statetest.Fill(16, 7)) }, nil, "16 bytes"},
-		"no directory":        {func(c *Config) { c.Dir = "" }, nil, "must be given"},
+		"no directory":        {func(c *Config) { c.Dir = "" }, nil, "are required"},
 		"another node":        {func(c *Config) { c.NodeID = "node-2" }, nil, "not a member"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -259,7 +259,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		select {
 		case err := <-n.Failed():
 			if !errors.Is(err, command.ErrUnknown) || !strings.Contains(err.Error(), "type 999") ||
-				!strings.Contains(err.Error(), "newer program") {
+				!strings.Contains(err.Error(), "upgrade") {
 				t.Fatal(err)
 			}
 		case <-testContext(t).Done():

@@ -103,7 +103,7 @@ func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 		back := g.start(nodeNumber(remembers), false)
 		select {
 		case err := <-back.Failed():
-			if !errors.Is(err, storage.ErrLogConflict) || !strings.Contains(err.Error(), "decrypt what only it can open") {
+			if !errors.Is(err, storage.ErrLogConflict) || !strings.Contains(err.Error(), "force-new") {
 				t.Fatal(err)
 			}
 		case <-testContext(t).Done():

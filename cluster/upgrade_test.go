@@ -125,7 +125,7 @@ func TestOutdatedNodeStops(t *testing.T) {
 		}
 		stopped := func(err error) {
 			t.Helper()
-			if err == nil || !strings.Contains(err.Error(), "install the program") {
+			if err == nil || !strings.Contains(err.Error(), "finalized at protocol version") {
 				t.Fatal(err)
 			}
 		}

@@ -368,7 +368,7 @@ func TestLoginRehashes(t *testing.T) {
 		t.Fatal(err)
 	}
 	set := func(encoded, anew string) error {
-		_, err := w.store.Node.Propose(t.Context(), command.SetPassword{Tenant: w.tenant, User: u.ID, Password: encoded, Anew: anew})
+		_, err := w.store.Node.Propose(t.Context(), command.SetPassword{Tenant: w.tenant, User: u.ID, Password: encoded, RehashOf: anew})
 		return err
 	}
 	if err := set(cheap, ""); err != nil {

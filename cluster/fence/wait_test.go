@@ -199,7 +199,7 @@ func TestWaitEndsWithContext(t *testing.T) {
 		ctx, cancel = context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
 		waited, err := f.Wait(ctx, 3, []string{"b", "c"}, hang)
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "b, c may not know") || waited != 200*time.Millisecond {
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "b, c") || waited != 200*time.Millisecond {
 			t.Errorf("nodes not reached: waited %v, %v", waited, err)
 		}
 	})

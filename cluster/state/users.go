@@ -139,13 +139,13 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 		return userNotFound
 	case c.Password == "" || u.Issuer != "":
 		return rejection(fault.Conflict, "the user signs in at an identity provider, or the password is empty")
-	case c.Anew != "" && c.Anew != u.Password:
+	case c.RehashOf != "" && c.RehashOf != u.Password:
 		return rejection(fault.Conflict, "the password was changed meanwhile")
 	}
 	next := *u
 	next.Password, next.PasswordBy = c.Password, c.By
 	if since3(txn) {
-		if c.Anew != "" {
+		if c.RehashOf != "" {
 			next.PasswordBy = u.PasswordBy // a rehash of the same password
 		}
 		if c.By != "" {
@@ -157,7 +157,7 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 		}
 	}
 	put(txn, tableUsers, &next)
-	if c.Anew == "" {
+	if c.RehashOf == "" {
 		revokeSessions(txn, u.ID, c.Keep)
 		revokeAllPending(txn, u)
 	}

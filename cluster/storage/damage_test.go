@@ -122,7 +122,7 @@ func TestInvariant02FlippedByteInEntry(t *testing.T) {
 				continue
 			}
 			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), fmt.Sprintf("log entry %d is damaged", index)) ||
-				!strings.Contains(err.Error(), "copy of the whole directory") {
+				!strings.Contains(err.Error(), "whole directory") {
 				t.Fatalf("entry %d, byte %d (%q...): %v", index, i, value[max(0, i-8):i+1], err)
 			}
 		}
@@ -283,16 +283,16 @@ func TestDirectoryWithoutAPart(t *testing.T) {
 		damage func(dir string) error
 		text   string
 	}{
-		"no raft.db":    {func(dir string) error { return os.Remove(filepath.Join(dir, databaseFile)) }, "raft.db is damaged: it is missing"},
+		"no raft.db":    {func(dir string) error { return os.Remove(filepath.Join(dir, databaseFile)) }, "raft.db is damaged: the file is missing"},
 		"empty raft.db": {func(dir string) error { return os.Truncate(filepath.Join(dir, databaseFile), 0) }, "page 0 of raft.db"},
-		"cut raft.db":   {func(dir string) error { return os.Truncate(filepath.Join(dir, databaseFile), 8192) }, "raft.db is damaged: it is cut"},
+		"cut raft.db":   {func(dir string) error { return os.Truncate(filepath.Join(dir, databaseFile), 8192) }, "raft.db is damaged: the file is truncated"},
 		"no mark":       {func(dir string) error { return os.Remove(filepath.Join(dir, markFile)) }, "high-water mark"},
 		"cut mark":      {func(dir string) error { return os.Truncate(filepath.Join(dir, markFile), 20) }, "high-water mark"},
 		"changed mark":  {func(dir string) error { return flipFile(filepath.Join(dir, markFile), 15) }, "high-water mark"},
-		"no snapshots":  {func(dir string) error { return os.RemoveAll(filepath.Join(dir, snapshotsDir)) }, "no snapshot holds what was before"},
+		"no snapshots":  {func(dir string) error { return os.RemoveAll(filepath.Join(dir, snapshotsDir)) }, "no snapshot covers"},
 		"no raft.db, no mark": {func(dir string) error {
 			return errors.Join(os.Remove(filepath.Join(dir, databaseFile)), os.Remove(filepath.Join(dir, markFile)))
-		}, "raft.db is damaged: it is missing"},
+		}, "raft.db is damaged: the file is missing"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := cfg

@@ -95,8 +95,8 @@ func TestSnapshotRefuses(t *testing.T) {
 		"frame of another one":   {join(head, append([][]byte{fr[0], other[1]}, fr[2:]...)...), k, "frame 1 "},
 		"head of another one":    {join(otherHead, fr...), k, "frame 0 "},
 		"another cluster":        {join(head, fr...), testKeys(t, "another"), "frame 0 "},
-		"nothing":                {nil, k, "beginning"},
-		"something else":         {bytes.Repeat([]byte("x"), 100), k, "does not begin as a snapshot"},
+		"nothing":                {nil, k, "read snapshot header"},
+		"something else":         {bytes.Repeat([]byte("x"), 100), k, "not a snapshot"},
 		"a later version":        {append([]byte("cssnap\x00\x02"), head[8:]...), k, "version 2"},
 		"an impossible length":   {join(head, []byte{0xff, 0xff, 0xff, 0xff}), k, "impossible length"},
 		"a length without frame": {join(head, []byte{0, 0, 1, 0}), k, "frame 0 "},
@@ -129,10 +129,10 @@ func TestSnapshotContentRefuses(t *testing.T) {
 		"header of another":   {[][]byte{foreign, marshal(snapshotTrailer{})}, "another cluster"},
 		"rubbish as header":   {[][]byte{{1}, {1}}, "malformed"},
 		"refused record":      {[][]byte{header, {0xff}, {1}}, "frame 1: no record"},
-		"rubbish as trailer":  {[][]byte{header, record, {1}}, "last frame"},
-		"wrong count":         {[][]byte{header, record, marshal(snapshotTrailer{Count: 2})}, "not the 2 that were written"},
-		"wrong digest":        {[][]byte{header, record, marshal(snapshotTrailer{Count: 1})}, "not the 1 that were written"},
-		"trailer, no records": {[][]byte{header, marshal(snapshotTrailer{Count: 1})}, "not the 1 that were written"},
+		"rubbish as trailer":  {[][]byte{header, record, {1}}, "snapshot trailer"},
+		"wrong count":         {[][]byte{header, record, marshal(snapshotTrailer{Count: 2})}, "count of 2"},
+		"wrong digest":        {[][]byte{header, record, marshal(snapshotTrailer{Count: 1})}, "count of 1"},
+		"trailer, no records": {[][]byte{header, marshal(snapshotTrailer{Count: 1})}, "count of 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := bytes.NewBufferString(snapshotMagic)

@@ -62,7 +62,7 @@ func (t *Transport) forClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	case p == protoRaft && t.streams.Load() != nil:
 		return t.tls.raft, nil
 	case p == protoRaft:
-		return nil, errors.New("Raft is not running on this node")
+		return nil, errors.New("this node is not running Raft")
 	case p == protoNode:
 		return t.tls.node, nil
 	case p == protoJoin && t.join != nil:

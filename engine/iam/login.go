@@ -163,7 +163,7 @@ func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
 	encoded, err := p.hashPassword(ctx, pass)
 	if err == nil {
 		_, err = p.store.Propose(ctx,
-			command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Anew: u.Password})
+			command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, RehashOf: u.Password})
 	}
 	if err != nil {
 		p.log.Warn("failed to rehash password", "user", u.ID, "error", err)

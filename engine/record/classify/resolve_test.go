@@ -129,41 +129,41 @@ func TestRationaleNamesInputAndConsequence(t *testing.T) {
 		lines  []string
 	}{
 		{"streams", func(l *Layers) { l.DataIdentity.UsageContext, l.ThreatModel = Streaming, quantum },
-			[]string{"Usage streaming with quantum resistance: AES-256-GCM, since streams need a context that is not hybrid"}},
+			[]string{"Usage streaming with quantum resistance: AES-256-GCM, because streaming does not support hybrid"}},
 		{"hybrid", func(l *Layers) { l.ThreatModel = quantum }, []string{
-			"Adversary quantum_computer: quantum resistance.",
+			"Adversary quantum_computer: requires quantum resistance.",
 			"Quantum resistance: raises the minimum to 256 bits",
 			"Strength of X25519MLKEM768+AES-256-GCM: 256 bits in the cipher and 192 in the key encapsulation",
-			"X25519MLKEM768+AES-256-GCM is not FIPS-approved: in FIPS mode P256MLKEM768+AES-256-GCM takes its place.",
-			"other keys of the context should be ML-DSA-44 (128 bits)",
+			"X25519MLKEM768+AES-256-GCM is not FIPS-approved: FIPS mode uses P256MLKEM768+AES-256-GCM",
+			"should use ML-DSA-44 (128 bits)",
 		}},
 		{"adversaries", func(l *Layers) { l.ThreatModel.Adversaries = slices.Clone(adversaries) }, []string{
 			"Adversary nation_state: raises the minimum to 256 bits.",
-			"Adversaries opportunistic_attacker, organized_crime, insider_threat: no more than the sensitivity asks for.",
+			"Adversaries opportunistic_attacker, organized_crime, insider_threat: no additional requirements.",
 		}},
 		{"misuse", func(l *Layers) { l.DataIdentity.UsageContext = InUse }, []string{
-			"Usage in_use: AES-256-GCM-SIV, with which a nonce used twice shows only whether two messages are equal.",
-			"AES-256-GCM-SIV is not FIPS-approved: in FIPS mode AES-256-GCM takes its place.",
+			"Usage in_use: AES-256-GCM-SIV, with which nonce reuse",
+			"AES-256-GCM-SIV is not FIPS-approved: FIPS mode uses AES-256-GCM",
 		}},
 		{"cap", func(l *Layers) { l.Regulatory.Frameworks = []string{"PCI-DSS", "SOX", "HIPAA"} }, []string{
-			"Frameworks PCI-DSS, HIPAA: new keys at least every 90 days, not every 180.",
-			"Framework SOX: no limit on rotation that this model knows.",
+			"Frameworks PCI-DSS, HIPAA: requires key rotation every 90 days instead of every 180.",
+			"Framework SOX: no known key rotation requirement.",
 		}},
 		{"kept longer than secret", func(l *Layers) {
 			l.Regulatory.Retention.MinimumDays, l.ThreatModel.ProtectionLifetimeDays = 731, 730
 		}, []string{
-			"Protection lifetime 2 years: not more than 10 years, so no quantum resistance",
-			"Retention of at least 731 days: longer than the protection lifetime",
+			"Protection lifetime 2 years: at most 10 years, which does not require quantum resistance",
+			"Retention of at least 731 days: exceeds the protection lifetime",
 		}},
 		{"others have to act", func(l *Layers) {
 			l.AccessPatterns.SearchRequired = true
 			l.Regulatory.DataResidency.ProhibitedRegions = []string{"moon"}
 			l.Regulatory.Retention.DeletionMethod = DeletionCryptoShred
 		}, []string{
-			"Search required: equal values encrypt differently",
-			"Data residency: no algorithm keeps data in a region",
-			"Deletion method crypto_shred: destroying the keys must destroy the data",
-			"Protection lifetime not stated: no quantum resistance on its account.",
+			"Search required: encryption is randomized",
+			"Data residency: encryption cannot enforce residency",
+			"Deletion method crypto_shred: destroying the keys must make the data unrecoverable",
+			"Protection lifetime not specified: does not require quantum resistance.",
 		}},
 	}
 	for _, tt := range tests {

@@ -96,53 +96,53 @@ func TestValidateRefuses(t *testing.T) {
 		field, detail string
 		change        func(l *Layers)
 	}{
-		{"data_identity.category", "none of personal_identifier, ", func(l *Layers) { l.DataIdentity.Category = "secret-word" }},
-		{"data_identity.category", "none of ", func(l *Layers) { l.DataIdentity.Category = "" }},
-		{"data_identity.subcategory", "more than 64 bytes", func(l *Layers) { l.DataIdentity.Subcategory = long }},
-		{"data_identity.subcategory", "cannot be printed", func(l *Layers) { l.DataIdentity.Subcategory = "a\nb" }},
-		{"data_identity.subcategory", "cannot be printed", func(l *Layers) { l.DataIdentity.Subcategory = "\xff" }},
-		{"data_identity.sensitivity", "none of critical, high, medium, low", func(l *Layers) { l.DataIdentity.Sensitivity = "Critical" }},
-		{"data_identity.sensitivity", "none of ", func(l *Layers) { l.DataIdentity.Sensitivity = "" }},
-		{"data_identity.usage_context", "none of at_rest, in_transit, in_use, streaming", func(l *Layers) {
+		{"data_identity.category", "one of personal_identifier, ", func(l *Layers) { l.DataIdentity.Category = "secret-word" }},
+		{"data_identity.category", "one of ", func(l *Layers) { l.DataIdentity.Category = "" }},
+		{"data_identity.subcategory", "at most 64 bytes", func(l *Layers) { l.DataIdentity.Subcategory = long }},
+		{"data_identity.subcategory", "printable", func(l *Layers) { l.DataIdentity.Subcategory = "a\nb" }},
+		{"data_identity.subcategory", "printable", func(l *Layers) { l.DataIdentity.Subcategory = "\xff" }},
+		{"data_identity.sensitivity", "one of critical, high, medium, low", func(l *Layers) { l.DataIdentity.Sensitivity = "Critical" }},
+		{"data_identity.sensitivity", "one of ", func(l *Layers) { l.DataIdentity.Sensitivity = "" }},
+		{"data_identity.usage_context", "one of at_rest, in_transit, in_use, streaming", func(l *Layers) {
 			l.DataIdentity.UsageContext = "disk"
 		}},
-		{"data_identity.examples", "more than 32 items", func(l *Layers) { l.DataIdentity.Examples = numbered(33) }},
-		{"data_identity.examples[1]", "more than 128 bytes", func(l *Layers) { l.DataIdentity.Examples[1] = strings.Repeat("x", 129) }},
+		{"data_identity.examples", "at most 32 items", func(l *Layers) { l.DataIdentity.Examples = numbered(33) }},
+		{"data_identity.examples[1]", "at most 128 bytes", func(l *Layers) { l.DataIdentity.Examples[1] = strings.Repeat("x", 129) }},
 		{"data_identity.examples[1]", "empty", func(l *Layers) { l.DataIdentity.Examples[1] = "" }},
-		{"regulatory.frameworks", "more than 32 items", func(l *Layers) { l.Regulatory.Frameworks = numbered(33) }},
-		{"regulatory.frameworks[0]", "more than 64 bytes", func(l *Layers) { l.Regulatory.Frameworks[0] = long }},
+		{"regulatory.frameworks", "at most 32 items", func(l *Layers) { l.Regulatory.Frameworks = numbered(33) }},
+		{"regulatory.frameworks[0]", "at most 64 bytes", func(l *Layers) { l.Regulatory.Frameworks[0] = long }},
 		{"regulatory.frameworks[1]", "twice", func(l *Layers) { l.Regulatory.Frameworks[1] = "PCI-DSS" }},
-		{"regulatory.data_residency.allowed_regions", "more than 32 items", func(l *Layers) {
+		{"regulatory.data_residency.allowed_regions", "at most 32 items", func(l *Layers) {
 			l.Regulatory.DataResidency.AllowedRegions = numbered(33)
 		}},
-		{"regulatory.data_residency.allowed_regions[0]", "more than 64 bytes", func(l *Layers) {
+		{"regulatory.data_residency.allowed_regions[0]", "at most 64 bytes", func(l *Layers) {
 			l.Regulatory.DataResidency.AllowedRegions[0] = long
 		}},
-		{"regulatory.data_residency.prohibited_regions", "more than 32 items", func(l *Layers) {
+		{"regulatory.data_residency.prohibited_regions", "at most 32 items", func(l *Layers) {
 			l.Regulatory.DataResidency.ProhibitedRegions = numbered(33)
 		}},
-		{"regulatory.data_residency.prohibited_regions[0]", "more than 64 bytes", func(l *Layers) {
+		{"regulatory.data_residency.prohibited_regions[0]", "at most 64 bytes", func(l *Layers) {
 			l.Regulatory.DataResidency.ProhibitedRegions[0] = long
 		}},
-		{"regulatory.data_residency.prohibited_regions[1]", "also allowed", func(l *Layers) {
+		{"regulatory.data_residency.prohibited_regions[1]", "allowed_regions", func(l *Layers) {
 			l.Regulatory.DataResidency.ProhibitedRegions = []string{"us", "eu"}
 		}},
-		{"regulatory.retention.minimum_days", "more than 100 years", func(l *Layers) { l.Regulatory.Retention.MinimumDays = DaysMax + 1 }},
-		{"regulatory.retention.maximum_days", "more than 100 years", func(l *Layers) { l.Regulatory.Retention.MaximumDays = DaysMax + 1 }},
-		{"regulatory.retention.maximum_days", "less than the minimum", func(l *Layers) { l.Regulatory.Retention.MaximumDays = 29 }},
-		{"regulatory.retention.deletion_method", "none of crypto_shred, secure_delete, standard", func(l *Layers) {
+		{"regulatory.retention.minimum_days", "at most 100 years", func(l *Layers) { l.Regulatory.Retention.MinimumDays = DaysMax + 1 }},
+		{"regulatory.retention.maximum_days", "at most 100 years", func(l *Layers) { l.Regulatory.Retention.MaximumDays = DaysMax + 1 }},
+		{"regulatory.retention.maximum_days", "minimum_days", func(l *Layers) { l.Regulatory.Retention.MaximumDays = 29 }},
+		{"regulatory.retention.deletion_method", "one of crypto_shred, secure_delete, standard", func(l *Layers) {
 			l.Regulatory.Retention.DeletionMethod = "burn"
 		}},
-		{"threat_model.adversaries", "more than 32 items", func(l *Layers) { l.ThreatModel.Adversaries = make([]Adversary, 33) }},
-		{"threat_model.adversaries[1]", "none of opportunistic_attacker, ", func(l *Layers) { l.ThreatModel.Adversaries[1] = "aliens" }},
-		{"threat_model.adversaries[0]", "none of ", func(l *Layers) { l.ThreatModel.Adversaries[0] = "" }},
+		{"threat_model.adversaries", "at most 32 items", func(l *Layers) { l.ThreatModel.Adversaries = make([]Adversary, 33) }},
+		{"threat_model.adversaries[1]", "one of opportunistic_attacker, ", func(l *Layers) { l.ThreatModel.Adversaries[1] = "aliens" }},
+		{"threat_model.adversaries[0]", "one of ", func(l *Layers) { l.ThreatModel.Adversaries[0] = "" }},
 		{"threat_model.adversaries[1]", "twice", func(l *Layers) { l.ThreatModel.Adversaries[1] = OrganizedCrime }},
-		{"threat_model.attack_vectors", "more than 32 items", func(l *Layers) { l.ThreatModel.AttackVectors = numbered(33) }},
-		{"threat_model.attack_vectors[0]", "more than 64 bytes", func(l *Layers) { l.ThreatModel.AttackVectors[0] = long }},
-		{"threat_model.protection_lifetime_days", "more than 100 years", func(l *Layers) {
+		{"threat_model.attack_vectors", "at most 32 items", func(l *Layers) { l.ThreatModel.AttackVectors = numbered(33) }},
+		{"threat_model.attack_vectors[0]", "at most 64 bytes", func(l *Layers) { l.ThreatModel.AttackVectors[0] = long }},
+		{"threat_model.protection_lifetime_days", "at most 100 years", func(l *Layers) {
 			l.ThreatModel.ProtectionLifetimeDays = DaysMax + 1
 		}},
-		{"access_patterns.frequency", "none of high, medium, low, rare", func(l *Layers) { l.AccessPatterns.Frequency = "always" }},
+		{"access_patterns.frequency", "one of high, medium, low, rare", func(l *Layers) { l.AccessPatterns.Frequency = "always" }},
 	}
 	for _, tt := range tests {
 		t.Run(tt.field+" "+tt.detail, func(t *testing.T) {

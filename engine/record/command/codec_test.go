@@ -285,7 +285,7 @@ func TestNestingIsBounded(t *testing.T) {
 			for range 500 {
 				chain = mustEncodeInner(link(chain))
 			}
-			if _, err := Decode(chain); !errors.Is(err, ErrMalformed) || strings.Count(err.Error(), "in one of type") != 1 ||
+			if _, err := Decode(chain); !errors.Is(err, ErrMalformed) || strings.Count(err.Error(), "cannot be nested") != 1 ||
 				strings.Count(err.Error(), ": type ") > 1 {
 				t.Fatal(err)
 			}

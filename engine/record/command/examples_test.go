@@ -121,7 +121,7 @@ var examples = [len(kinds)]Command{
 	27: SetUserRoles{Tenant: tenantID, User: userID, Roles: []directory.Role{directory.Admin, directory.Auditor}},
 	28: SetUserStatus{Tenant: tenantID, User: userID, Status: directory.Disabled},
 	29: DeleteUser{Tenant: tenantID, User: userID},
-	30: SetPassword{Tenant: tenantID, User: userID, Password: "$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA", Keep: [32]byte(fill(32, 26)), Anew: "$argon2id$v=19$m=4,t=1,p=1$c2FsdA$aGFzaA", By: userID},
+	30: SetPassword{Tenant: tenantID, User: userID, Password: "$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA", Keep: [32]byte(fill(32, 26)), RehashOf: "$argon2id$v=19$m=4,t=1,p=1$c2FsdA$aGFzaA", By: userID},
 	31: TouchSession{Hash: [32]byte(fill(32, 27)), At: 1760000000015},
 	32: EndSession{Hash: [32]byte(fill(32, 28))},
 	33: EndSessions{Tenant: tenantID, User: userID, Keep: [32]byte(fill(32, 29))},

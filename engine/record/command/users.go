@@ -24,14 +24,14 @@ type DeleteUser struct {
 	User   string `cbor:"2,keyasint"`
 }
 
-// SetPassword replaces a user's password hash and revokes all sessions except Keep. If Anew is set, the command only
-// rehashes the same password: it revokes nothing and is rejected as a conflict unless Anew equals the stored hash.
+// SetPassword replaces a user's password hash and revokes all sessions except Keep. If RehashOf is set, it only
+// rehashes the same password: it revokes nothing and is a conflict unless RehashOf equals the stored hash.
 type SetPassword struct {
 	Tenant   string   `cbor:"1,keyasint"`
 	User     string   `cbor:"2,keyasint"`
 	Password string   `cbor:"3,keyasint"` // hash in PHC string format
 	Keep     [32]byte `cbor:"4,keyasint"` // session token hash; zero keeps none
-	Anew     string   `cbor:"5,keyasint,omitempty"`
+	RehashOf string   `cbor:"5,keyasint,omitempty"`
 	// By is the user who set the password, or empty if the account's owner did.
 	By string `cbor:"6,keyasint,omitempty"`
 }
