@@ -4,6 +4,7 @@ package profile
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed" // for the table of profiles
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ type Profile struct {
 	// Parameters is the default pReserved argument of C_Initialize.
 	Parameters string `yaml:"parameters,omitempty"`
 	// Advice tells the operator how to work around the module's limitations with the vendor's utilities.
-	Advice string `yaml:"mend,omitempty"`
+	Advice string `yaml:"advice,omitempty"`
 }
 
 // Level describes which keys an HSM can hold.
@@ -159,10 +160,12 @@ func Named(name string) (*Profile, error) {
 // Parse parses a custom profile, which has the fields of one entry in profiles.yaml.
 func Parse(text []byte) (*Profile, error) {
 	const op = "hsm.Profile"
-	var p Profile
-	if err := decode(text, &p); err != nil {
+	var file customProfile
+	if err := decode(text, &file); err != nil {
 		return nil, fault.Wrap(fault.Malformed, op, "failed to parse the HSM profile: "+err.Error(), nil)
 	}
+	p := file.Profile
+	p.Advice = cmp.Or(p.Advice, file.FormerAdvice)
 	if err := p.validate(); err != nil {
 		return nil, fault.Wrap(fault.Malformed, op, "invalid HSM profile: "+err.Error(), nil)
 	}

@@ -60,3 +60,12 @@ func TestParseRejects(t *testing.T) {
 		t.Errorf("an unknown name: %v", err)
 	}
 }
+
+func TestParseAcceptsReleasedKey(t *testing.T) {
+	for _, key := range []string{"advice", "mend"} {
+		p, err := Parse([]byte("name: custom\nmodule: Custom 1.0\n" + key + ": use the vendor utility\n"))
+		if err != nil || p.Advice != "use the vendor utility" {
+			t.Errorf("%s: got %+v, %v", key, p, err)
+		}
+	}
+}

@@ -41,7 +41,7 @@
   keys: derive-only # accepts unwrap templates but does not enforce them
   omit:
     all: [CKA_COPYABLE, CKA_ALLOWED_MECHANISMS]
-  mend: >-
+  advice: >-
     NSS requires hsm.parameters: configdir='sql:DIR' certPrefix='' keyPrefix='' secmod='secmod.db' flags= dbTokenDescription='LABEL'
     FIPSTokenDescription='LABEL'. Create the database with certutil -N -d sql:DIR.
 
@@ -59,7 +59,7 @@
     hmac: [CKA_VERIFY]
     private: [CKA_DECRYPT]
     public: [CKA_ENCRYPT]
-  mend: create the master key with tpm2_ptool addkey --algorithm=hmac:sha256 --label=TOKEN --key-label=cs-master-1 --userpin=PIN
+  advice: create the master key with tpm2_ptool addkey --algorithm=hmac:sha256 --label=TOKEN --key-label=cs-master-1 --userpin=PIN
 
 - name: p11-kit
   module: p11-kit remote 0.24, as a proxy for another module
@@ -99,7 +99,7 @@
   omit:
     all: [CKA_COPYABLE, CKA_ALLOWED_MECHANISMS, CKA_SIGN_RECOVER, CKA_VERIFY_RECOVER]
     hmac: [CKA_ENCRYPT, CKA_DECRYPT, CKA_WRAP, CKA_UNWRAP]
-  mend: the HSMs in a CloudHSM cluster share their keys, so join additional nodes with --method shared
+  advice: the HSMs in a CloudHSM cluster share their keys, so join additional nodes with --method shared
 
 - name: luna
   module: Thales Luna 7
@@ -112,7 +112,7 @@
   key_wrap: 0x80000171 # CKM_AES_KWP
   omit:
     all: [CKA_ALLOWED_MECHANISMS]
-  mend: copy the keys to the partitions of additional nodes by cloning or with an HA group, then join with --method preloaded or shared
+  advice: copy the keys to the partitions of additional nodes by cloning or with an HA group, then join with --method preloaded or shared
 
 - name: nshield
   module: Entrust nShield, Security World 13
@@ -122,7 +122,7 @@
     - "Entrust, nShield PKCS #11 library environment variables"
   makers: [nCipher, Entrust]
   keys: derive-only
-  mend: nodes in the same Security World share their keys, so join additional nodes with --method shared
+  advice: nodes in the same Security World share their keys, so join additional nodes with --method shared
 
 - name: utimaco
   module: Utimaco CryptoServer, R2 and R3
@@ -132,7 +132,7 @@
   keys: derive-only
   omit:
     all: [CKA_ALLOWED_MECHANISMS]
-  mend: back up the keys with p11tool2, restore them to the HSMs of additional nodes, then join with --method preloaded
+  advice: back up the keys with p11tool2, restore them to the HSMs of additional nodes, then join with --method preloaded
 
 - name: yubihsm2
   module: YubiHSM 2, yubihsm-shell 2.8
@@ -146,7 +146,7 @@
   omit:
     all: [CKA_ID, CKA_ALLOWED_MECHANISMS]
     hmac: [CKA_VALUE_LEN]
-  mend: copy the keys under a wrap key to the devices of additional nodes with yubihsm-manager, then join with --method preloaded
+  advice: copy the keys under a wrap key to the devices of additional nodes with yubihsm-manager, then join with --method preloaded
 
 - name: kmsp11
   module: Google Cloud HSM, libkmsp11 1.9
@@ -159,6 +159,6 @@
   omit:
     all: [CKA_ID, CKA_PRIVATE]
     hmac: [CKA_KEY_TYPE, CKA_VALUE_LEN, CKA_VERIFY]
-  mend: >-
+  advice: >-
     create the keys with gcloud kms keys create --protection-level hsm: cs-master-1 with --purpose mac --default-algorithm hmac-sha256,
     cs-node with --purpose asymmetric-signing --default-algorithm ec-sign-p256-sha256. Never add a version to either key.
