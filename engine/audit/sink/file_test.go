@@ -31,7 +31,7 @@ func TestOnlyFilesAreFiles(t *testing.T) {
 	dir := t.TempDir()
 	pipe := filepath.Join(dir, "pipe")
 	check(t, syscall.Mkfifo(pipe, 0o600))
-	for path, want := range map[string]string{pipe: "not a regular file", dir: "no regular file", dir + "/none/file": "no such file"} {
+	for path, want := range map[string]string{pipe: "not a regular file", dir: "not a regular file", dir + "/none/file": "no such file"} {
 		if _, err := (&File{path}).open(t.Context(), options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
