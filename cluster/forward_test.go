@@ -231,7 +231,7 @@ func TestFenceInterrupted(t *testing.T) {
 		defer cancel()
 		disable := command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: directory.Disabled}
 		_, err := g.leader().Propose(ctx, disable)
-		if fault.Of(err) != fault.LedgerUnavailable || !strings.Contains(detailOf(err), "the change was made") {
+		if fault.Of(err) != fault.LedgerUnavailable || !strings.Contains(detailOf(err), "the write was committed") {
 			t.Fatal(err)
 		}
 		if g.leader().View().Application("app-1").Status != directory.Disabled {

@@ -97,7 +97,7 @@ func TestWatchdogHangingDisk(t *testing.T) {
 		ill := g.leader()
 		hang.Store(&ill.cfg.NodeID)
 		began := time.Now()
-		g.awaitFailureWith(ill, "was not committed")
+		g.awaitFailureWith(ill, "could not commit")
 		if took := time.Since(began); took > 2*commitWatchdogTimeout {
 			t.Fatalf("it took %v to notice", took)
 		}

@@ -86,7 +86,7 @@ func TestUpgrade(t *testing.T) {
 		n := mustOpen(t, testConfig(t, unpack(t, filepath.Join("testdata", "v1-log.tar.gz"))))
 		second := command.RecordBackup{}
 		_, err := n.Propose(testContext(t), second)
-		if !errors.Is(err, fault.Conflict) || !strings.Contains(detailOf(err), "finalise version 2") {
+		if !errors.Is(err, fault.Conflict) || !strings.Contains(detailOf(err), "cluster finalise 2") {
 			t.Fatal(err)
 		}
 		if err := n.checkCommandVersion(statetest.ByOwner(second)); !errors.Is(err, fault.Conflict) {

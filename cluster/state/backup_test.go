@@ -162,7 +162,7 @@ func TestRehearsalFinds(t *testing.T) {
 			v := *first[keys.Version](txn, tableVersions, indexID, statetest.OrchardKey(1, 1))
 			v.Salt = v.Salt[:8]
 			put(txn, tableVersions, &v)
-		}, "salt of 8 bytes"},
+		}, "salt length of 8 bytes"},
 		"context": {func(txn *memdb.Txn) {
 			drop(txn, tableContexts, first[directory.Context](txn, tableContexts, indexID, "ten-a", statetest.Orchard))
 		}, "is granted context orchard"},

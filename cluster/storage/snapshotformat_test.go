@@ -98,7 +98,7 @@ func TestSnapshotRefuses(t *testing.T) {
 		"nothing":                {nil, k, "read snapshot header"},
 		"something else":         {bytes.Repeat([]byte("x"), 100), k, "not a snapshot"},
 		"a later version":        {append([]byte("cssnap\x00\x02"), head[8:]...), k, "version 2"},
-		"an impossible length":   {join(head, []byte{0xff, 0xff, 0xff, 0xff}), k, "impossible length"},
+		"an impossible length":   {join(head, []byte{0xff, 0xff, 0xff, 0xff}), k, "invalid length"},
 		"a length without frame": {join(head, []byte{0, 0, 1, 0}), k, "frame 0 "},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -198,7 +198,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"a later version":           {raw(t, envelope{2, 1, nil}), ErrUnknown, "version 2 and type 1"},
 		"version 0":                 {raw(t, envelope{0, 1, []byte{}}), ErrUnknown, "version 0"},
 		"a later type":              {raw(t, envelope{1, uint64(len(kinds)), []byte{}}), ErrUnknown, fmt.Sprintf("type %d", len(kinds))},
-		"a type beyond 16 bits":     {raw(t, envelope{1, 1 << 40, []byte{}}), ErrUnknown, "newer program"},
+		"a type beyond 16 bits":     {raw(t, envelope{1, 1 << 40, []byte{}}), ErrUnknown, "upgrade the node"},
 		"type 0":                    {raw(t, envelope{1, 0, []byte{}}), ErrUnknown, "type 0"},
 		"unknown envelope field":    {raw(t, map[int]any{1: 1, 2: 10, 3: body, 4: 1}), ErrMalformed, ""},
 		"missing envelope field":    {raw(t, map[int]any{1: 1, 3: body}), ErrMalformed, ""},
