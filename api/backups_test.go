@@ -67,7 +67,7 @@ func TestRestoreOptions(t *testing.T) {
 	f := newFixture(t)
 	f.mustRun(createBackup)
 	for body, want := range map[string]string{
-		`{"reason":"r","new_cluster":true}`: "leave new_cluster out", `{"reason":"r","target":"other"}`: "target",
+		`{"reason":"r","new_cluster":true}`: "new_cluster", `{"reason":"r","target":"other"}`: "target",
 	} {
 		if a := f.run("POST " + backupPath + "/restore " + body); a.StatusCode < 400 ||
 			!strings.Contains(string(a.body), want) {

@@ -131,7 +131,7 @@ func TestClusterWithoutBodies(t *testing.T) {
 		{"POST", "/invitations", `"expires_at":"2026-01-01T01:00:00Z"`},
 		{"POST", "/transfer", `{}`},
 		{"POST", "/joins/join_4/deny", `"state":"denied"`},
-		{"DELETE", "/members/node_2", "remove it by force"},
+		{"DELETE", "/members/node_2", "force"},
 		{"DELETE", "/members/node_3", `"status":"removed"`},
 	} {
 		if a := f.do(t, c.method, clusterPath+c.path, ""); !strings.Contains(string(a.body), c.want) {

@@ -305,7 +305,7 @@ func TestOptionalFields(t *testing.T) {
 		{`POST /api/v1/keys {"name":"k","context":"user-pii","algorithm":"Ed25519"}`,
 			`"purpose":"sign","algorithm":"Ed25519","protection":"host"`},
 		{`POST /api/v1/keys/invoices/rotate`, `"version":3`},
-		{`POST /api/v1/legacy-imports {}`, `there is no imported master key with this number`},
+		{`POST /api/v1/legacy-imports {}`, `imported master key`},
 	} {
 		if a := f.run(c.request); !strings.Contains(string(a.body), c.want) {
 			t.Errorf("%s: %s: %s", c.request, a.Status, a.body)

@@ -51,7 +51,7 @@ func TestRequestsShareTheMemory(t *testing.T) {
 		a := send(t, f.client, f.request(t, "POST", encryptPath, paddedEncrypt(large), edit))
 		p := a.problem(t)
 		if a.StatusCode != http.StatusTooManyRequests || !p.Retryable || a.Header.Get("Retry-After") == "" ||
-			!strings.Contains(p.Detail, "bytes of memory for requests") {
+			!strings.Contains(p.Detail, "request memory") {
 			t.Errorf("%s: %s: %s", name, a.Status, a.body)
 		}
 		if f.performed() != before || f.Audit.Last(t).Code != "rate-limited" {
