@@ -57,18 +57,18 @@ func TestActionPlans(t *testing.T) {
 	const used = "protected 3 messages"
 	says := map[string]struct{ target, says string }{
 		"context.rotate": {"user-pii", "1 application (" + w.app.Name + ")"}, "context.disable": {"user-pii", "just now"}, "context.delete": {"user-pii", "must be destroyed first"},
-		"context.minimum-version": {"user-pii", "open nothing"}, "key.rotate": {"seal", "new version"}, "key.disable": {"seal", "1 application"},
-		"key.minimum-version": {"seal", "open nothing"}, "key.suspend": {version, used}, "key.deactivate": {version, "until somebody rotates it"},
-		"key.compromise": {version, "no application"}, "key.destroy": {version, "3 messages at most"}, "legacy.destroy": {"", ""}, "policy.delete": {"small", "all contexts"},
+		"context.minimum-version": {"user-pii", "cannot decrypt"}, "key.rotate": {"seal", "new version"}, "key.disable": {"seal", "1 application"},
+		"key.minimum-version": {"seal", "cannot decrypt"}, "key.suspend": {version, used}, "key.deactivate": {version, "until it is rotated"},
+		"key.compromise": {version, "no application"}, "key.destroy": {version, "up to 3 messages"}, "legacy.destroy": {"", ""}, "policy.delete": {"small", "all contexts"},
 		"application.disable": {w.app.ID, "user-pii"}, "application.delete": {w.app.ID, "No other application may decrypt"},
 		"application.revoke-grant": {w.app.ID + "/user-pii", "No other application"}, "token.rotate": {w.app.ID, "refresh token"}, "token.revoke-all": {w.app.ID, "refresh token"},
-		"user.disable": {bob.Subject.ID, "1 session ends"}, "user.delete": {bob.Subject.ID, "no application"}, "user.sessions-end": {bob.Subject.ID, "1 session"},
-		"user.password-reset": {bob.Subject.ID, "1 session"}, "user.passkeys-remove": {bob.Subject.ID, "0 passkeys"}, "passkey.remove": {"", "with it end"},
-		"tenant.disable": {"acme", "0 people"}, "tenant.delete": {"acme", "0 messages"},
-		"cluster.remove": {member(1), "nobody can encrypt"}, "node.seal": {"", "nobody can encrypt"}, "cluster.seal": {"", "(1 now)"}, "node.upgrade": {"", "hands over"},
-		"cluster.shutdown": {"", "(1 now)"}, "cluster.confirm-clock": {"", "past retention"},
-		"cluster.transfer": {"", "go on"}, "cluster.finalise": {"", "no way back"}, "cluster.master-key-rotate": {"", "keeps serving"},
-		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "Nothing brings it back"}, "backup.restore": {"backup_1", "is undone"}, "settings.change": {"", "application"},
+		"user.disable": {bob.Subject.ID, "1 session is revoked"}, "user.delete": {bob.Subject.ID, "no application"}, "user.sessions-end": {bob.Subject.ID, "1 session"},
+		"user.password-reset": {bob.Subject.ID, "1 session"}, "user.passkeys-remove": {bob.Subject.ID, "0 passkeys"}, "passkey.remove": {"", "created with it are revoked"},
+		"tenant.disable": {"acme", "0 users"}, "tenant.delete": {"acme", "0 messages"},
+		"cluster.remove": {member(1), "No other node"}, "node.seal": {"", "No other node"}, "cluster.seal": {"", "(currently 1)"}, "node.upgrade": {"", "transfers leadership"},
+		"cluster.shutdown": {"", "(currently 1)"}, "cluster.confirm-clock": {"", "past retention"},
+		"cluster.transfer": {"", "Writes pause"}, "cluster.finalise": {"", "roll back"}, "cluster.master-key-rotate": {"", "keeps serving"},
+		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "reverted"}, "settings.change": {"", "application"},
 	}
 	outlived := []string{
 		"context.disable", "key.suspend", "key.deactivate", "key.compromise", "application.disable", "application.delete", "application.revoke-grant", "token.revoke-all",
@@ -88,7 +88,7 @@ func TestActionPlans(t *testing.T) {
 			t.Errorf("%s: %v: %+v, want %q", a.Name, err, p, want.says)
 			continue
 		}
-		if slices.Contains(outlived, a.Name) != strings.Contains(effects(p), "Message keys that programs have by then") {
+		if slices.Contains(outlived, a.Name) != strings.Contains(effects(p), "Message keys") {
 			t.Errorf("%s and message keys: %s", a.Name, effects(p))
 		}
 		w.clock.Add(int64(time.Second))

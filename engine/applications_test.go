@@ -516,7 +516,7 @@ func TestKeyProofOfPossession(t *testing.T) {
 		says   string
 	}{
 		"none":                   {nil, "shop", "openssl req -new"},
-		"of another key":         {[]iam.KeyProof{{Key: [32]byte{1}, Tenant: a.owner.Tenant, Application: "shop"}}, "shop", "another key"},
+		"of another key":         {[]iam.KeyProof{{Key: [32]byte{1}, Tenant: a.owner.Tenant, Application: "shop"}}, "shop", "different key"},
 		"for another tenant":     {[]iam.KeyProof{{Key: key, Tenant: a.foreign.Tenant, Application: "shop"}}, "shop", "this tenant"},
 		"for no tenant":          {[]iam.KeyProof{{Key: key, Application: "shop"}}, "shop", "this tenant"},
 		"for another one":        {[]iam.KeyProof{{Key: key, Tenant: a.owner.Tenant, Application: "till"}}, "shop", "this application"},

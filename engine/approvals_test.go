@@ -191,7 +191,7 @@ func TestApproversAreOthers(t *testing.T) {
 			t.Errorf("approved by a user %s: %v", name, err)
 		}
 	}
-	if details := iam.ApprovalDetails(a); !slices.Contains(details, "destructions wait 1ms") || !slices.Contains(details, "act settings.change needs 1 approvers") {
+	if details := iam.ApprovalDetails(a); !slices.Contains(details, "key destruction waiting period: 1ms") || !slices.Contains(details, "approvers required for settings.change: 1") {
 		t.Errorf("those who decide read %q", details)
 	}
 }

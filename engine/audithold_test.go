@@ -112,8 +112,8 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 			t.Errorf("%s sees %d holds", who, n)
 		}
 	}
-	wantError(t, w.engine.ReleaseAuditHold(ctx, owner, held.ID), fault.NotFound, "no such hold")
-	wantError(t, w.engine.ReleaseAuditHold(ctx, auditor, held.Name), fault.NotFound, "no such hold") // which may be the name of another one
+	wantError(t, w.engine.ReleaseAuditHold(ctx, owner, held.ID), fault.NotFound, "hold not found")
+	wantError(t, w.engine.ReleaseAuditHold(ctx, auditor, held.Name), fault.NotFound, "hold not found") // which may be the name of another one
 	if err := w.engine.ReleaseAuditHold(ctx, operator, held.ID); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("an operator releases a hold: %v", err)
 	}

@@ -258,9 +258,9 @@ func TestRestoreSameCluster(t *testing.T) {
 	run := k.create("bucket")
 	k.newTenant("late")
 	_, err := k.restore(run.Backup, fleet.RestoreSpec{})
-	k.wantRejected(err, fault.Conflict, "older than what is there")
+	k.wantRejected(err, fault.Conflict, "older than the current state")
 	_, err = k.restore(run.Backup, fleet.RestoreSpec{NewCluster: true, Force: true})
-	k.wantRejected(err, fault.Conflict, "of this cluster")
+	k.wantRejected(err, fault.Conflict, "omit new_cluster")
 	if k.store.View().TenantNamed("late") == nil {
 		t.Fatal("a refused restore changed something")
 	}
@@ -276,7 +276,7 @@ func TestRestoreSameCluster(t *testing.T) {
 	}
 	k.wantDecrypts(sealed.Ciphertext, "")
 	_, err = k.restore(run.Backup, fleet.RestoreSpec{})
-	k.wantRejected(err, fault.Conflict, "restored already")
+	k.wantRejected(err, fault.Conflict, "already restored")
 	// The state before can be had back.
 	if _, err = k.restore(done.Before, fleet.RestoreSpec{Force: true}); err != nil || k.store.View().TenantNamed("late") == nil {
 		t.Fatalf("the state before did not come back: %v", err)
@@ -307,7 +307,7 @@ func TestRestoreNewCluster(t *testing.T) {
 		t.Fatalf("the cluster is %s now", id)
 	}
 	_, err = next.restore(run.Backup, fleet.RestoreSpec{NewCluster: true})
-	next.wantRejected(err, fault.Conflict, "restored already")
+	next.wantRejected(err, fault.Conflict, "already restored")
 }
 
 // newEmptyCluster is a new cluster without tenants of its own.
@@ -380,7 +380,7 @@ func TestRestoreRefusals(t *testing.T) {
 	k.wantRejected(err, fault.Conflict, "not a backup")
 	replace(bytes.Replace(whole, []byte("cryptoserve-backup/1 "), []byte("cryptoserve-backup/2 "), 1))
 	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "newer program")
+	k.wantRejected(err, fault.Conflict, "newer version")
 
 	state, err := k.archive.Take()
 	if err != nil {
@@ -413,7 +413,7 @@ func TestRestoreRefusals(t *testing.T) {
 	k.wantRejected(err, fault.Conflict, "0102030405060708")
 	rewrite(key, func(m *backup.Manifest) { m.StateDigest = bytes.Repeat([]byte{1}, 32) })
 	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "another state")
+	k.wantRejected(err, fault.Conflict, "manifest does not match")
 	_, err = k.restore("backup_20260101t000000z_0123456789abcdef", force)
 	k.wantRejected(err, fault.NotFound, "")
 	for _, r := range k.store.View().BackupRuns() {
@@ -453,7 +453,7 @@ func TestSiteBackupWithProblems(t *testing.T) {
 	}
 	k.archive.problems = []string{"context apple has no key"}
 	_, err := k.engine.ReadSiteBackup(t.Context(), "", nil)
-	k.wantRejected(err, fault.Conflict, "context apple has no key; name the backup")
+	k.wantRejected(err, fault.Conflict, "context apple has no key); specify this backup")
 	for name, legacyContextKey := range map[string]*fleet.BackupTarget{"in the targets": nil, "in a file": &targets[0]} {
 		if s, err := k.engine.ReadSiteBackup(t.Context(), id, legacyContextKey); err != nil || s.Report.ProblemCount != 1 {
 			t.Errorf("%s: %+v, %v", name, s, err)
@@ -473,7 +473,7 @@ func TestScheduledBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 2})
-	k.wantRejected(err, fault.Conflict, "changed meanwhile")
+	k.wantRejected(err, fault.Conflict, "state changed")
 	var fails atomic.Bool
 	k.archive.onTake = func() error {
 		if fails.Load() {

@@ -138,7 +138,7 @@ func TestChangeContext(t *testing.T) {
 	}
 	r := detail.Record
 	if len(detail.Versions) != 1 || r.Revision != 1 || r.Description != "new" || strings.Join(r.Ciphers, "") != "AES" || r.RotateAfter != 9 ||
-		!r.SelfService || len(detail.Warnings) != 1 || !strings.Contains(detail.Warnings[0], "warn instead of enforce") || detail.Grants != 1 {
+		!r.SelfService || len(detail.Warnings) != 1 || !strings.Contains(detail.Warnings[0], "to warn from enforce") || detail.Grants != 1 {
 		t.Errorf("changed: %+v, %+v", detail, r)
 	}
 	if last := w.audit.last.Load(); last.Action != string(rbac.ChangeContext) || last.Context != "user-pii" {

@@ -56,7 +56,7 @@ func TestSetCustodians(t *testing.T) {
 
 	w := newFixture(t, func(cfg *engine.Config) { cfg.Keys = deriveOnly{} })
 	_, err = w.engine.SetCustodians(t.Context(), w.appliance(""), first)
-	if fault.Of(err) != fault.AlgorithmDisallowed || !strings.Contains(err.Error(), "back the token up with the tool of its vendor") {
+	if fault.Of(err) != fault.AlgorithmDisallowed || !strings.Contains(err.Error(), "vendor's tool") {
 		t.Errorf("a derive-only token: %v", err)
 	}
 	if _, err := w.store.Node.Propose(t.Context(), command.Tick{}); err != nil || w.store.View().Custodians() != nil {

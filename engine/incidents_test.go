@@ -38,13 +38,13 @@ func TestPersonIncident(t *testing.T) {
 	if err != nil || a.engine.SessionSubject(a.developer.Session) == nil {
 		t.Fatalf("the plan changed something: %v", err)
 	}
-	if made := listed(plan.Revoked, "tokens of the applications"); !slices.Equal(made, []string{"mine (" + a.mine.ID + ")"}) || len(listed(plan.Revoked, "sessions")) != 1 {
+	if made := listed(plan.Revoked, "tokens of applications"); !slices.Equal(made, []string{"mine (" + a.mine.ID + ")"}) || len(listed(plan.Revoked, "sessions")) != 1 {
 		t.Fatalf("%+v", plan)
 	}
 	a.create(a.developer, iam.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
 	_, err = contain(a.admin, left, plan.Digest())
 	changed, ok := errors.AsType[*usecase.PlanChanged](err)
-	if !ok || !errors.Is(err, fault.Conflict) || len(listed(changed.Plan.Revoked, "tokens of the applications")) != 2 ||
+	if !ok || !errors.Is(err, fault.Conflict) || len(listed(changed.Plan.Revoked, "tokens of applications")) != 2 ||
 		a.engine.SessionSubject(a.developer.Session) == nil {
 		t.Fatalf("%v", err)
 	}

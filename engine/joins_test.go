@@ -169,7 +169,7 @@ func TestJoin(t *testing.T) {
 	if err != nil || len(list) != 1 || list[0].Fingerprint != directory.FormatFingerprint(j.says.Fingerprint()) {
 		t.Fatalf("%+v, %v", list, err)
 	}
-	wantError(t, j.complete(made.ID, nil), fault.Conflict, "not approved: it is waiting")
+	wantError(t, j.complete(made.ID, nil), fault.Conflict, "not approved; its state is waiting")
 	j.approve(made.ID)
 	if r := c.audit.last.Load(); r.Action != "cluster.join-decide" || r.Resource != made.ID || r.Cause != "approved" || r.Subject != c.operator.Subject.ID {
 		t.Errorf("recorded %+v", r)
@@ -225,16 +225,16 @@ func TestRequestJoinRefuses(t *testing.T) {
 		"no key":           {func(j *joiner) { j.says.NodeKey = nil }, fault.Malformed, "node_key"},
 		"another curve":    {func(j *joiner) { j.says.NodeKey = spki(t, &p384.PublicKey) }, fault.Malformed, "P-256"},
 		"not DER":          {func(j *joiner) { j.says.NodeKey = append(j.says.NodeKey, 0) }, fault.Malformed, "node_key"},
-		"a short RSA key":  {func(j *joiner) { j.says.JoinKey = spki(t, &small.PublicKey) }, fault.Malformed, "4096 bits"},
-		"no RSA key":       {func(j *joiner) { j.says.JoinKey = j.says.NodeKey }, fault.Malformed, "4096 bits"},
+		"a short RSA key":  {func(j *joiner) { j.says.JoinKey = spki(t, &small.PublicKey) }, fault.Malformed, "RSA-4096"},
+		"no RSA key":       {func(j *joiner) { j.says.JoinKey = j.says.NodeKey }, fault.Malformed, "RSA-4096"},
 		"MD5":              {func(j *joiner) { j.says.OAEP = "MD5" }, fault.Malformed, "SHA-256"},
 		"strange method":   {func(j *joiner) { j.says.Method = "mail" }, fault.Malformed, "method"},
-		"another's key":    {func(j *joiner) { j.key = stranger }, fault.Forbidden, "not signed by the node key that it announces"},
-		"old program":      {func(j *joiner) { j.says.CommandVersion = command.LatestVersion() - 1 }, fault.Conflict, "commands of version 4"},
-		"named like an ID": {func(j *joiner) { j.says.Name = "node_0123456789abcdef" }, fault.Malformed, "form of an ID"},
-		"no address":       {func(j *joiner) { j.says.Address = "" }, fault.Malformed, "no valid address"},
-		"id of a member":   {func(j *joiner) { j.says.Node = "node_1" }, fault.Conflict, "with this id"},
-		"much too long":    {func(j *joiner) { j.says.Program = strings.Repeat("p", 70_000) }, fault.TooLarge, "too long"},
+		"another's key":    {func(j *joiner) { j.key = stranger }, fault.Forbidden, "not signed by the node key"},
+		"old program":      {func(j *joiner) { j.says.CommandVersion = command.LatestVersion() - 1 }, fault.Conflict, "protocol version 4"},
+		"named like an ID": {func(j *joiner) { j.says.Name = "node_0123456789abcdef" }, fault.Malformed, "like an ID"},
+		"no address":       {func(j *joiner) { j.says.Address = "" }, fault.Malformed, "address is invalid"},
+		"id of a member":   {func(j *joiner) { j.says.Node = "node_1" }, fault.Conflict, "new node ID"},
+		"much too long":    {func(j *joiner) { j.says.Program = strings.Repeat("p", 70_000) }, fault.TooLarge, "too large"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := c.newJoiner(5)
@@ -260,7 +260,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	for _, j := range []*joiner{wrong, used, over} {
 		c.clock.Add(int64(time.Hour / 10))
 		_, err := j.request()
-		wantError(t, err, fault.Unauthenticated, "unknown, used or over")
+		wantError(t, err, fault.Unauthenticated, "already used or expired")
 		answers = append(answers, err.Error())
 	}
 	if answers[0] != answers[1] || answers[1] != answers[2] {
@@ -327,7 +327,7 @@ func TestApproveJoinRefuses(t *testing.T) {
 		}
 	}
 	for _, given := range []string{"", "0", strings.ReplaceAll(whole, " ", "")[:15], whole + "0", strings.Repeat("g", 16), whole[:20] + "x"} {
-		wantError(t, approve(given), fault.Malformed, "first 16 hexadecimal digits")
+		wantError(t, approve(given), fault.Malformed, "first 16 hex digits")
 	}
 	if c.giver.asked != 0 {
 		t.Fatal("keys were wrapped for a node that nobody knows")
@@ -341,19 +341,19 @@ func TestApproveJoinRefuses(t *testing.T) {
 	}
 	c.giver.down = false
 	_, err := c.engine.ApproveJoin(t.Context(), c.operator, "join_0", whole)
-	wantError(t, err, fault.NotFound, "no such request")
+	wantError(t, err, fault.NotFound, "join request not found")
 	info, err := c.engine.ApproveJoin(t.Context(), c.operator, id, strings.ToUpper(whole[:19]))
 	if err != nil || info.Record.State != directory.JoinApproved || info.Fingerprint != whole {
 		t.Fatalf("%+v, %v", info, err)
 	}
-	wantError(t, approve(whole), fault.Conflict, "decided already: it is approved")
+	wantError(t, approve(whole), fault.Conflict, "already decided; its state is approved")
 	_, err = c.engine.DenyJoin(t.Context(), c.operator, id)
-	wantError(t, err, fault.Conflict, "decided already")
+	wantError(t, err, fault.Conflict, "already decided")
 	late := c.newJoiner(3)
 	lateID := late.mustRequest().ID
 	c.clock.Add(int64(fleet.JoinLifetime))
 	_, err = c.engine.DenyJoin(t.Context(), c.userNamed("o2", directory.Operator), lateID)
-	wantError(t, err, fault.NotFound, "over")
+	wantError(t, err, fault.NotFound, "expired")
 }
 
 // TestDenyJoin: a node that was denied is told, and gets nothing.
@@ -369,7 +369,7 @@ func TestDenyJoin(t *testing.T) {
 	if err != nil || answer.Join.State != directory.JoinDenied || answer.Cluster != nil || answer.Join.Transfer != nil {
 		t.Fatalf("%+v, %v", answer, err)
 	}
-	wantError(t, j.complete(id, nil), fault.Conflict, "it is denied")
+	wantError(t, j.complete(id, nil), fault.Conflict, "state is denied")
 }
 
 // TestJoinWithTheSameKeys: where the token has the keys already, none are sent, and they must be the cluster's.
@@ -384,7 +384,7 @@ func TestJoinWithTheSameKeys(t *testing.T) {
 		wrong.says.Check.WrapSecret = []byte("another!")
 		bad := wrong.mustRequest().ID
 		_, err := c.engine.ApproveJoin(t.Context(), c.operator, bad, directory.FormatFingerprint(wrong.says.Fingerprint()))
-		wantError(t, err, fault.Conflict, "other keys than the cluster")
+		wantError(t, err, fault.Conflict, "do not match the cluster's")
 		id := j.mustRequest().ID
 		j.approve(id)
 		answer, err := j.status(id)
@@ -413,9 +413,9 @@ func TestCompleteJoinRefuses(t *testing.T) {
 		kind   fault.Kind
 		says   string
 	}{
-		"wrong code":       {func(p *fleet.JoinProof) { p.Hash = [32]byte{1} }, fault.Unauthenticated, "unknown, used or over"},
-		"another request":  {func(p *fleet.JoinProof) { p.ID = otherID }, fault.Unauthenticated, "unknown, used or over"},
-		"another's code":   {func(p *fleet.JoinProof) { p.Hash = other.secret.Hash() }, fault.Unauthenticated, "unknown, used or over"},
+		"wrong code":       {func(p *fleet.JoinProof) { p.Hash = [32]byte{1} }, fault.Unauthenticated, "already used or expired"},
+		"another request":  {func(p *fleet.JoinProof) { p.ID = otherID }, fault.Unauthenticated, "already used or expired"},
+		"another's code":   {func(p *fleet.JoinProof) { p.Hash = other.secret.Hash() }, fault.Unauthenticated, "already used or expired"},
 		"other keys":       {func(p *fleet.JoinProof) { p.Check.Master = []byte("12345678") }, fault.Conflict, "other keys"},
 		"no keys":          {func(p *fleet.JoinProof) { p.Check = directory.KeyCheckValues{} }, fault.Conflict, "other keys"},
 		"no signature":     {func(p *fleet.JoinProof) { p.Signature = nil }, fault.Forbidden, "not signed by the node key"},
@@ -431,12 +431,12 @@ func TestCompleteJoinRefuses(t *testing.T) {
 	}
 	c.clock.Add(int64(time.Minute))
 	_, err := other.status(id)
-	wantError(t, err, fault.Unauthenticated, "unknown, used or over")
+	wantError(t, err, fault.Unauthenticated, "already used or expired")
 	if err := j.complete(id, nil); err != nil {
 		t.Fatal(err)
 	}
 	c.clock.Add(int64(fleet.JoinLifetime))
-	wantError(t, j.complete(id, nil), fault.Unauthenticated, "unknown, used or over")
+	wantError(t, j.complete(id, nil), fault.Unauthenticated, "already used or expired")
 }
 
 // TestJoinPollsAreBounded: a node may ask every second, and not much more often.

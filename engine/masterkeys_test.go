@@ -137,7 +137,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{RotateKeys: true})
-	wantError(t, err, fault.Conflict, "on its way")
+	wantError(t, err, fault.Conflict, "already in progress")
 	step := func() {
 		t.Helper()
 		c.clock.Add(int64(time.Minute)) // a step that failed rests
@@ -227,7 +227,7 @@ func retires(t *testing.T, c *clusterFixture, step func(), propose func(command.
 		_, err := c.engine.RetireMasterKey(t.Context(), c.operator, generation, fleet.RetirementSpec{})
 		wantError(t, err, fault.Conflict, text)
 	}
-	refused(1, "the first master key stays")
+	refused(1, "generation 1 cannot be retired")
 	refused(2, "in use")
 	if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{RotateKeys: true}); err != nil {
 		t.Fatal(err)
@@ -250,7 +250,7 @@ func retires(t *testing.T, c *clusterFixture, step func(), propose func(command.
 		}
 	}
 	c.clock.Add(int64(time.Hour))
-	refused(2, "no place for backups")
+	refused(2, "no backup target")
 	list, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{LoseBackups: true})
 	if err != nil || list.List[1].RetiredAt == 0 {
 		t.Fatalf("%+v, %v", list, err)
@@ -305,7 +305,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	before := encrypt("old")
 	makeKey("stored", keys.Host)
 	_, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: "nobody", RotateKeys: true})
-	wantError(t, err, fault.NotFound, "no such tenant")
+	wantError(t, err, fault.NotFound, "tenant not found")
 	rotate("acme")
 	makeKey("in-token", keys.HSM)
 	generations := func(tenant string) (list []uint32) {
@@ -508,11 +508,11 @@ func TestRetirementChecksBackups(t *testing.T) {
 		_, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{})
 		wantError(t, err, fault.Conflict, text)
 	}
-	refused("2 backups need this master key, the newest is " + later.Backup)
+	refused("2 backups need this master key (newest: " + later.Backup)
 	if err := os.Remove(filepath.Join(path, backup.FileName(later.Backup))); err != nil {
 		t.Fatal(err)
 	}
-	refused("1 backups need this master key, the newest is " + run.Backup)
+	refused("1 backups need this master key (newest: " + run.Backup)
 	file := filepath.Join(path, backup.FileName(run.Backup))
 	if err := os.WriteFile(file, []byte("no backup"), 0o600); err != nil {
 		t.Fatal(err)
@@ -522,7 +522,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	elsewhere = []fleet.BackupTarget{{Node: "node_2", Problem: "it does not answer"}}
-	refused("the node node_2: it does not answer")
+	refused("node node_2: it does not answer")
 	elsewhere = nil
 	if _, err := c.engine.CreateBackup(t.Context(), c.operator, "local"); err != nil { // it has nothing under the former key
 		t.Fatal(err)
@@ -555,7 +555,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	} {
 		a.otherKeys = change
 		if _, err := c.engine.RestoreBackup(t.Context(), c.operator, run.Backup, fleet.RestoreSpec{Force: true}); fault.Of(err) != fault.Conflict ||
-			!strings.Contains(err.Error(), "generation 2 is another one") {
+			!strings.Contains(err.Error(), "generation 2 in this node's HSM does not match") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -131,17 +131,17 @@ func TestFaultToleranceInWords(t *testing.T) {
 		voters, spare int
 		says          string
 	}{
-		"one":             {[]string{"node_1"}, "node_1", 1, 0, "no node may fail: there is only one; add two nodes"},
-		"two":             {[]string{"node_1", "node_2"}, "node_1", 2, 0, "no node may fail: one more failure stops writes; add a node"},
+		"one":             {[]string{"node_1"}, "node_1", 1, 0, "no fault tolerance: this is a single-node cluster; add two nodes"},
+		"two":             {[]string{"node_1", "node_2"}, "node_1", 2, 0, "no fault tolerance: one node failure stops writes; add a node"},
 		"three":           {[]string{"node_2", "node_1", "node_3"}, "node_2", 3, 1, "1 of 3 nodes can fail"},
 		"four":            {[]string{"node_1", "node_2", "node_3", "node_4"}, "node_1", 4, 1, "1 of 4 nodes can fail"},
 		"five":            {[]string{"node_1", "node_2", "node_3", "node_4", "node_5"}, "node_1", 5, 2, "2 of 5 nodes can fail"},
-		"one of five":     {[]string{"node_1", "node_2", "-node_3", "node_4", "node_5"}, "node_1", 5, 1, "4 of 5 nodes are healthy: 1 more can fail; start or mend host-3"},
-		"one of three":    {[]string{"node_1", "node_2", "-node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops writes; start or mend host-3"},
-		"not healthy":     {[]string{"node_1", "node_2", "!node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops writes; start or mend host-3"},
-		"two of three":    {[]string{"!node_1", "-node_2", "node_3"}, "node_1", 3, -1, "1 of 3 nodes are healthy, which is no majority"},
-		"catching up":     {[]string{"node_1", "+node_2"}, "node_1", 1, 0, "no node may fail: there is only one; add two nodes; not counted, because they are catching up: host-2"},
-		"nobody is known": {nil, "", 0, -1, "it is not known who belongs to the cluster"},
+		"one of five":     {[]string{"node_1", "node_2", "-node_3", "node_4", "node_5"}, "node_1", 5, 1, "4 of 5 nodes are healthy: 1 more can fail; start, repair or replace host-3"},
+		"one of three":    {[]string{"node_1", "node_2", "-node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops writes; start, repair or replace host-3"},
+		"not healthy":     {[]string{"node_1", "node_2", "!node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops writes; start, repair or replace host-3"},
+		"two of three":    {[]string{"!node_1", "-node_2", "node_3"}, "node_1", 3, -1, "1 of 3 nodes are healthy, which is below quorum"},
+		"catching up":     {[]string{"node_1", "+node_2"}, "node_1", 1, 0, "no fault tolerance: this is a single-node cluster; add two nodes; non-voters still catching up: host-2"},
+		"nobody is known": {nil, "", 0, -1, "cluster membership is unknown"},
 	} {
 		c.fleet.set(test.nodes...)
 		s, err := c.engine.ClusterStatus(t.Context(), c.operator)
@@ -168,11 +168,11 @@ func TestClusterWithoutAPort(t *testing.T) {
 	w := newFixture(t)
 	operator := w.userNamed("operator", directory.Operator)
 	_, err := w.engine.ClusterStatus(t.Context(), operator)
-	wantError(t, err, fault.Unavailable, "does not know how the others are")
+	wantError(t, err, fault.Unavailable, "cluster operations are unavailable")
 	_, _, err = w.engine.InviteMember(t.Context(), operator, 0)
 	wantError(t, err, fault.Conflict, "cluster.listen")
 	_, _, err = w.engine.Digests(t.Context(), operator)
-	wantError(t, err, fault.Unavailable, "does not know how the others are")
+	wantError(t, err, fault.Unavailable, "cluster operations are unavailable")
 }
 
 func TestInviteMember(t *testing.T) {
@@ -209,13 +209,13 @@ func TestInviteMember(t *testing.T) {
 	if err := c.engine.DropJoinInvitation(t.Context(), c.operator, list[0].ID); err != nil {
 		t.Fatal(err)
 	}
-	wantError(t, c.engine.DropJoinInvitation(t.Context(), c.operator, list[0].ID), fault.NotFound, "no such invitation")
+	wantError(t, c.engine.DropJoinInvitation(t.Context(), c.operator, list[0].ID), fault.NotFound, "invitation not found")
 	// A code that was typed where the id belongs does not get into the audit log.
 	text, err := code.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantError(t, c.engine.DropJoinInvitation(t.Context(), c.operator, text), fault.NotFound, "no such invitation")
+	wantError(t, c.engine.DropJoinInvitation(t.Context(), c.operator, text), fault.NotFound, "invitation not found")
 	if r := c.audit.last.Load(); !strings.HasPrefix(r.Resource, "[invitation code withheld: ") {
 		t.Errorf("the record names %q", r.Resource)
 	}
@@ -230,7 +230,7 @@ func TestRemoveMember(t *testing.T) {
 		return err
 	}
 	for _, force := range []bool{false, true} {
-		wantError(t, remove("node_1", force), fault.Conflict, "it is the last node")
+		wantError(t, remove("node_1", force), fault.Conflict, "last node")
 	}
 	c.addMember(2)
 	c.addMember(3)
@@ -258,14 +258,14 @@ func TestRemoveMember(t *testing.T) {
 		"the leader":             {[]string{"node_1", "node_2", "node_3"}, "node_1", false, ""},
 		"the dead one":           {[]string{"node_1", "node_2", "-node_3"}, "node_3", false, ""},
 		"the sick one":           {[]string{"node_1", "node_2", "!node_3"}, "node_3", false, ""},
-		"another than the dead":  {[]string{"node_1", "node_2", "-node_3"}, "node_2", false, "1 of the 2 nodes that would be left answer, and 2 must"},
-		"another than the sick":  {[]string{"node_1", "node_2", "!node_3"}, "node_2", false, "1 of the 2 nodes that would be left answer, and 2 must"},
+		"another than the dead":  {[]string{"node_1", "node_2", "-node_3"}, "node_2", false, "1 of the 2 remaining nodes are healthy, and a quorum requires 2"},
+		"another than the sick":  {[]string{"node_1", "node_2", "!node_3"}, "node_2", false, "1 of the 2 remaining nodes are healthy, and a quorum requires 2"},
 		"so by force":            {[]string{"node_1", "node_2", "-node_3"}, "node_2", true, ""},
 		"one that has no vote":   {[]string{"node_1", "-node_2", "+node_3"}, "node_3", false, ""},
 		"one that nobody knows":  {[]string{"node_1", "node_2"}, "node_3", false, ""},
-		"unknown":                {[]string{"node_1", "node_2", "node_3"}, "node_9", false, "no such node"},
-		"unknown, by force":      {[]string{"node_1", "node_2", "node_3"}, "node_9", true, "no such node"},
-		"the last one by health": {[]string{"node_1", "-node_2", "-node_3"}, "node_1", false, "0 of the 2 nodes"},
+		"unknown":                {[]string{"node_1", "node_2", "node_3"}, "node_9", false, "node not found"},
+		"unknown, by force":      {[]string{"node_1", "node_2", "node_3"}, "node_9", true, "node not found"},
+		"the last one by health": {[]string{"node_1", "-node_2", "-node_3"}, "node_1", false, "0 of the 2 remaining"},
 	} {
 		proposed = nil
 		c.fleet.set(test.nodes...)
@@ -281,20 +281,20 @@ func TestRemoveMember(t *testing.T) {
 		}
 	}
 	_, err := c.engine.RemoveMember(t.Context(), c.operator, "node_3", fleet.RemovalSpec{Reason: strings.Repeat("r", directory.ReasonMax+1)})
-	wantError(t, err, fault.Malformed, "too long")
+	wantError(t, err, fault.Malformed, "must be at most")
 }
 
 func TestTransferLeadership(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
 	transfer := func(to string) error { return c.engine.TransferLeadership(t.Context(), c.operator, to) }
-	wantError(t, transfer(""), fault.Conflict, "no other node")
+	wantError(t, transfer(""), fault.Conflict, "no other voter")
 	c.addMember(2)
 	c.addMember(3)
 	c.fleet.set("node_1", "node_2", "-node_3")
-	wantError(t, transfer("node_1"), fault.Conflict, "leads already")
-	wantError(t, transfer("node_3"), fault.Conflict, "does not answer")
-	wantError(t, transfer("node_9"), fault.NotFound, "no such node")
+	wantError(t, transfer("node_1"), fault.Conflict, "already the leader")
+	wantError(t, transfer("node_3"), fault.Conflict, "unreachable")
+	wantError(t, transfer("node_9"), fault.NotFound, "node not found")
 	c.fleet.set("node_1", "node_2", "+node_3")
 	wantError(t, transfer("node_3"), fault.Conflict, "catching up")
 	if len(c.fleet.led) != 0 {

@@ -143,10 +143,10 @@ func TestMessageKeysRefused(t *testing.T) {
 		want    fault.Kind
 		detail  string
 	}{
-		{bounded, "off", fault.Forbidden, "an administrator allows them"},
+		{bounded, "off", fault.Forbidden, "client_key_seconds"},
 		{bounded, "chacha", fault.AlgorithmDisallowed, "AES-GCM"},
 		{bounded, "watched", fault.Forbidden, "policy watch"},
-		{bounded, "user-pii", fault.Forbidden, "a budget"},
+		{bounded, "user-pii", fault.Forbidden, "decryption budget"},
 		{reader, "user-pii", fault.Forbidden, ""},
 		{subject(w.app), "legacy", fault.Forbidden, ""},
 		{subject(w.app), "closed", fault.Forbidden, ""},

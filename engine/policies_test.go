@@ -465,11 +465,11 @@ func TestPolicyTrial(t *testing.T) {
 		reason  string
 	}{
 		"a rule to try":     {engine.PolicyTrial{Context: "payment-data", Operation: "crypto.encrypt", Expression: "context.name != 'payment-data'"}, false, ""},
-		"not granted":       {engine.PolicyTrial{Context: "closed", Operation: "crypto.decrypt", Application: w.app.ID}, false, "granted"},
+		"not granted":       {engine.PolicyTrial{Context: "closed", Operation: "crypto.decrypt", Application: w.app.ID}, false, "no grant"},
 		"another algorithm": {engine.PolicyTrial{Context: "user-pii", Operation: "crypto.encrypt", Algorithm: "AES-128-GCM"}, false, "does not allow"},
 		"reads another":     {engine.PolicyTrial{Context: "user-pii", Operation: "crypto.decrypt", Algorithm: "AES-128-GCM"}, true, ""},
 		"a stream":          {engine.PolicyTrial{Context: "user-pii", Operation: "crypto.encrypt-stream"}, true, ""},
-		"no stream":         {engine.PolicyTrial{Context: "legacy", Operation: "crypto.encrypt-stream"}, false, "streams need"},
+		"no stream":         {engine.PolicyTrial{Context: "legacy", Operation: "crypto.encrypt-stream"}, false, "format 4"},
 		"a key":             {engine.PolicyTrial{Context: "user-pii", Operation: "crypto.sign", Algorithm: "Ed25519"}, true, ""},
 		"elsewhere":         {engine.PolicyTrial{Context: "legacy", Operation: "crypto.encrypt"}, false, ""},
 	} {
@@ -516,7 +516,7 @@ func TestDefaultPolicies(t *testing.T) {
 	spec := list[0]
 	spec.Enforcement, spec.Disabled = directory.EnforceWarn, true
 	info, err := w.engine.ChangePolicy(t.Context(), admin, spec)
-	if err != nil || len(info.Warnings) != 2 || !strings.Contains(info.Warnings[0], "warn instead of enforce") {
+	if err != nil || len(info.Warnings) != 2 || !strings.Contains(info.Warnings[0], "to warn from enforce") {
 		t.Errorf("weakened: %+v, %v", info, err)
 	}
 	if stored := w.store.Node.View().Tenant(w.tenant).Policy(spec.Name); stored.Status != directory.Disabled || stored.CreatedAt == 0 {

@@ -187,7 +187,7 @@ func TestIntruderByRecovery(t *testing.T) {
 		return err
 	}
 	wantError(t, end(w.signedIn(w.account(w.tenant, "ben", directory.Owner)), "eve"), fault.Forbidden, "")
-	wantError(t, end(operator, "dan"), fault.NotFound, "recovery of access")
+	wantError(t, end(operator, "dan"), fault.NotFound, "access recovery")
 	wantError(t, end(eve, "eve"), fault.Forbidden, "another operator")
 	w.recoverAccess("first", "eve")
 	wantError(t, end(operator, "eve"), fault.Conflict, "NAME in TENANT")

@@ -65,7 +65,7 @@ func TestUpgradeNode(t *testing.T) {
 		t.Errorf("asked %v", asked)
 	}
 	_, err := c.engine.UpgradeNode(t.Context(), c.operator, "node_9", false)
-	wantError(t, err, fault.NotFound, "no such node")
+	wantError(t, err, fault.NotFound, "node not found")
 	_, err = c.engine.UpgradeNode(t.Context(), c.operator, "node_2", true)
 	wantError(t, err, fault.Unavailable, "not now")
 }

@@ -84,12 +84,12 @@ func TestSharesThatDoNotOpenTheKey(t *testing.T) {
 	renumbered := c.shares[2]
 	renumbered.Number = 4
 	for want, shares := range map[string][]Share{
-		"2 different shares of ceremony " + c.ID + " are not enough: 3 are needed": c.shares[:2],
-		"2 different shares": {c.shares[0], c.shares[1], c.shares[0]},
-		"share 1 is of ceremony " + other.ID + ", not of " + c.ID + " of 2025-10-09": {c.shares[0], c.shares[1], other.shares[0]},
-		"share 3 does not belong": {c.shares[0], c.shares[1], changed},
-		"share 4 does not belong": {c.shares[0], c.shares[1], renumbered},
-		"0 different shares":      nil,
+		"got 2, but ceremony " + c.ID + " requires 3": c.shares[:2],
+		"distinct shares: got 2": {c.shares[0], c.shares[1], c.shares[0]},
+		"share 1 belongs to ceremony " + other.ID + ", but ceremony " + c.ID + " (created 2025-10-09)": {c.shares[0], c.shares[1], other.shares[0]},
+		"share 3 failed verification": {c.shares[0], c.shares[1], changed},
+		"share 4 failed verification": {c.shares[0], c.shares[1], renumbered},
+		"distinct shares: got 0":      nil,
 	} {
 		if key, err := Open(c.Custodians, shares); key != nil || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

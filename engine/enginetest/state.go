@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/go-memdb"
 
 	"cryptoserve/cluster/state"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -107,14 +106,7 @@ func (s *State) apply(c command.Command) (command.Outcome, error) {
 	outcome := state.Apply(txn, index, c)
 	txn.Commit()
 	s.publish(index)
-	if outcome.Refused == 0 {
-		return outcome, nil
-	}
-	rejection := fault.New(outcome.Refused, "enginetest.Propose", outcome.Detail)
-	if outcome.Cause != "" {
-		rejection.Err = outcome.Cause
-	}
-	return outcome, rejection
+	return outcome, outcome.Err("enginetest.Propose")
 }
 
 // View implements usecase.Store.

@@ -48,7 +48,7 @@ func TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext(t *testing.T) {
 			t.Errorf("caller %d got %d, want %d", i, got, least)
 		}
 	}
-	refused(t, p, &Caller{Network: "a"}, 1, fault.RateLimited, "this network address holds 512 of this node's 1024 places")
+	refused(t, p, &Caller{Network: "a"}, 1, fault.RateLimited, "this network address is using 512 of this node's 1024 places")
 }
 
 func TestApplicationsShareTheirCreatorsQuota(t *testing.T) {
@@ -109,7 +109,7 @@ func TestReserveIsForPrivilegedCallers(t *testing.T) {
 	for range 8 {
 		take(t, p, app("greedy"), 1)
 	}
-	refused(t, p, app("other"), 1, fault.Unavailable, "all 10 places of this node are in use")
+	refused(t, p, app("other"), 1, fault.Unavailable, "all 10 places on this node are in use")
 	take(t, p, &Caller{Subject: "admin", Privileged: true}, 2)
 }
 
@@ -182,7 +182,7 @@ func TestTransferringHoldIsNotIdle(t *testing.T) {
 		h.Waiting()
 		time.Sleep(10 * time.Second)
 		h.Transferred(10 * minBytesPerSecond)
-		refused(t, p, app("a"), 1, fault.RateLimited, "this subject")
+		refused(t, p, app("a"), 1, fault.RateLimited, "this caller")
 	})
 }
 

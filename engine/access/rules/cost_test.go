@@ -66,15 +66,15 @@ func TestBombReasons(t *testing.T) {
 	tests := []struct{ text, detail string }{
 		{strings.Repeat("(", 50) + "true" + strings.Repeat(")", 50), "recursion limit exceeded: 40"},
 		{strings.Repeat("true&&", 600) + "true", "node count exceeds limit"},
-		{"[1].map(a, {a: a}).size() == 1", "the keys of a map must be constants"},
-		{"[[1]] == [[1]]", "the type list(list(int)) is not one of rules"},
+		{"[1].map(a, {a: a}).size() == 1", "map keys must be constants"},
+		{"[[1]] == [[1]]", "type list(list(int)) is not supported"},
 		{strings.Repeat("[1].all(a, a == 1) && ", 8) + "true && [1].all(a, a == 1)", "more than 8 loops"},
 		{"[1].all(a, [1].all(b, [1].all(c, a == b && b == c)))", "nesting limit"},
-		{"context.frameworks.all(a, context.frameworks.all(b, a.contains(b) || b.contains(a)))", "may cost more than 10000 units"},
-		{"size(" + strings.Repeat("("+strings.Repeat("identity.name + ", 20)+"'') + ", 8) + "'') > 0", "may cost more than"},
-		{strings.Repeat("context.name.matches('[ab]+$') || ", 90) + "true", "may cost more than 10000 units"},
-		{"context.name.matches('.{500}')", "the pattern has 502 instructions, 128 at most"},
-		{"context.name.matches('" + strings.Repeat("a", 257) + "')", "a pattern has at most 256 bytes"},
+		{"context.frameworks.all(a, context.frameworks.all(b, a.contains(b) || b.contains(a)))", "cost exceeds 10000 units"},
+		{"size(" + strings.Repeat("("+strings.Repeat("identity.name + ", 20)+"'') + ", 8) + "'') > 0", "cost exceeds"},
+		{strings.Repeat("context.name.matches('[ab]+$') || ", 90) + "true", "cost exceeds 10000 units"},
+		{"context.name.matches('.{500}')", "502 instructions"},
+		{"context.name.matches('" + strings.Repeat("a", 257) + "')", "at most 256 bytes"},
 		{"context.name.matches(identity.name)", "a pattern must be a constant"},
 	}
 	for _, tt := range tests {
@@ -108,7 +108,7 @@ func TestCostAtRunTime(t *testing.T) {
 		r := compiled(t, text)
 		pass, err := r.Eval(many)
 		var f *fault.Error
-		if pass || !errors.As(err, &f) || f.Kind != fault.Forbidden || f.Detail != "the rule has no answer: it costs too much" {
+		if pass || !errors.As(err, &f) || f.Kind != fault.Forbidden || f.Detail != "rule evaluation failed: cost limit exceeded" {
 			t.Errorf("%s: %v, %v", text, pass, err)
 		}
 		if _, err := r.Eval(sample()); err != nil {
