@@ -57,7 +57,7 @@ func TestActionPlans(t *testing.T) {
 	const used = "protected 3 messages"
 	says := map[string]struct{ target, says string }{
 		"context.rotate": {"user-pii", "1 application (" + w.app.Name + ")"}, "context.disable": {"user-pii", "just now"}, "context.delete": {"user-pii", "must be destroyed first"},
-		"context.minimum-version": {"user-pii", "cannot decrypt"}, "key.rotate": {"seal", "new version"}, "key.disable": {"seal", "1 application"},
+		"context.minimum-version": {"user-pii", "cannot decrypt"}, "key.rotate": {"seal", "new key version"}, "key.disable": {"seal", "1 application"},
 		"key.minimum-version": {"seal", "cannot decrypt"}, "key.suspend": {version, used}, "key.deactivate": {version, "until it is rotated"},
 		"key.compromise": {version, "no application"}, "key.destroy": {version, "up to 3 messages"}, "legacy.destroy": {"", ""}, "policy.delete": {"small", "all contexts"},
 		"application.disable": {w.app.ID, "user-pii"}, "application.delete": {w.app.ID, "No other application may decrypt"},

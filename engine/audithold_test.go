@@ -127,11 +127,11 @@ func TestHoldsRefuse(t *testing.T) {
 	w := newFixture(t)
 	auditor := w.userNamed("ann", directory.Auditor)
 	for says, spec := range map[string]auditquery.HoldSpec{
-		"from":                  {Name: "a", Reason: "r"},
-		"reason":                {Name: "a", From: november(1)},
-		"lower-case":            {Name: "A case", Reason: "r", From: november(1)},
-		"ends before it begins": {Name: "a", Reason: "r", From: november(2), To: november(1)},
-		"control character":     {Name: "a", Reason: "a\nb", From: november(1)},
+		"from":                {Name: "a", Reason: "r"},
+		"reason":              {Name: "a", From: november(1)},
+		"lowercase":           {Name: "A case", Reason: "r", From: november(1)},
+		"end after it starts": {Name: "a", Reason: "r", From: november(2), To: november(1)},
+		"control character":   {Name: "a", Reason: "a\nb", From: november(1)},
 	} {
 		_, err := w.engine.SetAuditHold(t.Context(), auditor, &spec)
 		wantError(t, err, fault.Malformed, says)

@@ -473,7 +473,7 @@ func TestScheduledBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 2})
-	k.wantRejected(err, fault.Conflict, "state changed")
+	k.wantRejected(err, fault.Conflict, "modified concurrently")
 	var fails atomic.Bool
 	k.archive.onTake = func() error {
 		if fails.Load() {

@@ -555,7 +555,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	} {
 		a.otherKeys = change
 		if _, err := c.engine.RestoreBackup(t.Context(), c.operator, run.Backup, fleet.RestoreSpec{Force: true}); fault.Of(err) != fault.Conflict ||
-			!strings.Contains(err.Error(), "generation 2 in this node's HSM does not match") {
+			!strings.Contains(err.Error(), "generation 2 has a different key") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -196,7 +196,7 @@ func TestInviteMember(t *testing.T) {
 	}
 	for _, lifetime := range []time.Duration{-1, time.Second, 24*time.Hour + 1} {
 		_, _, err := c.engine.InviteMember(t.Context(), c.operator, lifetime)
-		wantError(t, err, fault.Malformed, "1 to 1440")
+		wantError(t, err, fault.Malformed, "expires_minutes")
 	}
 	list, err := listAll(c.engine.JoinInvitations)(t.Context(), c.operator)
 	if err != nil || len(list) != 2 {
@@ -349,11 +349,11 @@ func TestFinaliseVersion(t *testing.T) {
 		return err
 	}
 	newest := command.LatestVersion()
-	already := fmt.Sprintf("version %d already", newest)
+	already := fmt.Sprintf("already uses protocol version %d", newest)
 	wantError(t, finalise(0), fault.Conflict, already)
 	wantError(t, finalise(newest), fault.Conflict, already)
 	wantError(t, finalise(newest+1), fault.Conflict,
-		fmt.Sprintf("host-1 knows commands up to version %d, host-2 knows commands up to version %d", newest, newest))
+		fmt.Sprintf("host-1 supports up to protocol version %d, host-2 supports up to protocol version %d", newest, newest))
 }
 
 // TestClusterPermissions: operators do, auditors look, and nobody else.

@@ -85,7 +85,7 @@ func TestSharesThatDoNotOpenTheKey(t *testing.T) {
 	renumbered.Number = 4
 	for want, shares := range map[string][]Share{
 		"got 2, but ceremony " + c.ID + " requires 3": c.shares[:2],
-		"distinct shares: got 2": {c.shares[0], c.shares[1], c.shares[0]},
+		"distinct shares: got 2":                      {c.shares[0], c.shares[1], c.shares[0]},
 		"share 1 belongs to ceremony " + other.ID + ", but ceremony " + c.ID + " (created 2025-10-09)": {c.shares[0], c.shares[1], other.shares[0]},
 		"share 3 failed verification": {c.shares[0], c.shares[1], changed},
 		"share 4 failed verification": {c.shares[0], c.shares[1], renumbered},
