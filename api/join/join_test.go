@@ -222,7 +222,7 @@ func TestClientTriesNextAddress(t *testing.T) {
 	}
 	client.Addresses = []string{"127.0.0.1:1", second}
 	if _, err := client.Status(t.Context(), joinID, testSecret()); !fault.Of(err).Retryable() ||
-		!strings.Contains(err.Error(), "no contact with a majority") {
+		!strings.Contains(err.Error(), fault.StaleReplica.Code()) {
 		t.Errorf("%v", err)
 	}
 	sick.State.SetStale(false)
