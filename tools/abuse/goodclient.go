@@ -18,7 +18,7 @@ const callInterval = 20 * time.Millisecond
 type callStats struct {
 	latencies []time.Duration
 	failed    int
-	lastErr   error // of the last that failed
+	lastErr   error // most recent failure
 }
 
 // percentile returns a latency percentile.
@@ -30,7 +30,7 @@ func (c *callStats) percentile(percent int) time.Duration {
 	return c.latencies[min(len(c.latencies)-1, len(c.latencies)*percent/100)].Round(100 * time.Microsecond)
 }
 
-// runGoodClient encrypts as an application until the time is over, every tenth time over a new connection.
+// runGoodClient encrypts until ctx is canceled, opening a new connection for every tenth request.
 func runGoodClient(ctx context.Context, n *node) *callStats {
 	var c callStats
 	transport := &http.Transport{TLSClientConfig: n.tls.Clone()}

@@ -1,6 +1,6 @@
-// Command abuse starts a node of its own on loopback, has one address do its worst to it in one way after the other, and measures how
-// signed-in callers are served meanwhile, and how much memory the node takes. It prints a table, and ends with 1 when the node ended or
-// somebody waited for longer than a second.
+// Command abuse starts a node on loopback, overloads it from one address with each scenario in turn, and measures the
+// latency of an authenticated client and the node's memory. It prints a table, and exits with 1 if the node crashed or
+// a request took more than a second.
 //
 //	abuse -daemon bin/cryptoserved -dir .cache -seconds 60
 package main
@@ -81,7 +81,7 @@ func runScenario(daemon, parent string, length time.Duration, memory int, w scen
 	return nil
 }
 
-// node is the daemon that is tried.
+// node is the daemon under test.
 type node struct {
 	dir, address, token string
 	tls                 *tls.Config
@@ -100,7 +100,7 @@ func start(daemon, parent string, memory int) (*node, error) {
 		return nil, err
 	}
 	n := &node{dir: dir}
-	// Data counts what the process may write to, whether it does or not; the rest is for the stacks of threads.
+	// The data limit counts all writable mappings, used or not; the extra 256 MiB are for thread stacks.
 	n.cmd = exec.Command("sh", "-c", `ulimit -d "$1"; shift; exec "$@"`, "sh", fmt.Sprint((memory+256)<<10), //nolint:gosec // the program to try
 		daemon, "dev", "--dir", filepath.Join(dir, "node"), "--listen", "127.0.0.1:0")
 	n.cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%dMiB", memory*3/4))
@@ -143,34 +143,34 @@ func (n *node) stop() {
 	_ = os.RemoveAll(n.dir)
 }
 
-// log returns the end of what the node said.
+// log returns the tail of the node's log.
 func (n *node) log() string {
-	b, _ := os.ReadFile(filepath.Join(n.dir, "log")) // without it there is nothing to show
+	b, _ := os.ReadFile(filepath.Join(n.dir, "log")) // best effort
 	return string(b[max(0, len(b)-2000):])
 }
 
-// peak returns the most memory that the node held, the process of its PKCS#11 module included, in MiB; an error when it has ended.
+// peak returns the peak memory of the node and its PKCS#11 helper process in MiB, or an error if the node has exited.
 func (n *node) peak() (int, error) {
 	pid := n.cmd.Process.Pid
 	sum, err := peakOf(strconv.Itoa(pid))
 	if err != nil {
 		return 0, err
 	}
-	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // those that each thread started
+	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // one list per thread
 	if err != nil {
 		return 0, err
 	}
 	for _, list := range lists {
-		children, _ := os.ReadFile(list) // a thread that has ended has none
+		children, _ := os.ReadFile(list) // the thread may have exited
 		for child := range strings.FieldsSeq(string(children)) {
-			kib, _ := peakOf(child) // nor has a child that has ended
+			kib, _ := peakOf(child) // the child may have exited
 			sum += kib
 		}
 	}
 	return sum >> 10, nil
 }
 
-// peakOf returns the most memory that a process held, in KiB.
+// peakOf returns the peak resident memory of a process in KiB.
 func peakOf(pid string) (kib int, err error) {
 	b, err := os.ReadFile("/proc/" + pid + "/status")
 	if err != nil {

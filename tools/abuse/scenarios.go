@@ -72,7 +72,7 @@ var scenarios = []scenario{
 	}},
 }
 
-// holdConnections opens so many connections, again and again as the node ends them, until the time is over.
+// holdConnections keeps up to most connections open, replacing those that the node closes, until ctx is canceled.
 func holdConnections(ctx context.Context, most int, open func() io.Closer) {
 	var all sync.WaitGroup
 	for range openAtOnce {
@@ -110,7 +110,8 @@ func dialAndWrite(n *node, protocol, words string) io.Closer {
 	return c
 }
 
-// streams opens an HTTP/2 connection (RFC 9113) with 100 requests whose answers may have so many bytes, and sends a part of each body.
+// streams opens an HTTP/2 connection (RFC 9113) with 100 requests and the given flow-control window, and sends part of
+// each body.
 func streams(n *node, path string, window uint32, body int) io.Closer {
 	var b bytes.Buffer
 	frame := func(kind, flags byte, stream uint32, payload []byte) {
@@ -120,7 +121,7 @@ func streams(n *node, path string, window uint32, body int) io.Closer {
 	}
 	b.WriteString("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
 	frame(4, 0, 0, binary.BigEndian.AppendUint32([]byte{0, 4}, window))
-	method, flags := byte(0x82), byte(5) // GET, and the end of the request
+	method, flags := byte(0x82), byte(5) // GET with END_STREAM
 	if body > 0 {
 		method, flags = 0x83, 4
 	}

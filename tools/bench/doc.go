@@ -1,18 +1,16 @@
-// Package bench measures what the appliance costs beside a bare Go server that does the same cryptography, on one machine, in one run:
-// `make bench`. Its benchmarks print lines that benchstat reads.
+// Package bench measures the appliance's overhead against a bare Go server that does the same cryptography. Run it with
+// `make bench`; the output is in benchstat format.
 //
-// BenchmarkSideBySide starts three servers: a bare TLS 1.3 server that decodes the same JSON, seals with AES-256-GCM and encodes the
-// answer, without token and audit; the daemon with relaxed audit; the daemon with strict audit. Slices of load from 16 keep-alive
-// connections take turns, so that other load on the machine affects all of them alike. Ratios are taken within a round, then their
-// median over the rounds.
+// BenchmarkSideBySide starts three servers: a bare TLS 1.3 server that decodes the same JSON and encrypts with
+// AES-256-GCM, without authentication or audit, and the daemon with relaxed and with strict audit. It loads them in
+// turn from 16 keep-alive connections, so that background load affects all alike, and reports the median of the
+// per-round ratios.
 //
-// Streams are compared with those of the bare server, batches with single calls, signatures with what their library takes in this
-// process, and messages of 1 KiB and more with a lean handler of the bare server, which searches its JSON instead of decoding it and
-// uses its buffers again. What the token and a frame of format 4 take alone is measured by the benchmarks of packages hsm and
-// engine/format/envelope, which run after it.
+// Streams are compared with the bare server, batches with single requests, signatures with the library's own time, and
+// messages of 1 KiB or more with an optimized handler that scans its JSON and reuses buffers. The benchmarks of hsm and
+// engine/format/envelope measure those parts alone. The final table compares each result with a target and a limit;
+// missing a limit fails the run.
 //
-// At the end stands a table of goals. A number that is behind its limit, not only behind its goal, fails the run.
-//
-// The load generator writes prepared bytes and reads no more of an answer than it must, so that the servers are measured and not the
-// client. It shares the machine's cores with them: compare ratios, not operations per second, between machines.
+// The load generator sends prepared bytes and parses as little as possible. It shares the cores with the servers, so
+// compare ratios between hosts, not requests/s.
 package bench

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Break is something that was broken on purpose.
+// Break is a deliberate incompatibility.
 type Break struct {
-	What string // how the difference begins
+	What string // prefix of the reported difference
 	Why  string
 }
 
@@ -38,7 +38,7 @@ func parseBreaks(text string) (list []Break, err error) {
 	return list, nil
 }
 
-// Undeclared returns the differences that are no deliberate breaks.
+// Undeclared returns the differences that breaks.txt does not list.
 func Undeclared(differences []string) ([]string, error) {
 	list, err := Breaks()
 	if err != nil {

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// writeEnv names a folder of testdata that tools/release-data.sh has the tests write their lists into.
+// writeEnv names the variable with which tools/release-data.sh makes the tests record their facts in a testdata
+// directory.
 const writeEnv = "RELEASE_DATA"
 
-// RequireFacts compares what is offered today, one fact a line, with the file of that name of each released version: what was there must be
-// there. More is no difference.
+// RequireFacts checks that today includes every line of the named file of each release. Additions are allowed.
 func RequireFacts(t *testing.T, name, kind string, today []string) {
 	t.Helper()
 	slices.Sort(today)
@@ -59,8 +59,7 @@ func missing(released, today []string) []string {
 	return slices.DeleteFunc(slices.Clone(released), func(fact string) bool { return slices.Contains(today, fact) })
 }
 
-// Commands returns what a program's command line takes: its commands, how many arguments each has, and its flags with their
-// shorthands, types and defaults.
+// Commands describes a command tree: its commands, argument counts, and flags with their shorthands, types and defaults.
 func Commands(root *cobra.Command) (facts []string) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -92,7 +91,7 @@ func Commands(root *cobra.Command) (facts []string) {
 				add("--%s is %s when absent", f.Name, f.DefValue)
 			}
 		}
-		c.LocalFlags().VisitAll(flag) // those of the root hold for all below
+		c.LocalFlags().VisitAll(flag) // inherited flags are listed once, at the root
 		for _, sub := range c.Commands() {
 			walk(sub)
 		}

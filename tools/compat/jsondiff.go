@@ -17,8 +17,8 @@ var proseFields = []string{
 // buildDependent is the field whose value depends on GOFIPS140 at build time, not on stored data.
 const buildDependent = "validated_module"
 
-// MissingFields returns what a JSON answer lacks of an older one: each field, with its value, and each element of a list, in any order. More
-// fields and elements are no difference.
+// MissingFields returns the fields, values and list elements of the older JSON response that the newer one lacks. Order
+// and additions are ignored.
 func MissingFields(answer, older []byte) ([]string, error) {
 	var got, want any
 	if err := json.Unmarshal(older, &want); err != nil {
@@ -80,8 +80,8 @@ func text(v any) string {
 	return string(b)
 }
 
-// commonFields returns what two answers of the same program have in common: the fields with equal values, and the elements of lists of one
-// length. ok is false when there is nothing.
+// commonFields returns the parts on which two responses agree: equal fields, and elements of lists of equal length. ok
+// is false if there are none.
 func commonFields(a, b any) (both any, ok bool) {
 	switch a := a.(type) {
 	case map[string]any:

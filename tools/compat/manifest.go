@@ -24,18 +24,18 @@ import (
 //go:embed testdata breaks.txt
 var files embed.FS
 
-// Manifest says what a released node held and how to ask for it.
+// Manifest lists what a released node stored and the requests that read it.
 type Manifest struct {
-	Program string    `json:"program"` // what the program said of its version
-	MadeAt  time.Time `json:"made_at"` // the clock of a node that opens the directory should show this time: tokens end
+	Program string    `json:"program"` // version string of the release
+	MadeAt  time.Time `json:"made_at"` // set the node's clock to this time, because tokens expire
 	// Tokens has the access tokens and sessions by the names that requests use.
 	Tokens   map[string]string `json:"tokens"`
 	Requests []Request         `json:"requests"`
 }
 
-// Request asks for one thing that was stored. Requests are sent in their order: the last ones change things.
+// Request reads one stored object. Requests are sent in order, because the last ones modify the state.
 type Request struct {
-	Kind   string            `json:"kind"` // of what it asks for, such as "ciphertext"
+	Kind   string            `json:"kind"` // such as "ciphertext"
 	Name   string            `json:"name"`
 	As     string            `json:"as,omitempty"` // name of a token
 	Method string            `json:"method"`
@@ -43,7 +43,8 @@ type Request struct {
 	Header map[string]string `json:"header,omitempty"`
 	Body   []byte            `json:"body,omitempty"`
 	Status int               `json:"status"`
-	// Answer is what the answer must hold at least, see Lacks; Bytes is all of an answer that is no JSON.
+	// Answer is the minimum that a JSON response must contain; see MissingFields. Bytes is the exact body of any other
+	// response.
 	Answer json.RawMessage `json:"answer,omitempty"`
 	Bytes  []byte          `json:"bytes,omitempty"`
 
@@ -87,8 +88,7 @@ func File(version, name string) ([]byte, error) {
 	return fs.ReadFile(files, "testdata/"+version+"/"+name)
 }
 
-// Unpack puts the node of a released version into a directory that is not there yet. Its config file then is DIR/config.yaml, and
-// names free ports.
+// Unpack extracts the node of a release into a new directory. Its configuration, DIR/config.yaml, uses free ports.
 func Unpack(version, dir string) (*Manifest, error) {
 	raw, err := File(version, nodeArchive)
 	if err != nil {
@@ -198,7 +198,7 @@ func pack(dir string, at addresses, m *Manifest) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Send sends a request to a node and returns the status and the answer. A node that asks for some patience gets it.
+// Send sends a request and returns the status and body. It retries when the node asks it to.
 func (m *Manifest) Send(ctx context.Context, c *http.Client, url string, q *Request) (status int, answer []byte, err error) {
 	for {
 		r, err := http.NewRequestWithContext(ctx, q.Method, url+q.Path, bytes.NewReader(q.Body))
@@ -234,7 +234,7 @@ func (m *Manifest) Send(ctx context.Context, c *http.Client, url string, q *Requ
 	}
 }
 
-// Check sends a request and returns what is wrong with its answer; nil is nothing.
+// Check sends a request and returns an error if the response differs from the recorded one.
 func (m *Manifest) Check(ctx context.Context, c *http.Client, url string, q *Request) error {
 	status, answer, err := m.Send(ctx, c, url, q)
 	switch {

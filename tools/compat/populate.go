@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// object is a JSON object of a request or an answer.
+// object is a JSON object in a request or response.
 type object = map[string]any
 
 // populator creates the objects that a recorded node holds. After the first error it does nothing more.
@@ -31,7 +31,7 @@ func (m *populator) fail(format string, args ...any) {
 	}
 }
 
-// populate makes one of each thing. What is asked for by requests that change things comes last.
+// populate creates one object of each kind. Requests that modify the state are recorded last.
 func (m *populator) populate() {
 	if m.err = m.node.trust(m.dir); m.err != nil {
 		return
@@ -62,7 +62,7 @@ func (m *populator) populate() {
 	m.singleUseOperations()
 }
 
-// send sends a request and returns the answer, and whether the node did it.
+// send sends a request and returns the response and whether it succeeded.
 func (m *populator) send(as, method, path string, body any) (object, bool) {
 	if m.err != nil {
 		return object{}, false
@@ -86,12 +86,12 @@ func (m *populator) send(as, method, path string, body any) (object, bool) {
 	return answer, true
 }
 
-// do sends a request that must be done.
+// do sends a request that must succeed.
 func (m *populator) do(as, method, path string, body any) object {
 	answer, ok := m.send(as, method, path, body)
-	for tries := 1; !ok && answer["retryable"] == true && tries < 10; tries++ { // a busy machine
+	for tries := 1; !ok && answer["retryable"] == true && tries < 10; tries++ { // the host may be busy
 		answer, ok = m.send(as, method, path, body)
-		ok = ok || answer["code"] == "conflict" // it had been done after all
+		ok = ok || answer["code"] == "conflict" // an earlier attempt succeeded
 	}
 	if !ok {
 		m.fail("%v", answer)
@@ -99,7 +99,7 @@ func (m *populator) do(as, method, path string, body any) object {
 	return answer
 }
 
-// record records a request for replay against later versions. Its answer must hold what is wanted.
+// record records a request for replay against later versions. Its response must contain want.
 func (m *populator) record(kind, name, as, method, path string, body any, want object) {
 	if want == nil {
 		want = object{}
@@ -115,12 +115,12 @@ func encode(v any) []byte {
 	}
 	raw, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // objects of texts and numbers
+		panic(err) // unreachable for JSON values
 	}
 	return raw
 }
 
-// command runs the command line as the owner.
+// command runs the CLI as the owner.
 func (m *populator) command(args ...string) {
 	if m.err != nil {
 		return
@@ -134,7 +134,7 @@ func (m *populator) command(args ...string) {
 	}
 }
 
-// file writes a file for the command line.
+// file writes an input file for the CLI.
 func (m *populator) file(name string, data []byte) string {
 	path := filepath.Join(m.Work, name)
 	if err := os.WriteFile(path, data, 0o600); err != nil {
@@ -165,7 +165,7 @@ func objectsAt(o object, name string) (list []object) {
 	return list
 }
 
-// slug returns a name of an algorithm as a context or key can have it.
+// slug converts an algorithm name to a valid context or key name.
 func slug(name string) string {
 	return strings.Trim(strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {

@@ -60,7 +60,7 @@ func (m *populator) lastWrite() {
 	m.useKey("mac", "before-crash")
 }
 
-// recordOnly is keep for a response whose other fields depend on timing or on the running release.
+// recordOnly is like record, for a response whose other fields depend on timing or on the running release.
 func (m *populator) recordOnly(kind, as, path string, want object) {
 	m.record(kind, path, as, http.MethodGet, path, nil, want)
 	m.manifest.Requests[len(m.manifest.Requests)-1].partial = true

@@ -13,7 +13,7 @@ const (
 	keysPath     = "/api/v1/keys"
 )
 
-// algorithms returns those of some classes that may protect.
+// algorithms returns the algorithms of the given classes that can protect new data.
 func (m *populator) algorithms(classes string) (list []object) {
 	for _, a := range objectsAt(m.do("demo", http.MethodGet, "/api/v1/algorithms", nil), "algorithms") {
 		if strings.Contains(classes, stringAt(a, "class")) && a["protect"] == true {
@@ -23,7 +23,7 @@ func (m *populator) algorithms(classes string) (list []object) {
 	return list
 }
 
-// contexts makes a context for each algorithm, format and derivation that there is.
+// contexts creates a context for each algorithm, format and derivation.
 func (m *populator) contexts() (names []string) {
 	for _, a := range m.algorithms("aead hybrid") {
 		for _, format := range []int{3, 4} {
@@ -58,7 +58,7 @@ func (m *populator) contexts() (names []string) {
 	return append(names, "layered", "restricted", "user-pii", "general")
 }
 
-// application makes the one that uses all contexts.
+// application creates an application with grants for all contexts.
 func (m *populator) application(contexts []string) {
 	var grants []object
 	for _, c := range contexts {
@@ -85,7 +85,7 @@ func (m *populator) ciphertexts(contexts []string) {
 		plaintext, aad := b64("plaintext of "+c), b64("row 17")
 		if _, ok := m.send("application", http.MethodPost, cryptoPath+"encrypt",
 			object{"context": c, "plaintext": "", "associated_data": aad}); !ok {
-			aad = "" // some algorithms do not authenticate any in format 3
+			aad = "" // some algorithms reject associated data in format 3
 		}
 		encrypt := func() string {
 			return stringAt(m.do("application", http.MethodPost, cryptoPath+"encrypt",
@@ -110,7 +110,7 @@ func (m *populator) ciphertexts(contexts []string) {
 	m.stream()
 }
 
-// batchAndDataKeys makes a batch and data keys.
+// batchAndDataKeys records a batch and data keys.
 func (m *populator) batchAndDataKeys() {
 	batch := m.do("application", http.MethodPost, cryptoPath+"batch/encrypt", object{
 		"context": "general", "items": []object{{"reference": "a", "plaintext": b64("one")}, {"reference": "b", "plaintext": ""}},
@@ -128,10 +128,10 @@ func (m *populator) batchAndDataKeys() {
 	wrapped := m.do("application", http.MethodPost, cryptoPath+"datakey/wrapped", object{"context": "user-pii"})
 	m.recordDecrypt("wrapped data key", "user-pii", "", stringAt(wrapped, "ciphertext"), "")
 	last := &m.manifest.Requests[len(m.manifest.Requests)-1]
-	last.Answer = encode(object{}) // only the node knows the key: what it says twice is right
+	last.Answer = encode(object{}) // the key is unknown here, so record what the release returns
 }
 
-// stream encrypts one of some segments.
+// stream encrypts a stream of several segments.
 func (m *populator) stream() {
 	if m.err != nil {
 		return
@@ -163,7 +163,7 @@ func (m *populator) stream() {
 	}
 }
 
-// passwords keeps a hash of each algorithm.
+// passwords records a password hash for each algorithm.
 func (m *populator) passwords() {
 	for _, a := range m.algorithms("password") {
 		hash := m.do("application", http.MethodPost, cryptoPath+"password/hash", object{"password": "correct horse", "algorithm": a["name"]})

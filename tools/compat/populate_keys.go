@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// keys makes a key of each algorithm, in the host and where it can be in the token, and uses it before and after a rotation.
+// keys creates a key for each algorithm and supported protection, and uses it before and after a rotation.
 func (m *populator) keys() {
 	for _, a := range m.algorithms("signature mac kem agreement public-encryption") {
 		for _, protection := range []string{"host", "hsm"} {
@@ -19,7 +19,7 @@ func (m *populator) keys() {
 				"name": name, "context": "general", "algorithm": a["name"], "protection": protection, "description": "of a release",
 			})
 			m.useKey(stringAt(a, "class"), name)
-			if !strings.Contains(name, "rsa") && !strings.Contains(name, "slh") { // those take a while
+			if !strings.Contains(name, "rsa") && !strings.Contains(name, "slh") { // slow to generate
 				m.do("owner", http.MethodPost, keysPath+"/"+name+"/rotate", nil)
 				m.useKey(stringAt(a, "class"), name)
 			}
@@ -42,7 +42,7 @@ func (m *populator) keys() {
 	}
 }
 
-// useKey makes something with a key that later programs must process.
+// useKey produces output with a key that later versions must accept.
 func (m *populator) useKey(class, key string) {
 	message := b64("message for " + key)
 	post := func(path string, body object) object {
@@ -88,7 +88,7 @@ func (m *populator) recordSignature(key string, form object) {
 	m.record("signature", key, "application", http.MethodPost, cryptoPath+"verify", verify, object{"valid": true, "key_id": made["key_id"]})
 }
 
-// A key pair that anybody may know.
+// Public test keys.
 const (
 	ed25519PEM = `-----BEGIN PRIVATE KEY-----
 MC4CAQAwBQYDK2VwBCIEIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f
@@ -102,7 +102,7 @@ kgidCSMF0xpDPod4BC5FU6PO0aZkBw7t/MILbPmaixppC+iEuwXj2+EB
 `
 )
 
-// imports brings keys into the host and into the token.
+// imports imports keys with host and HSM protection.
 func (m *populator) imports() {
 	ed, ec := m.file("ed.pem", []byte(ed25519PEM)), m.file("ec.pem", []byte(ecPEM))
 	mac := m.file("mac.bin", []byte("0123456789abcdef0123456789abcdef"))
@@ -114,7 +114,7 @@ func (m *populator) imports() {
 	m.useKey("mac", "imported-mac")
 }
 
-// legacy imports keys of the public original, with ciphertexts of it.
+// legacy imports keys from upstream CryptoServe and records its ciphertexts.
 func (m *populator) legacy() {
 	raw, err := os.ReadFile(m.Legacy)
 	if err != nil {

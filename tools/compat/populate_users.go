@@ -12,7 +12,7 @@ const (
 	password        = "correct horse battery"
 )
 
-// users makes users of all roles who sign in with passwords, a session, an invitation and a second tenant with two owners.
+// users creates a user with a password for each role, a session, an invitation, and a second tenant with two owners.
 func (m *populator) users() {
 	for _, role := range []string{"viewer", "developer", "admin", "owner", "operator", "auditor", "backup"} {
 		name := "user-" + role
@@ -50,7 +50,7 @@ func (m *populator) applications() {
 	m.do("owner", http.MethodPost, "/api/v1/applications/"+stringAt(off, "application", "id")+"/disable", nil)
 }
 
-// policies makes policies and settings, and has an act wait for approval.
+// policies creates policies, settings and a pending approval.
 func (m *populator) policies() {
 	m.do("owner", http.MethodPost, "/api/v1/policies", object{
 		"name": "team", "expression": "identity.team != 'night'", "message": "only by day", "enforcement": "enforce", "contexts": []string{"general"},
@@ -90,7 +90,7 @@ func (m *populator) policies() {
 	m.do("owner", http.MethodPut, keysPath+"/newer-only/minimum-version", object{"version": 2})
 }
 
-// backups makes one, and the schedule.
+// backups creates a backup and a schedule.
 func (m *populator) backups() {
 	run := m.do("owner", http.MethodPost, "/api/v1/backups", object{"target": "local"})
 	m.do("owner", http.MethodPut, "/api/v1/backup-schedule", object{
@@ -100,7 +100,7 @@ func (m *populator) backups() {
 		object{"backup": run["backup"], "problems_found": 0})
 }
 
-// lists keeps everything that can be looked at.
+// lists records every list and object that the API can show.
 func (m *populator) lists() {
 	look := func(kind, as, path string) object {
 		m.record(kind, path, as, http.MethodGet, path, nil, nil)
@@ -166,7 +166,7 @@ func (m *populator) singleUseOperations() {
 		m.record("backup", "restored", "owner", http.MethodPost, "/api/v1/backups/"+stringAt(b, "id")+"/restore",
 			object{"reason": "a drill", "force": true}, object{"backup": b["id"]})
 	}
-	// A restore ends all tokens and sessions. People sign in again.
+	// A restore revokes all tokens and sessions, so log in again.
 	m.record("user", "signs in after a restore", "", http.MethodPost, loginPath, object{"username": "user-viewer", "password": password},
 		object{"user": object{"name": "user-viewer"}})
 }

@@ -19,17 +19,17 @@ import (
 	"time"
 )
 
-// Recorder has a released program make a node that holds one of everything, and writes it down.
+// Recorder uses a released version to create and archive a node with one object of each kind.
 type Recorder struct {
 	Daemon  string // cryptoserved
 	Command string // cryptoserve
 	Work    string // an empty directory
-	Legacy  string // files of a deployment that import-legacy reads: legacy.txtar of the command line's tests
+	Legacy  string // input for import-legacy: legacy.txtar from the CLI's tests
 	Log     func(format string, args ...any)
 }
 
-// Record returns the archive of the node, as Unpack reads it. The released program itself is held against the manifest, twice: what it
-// answers differently then is left out.
+// Record returns the archive that Unpack reads. It replays the manifest twice against the release and omits values that
+// differ between the runs.
 func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	dir := filepath.Join(r.Work, "made")
 	at, err := freeAddresses()
@@ -89,7 +89,7 @@ func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*dae
 	return r.start(ctx, dev...)
 }
 
-// settle has a request expect what two answers have in common. It must hold what the maker wants.
+// settle sets the expectation of q to what two responses have in common, which must include what q already expects.
 func settle(q *Request, a, b response) error {
 	if a.status != b.status {
 		return fmt.Errorf("%s %s: status %d, then %d", q.Kind, q.Name, a.status, b.status)
@@ -128,7 +128,7 @@ type response struct {
 	answer []byte
 }
 
-// replay opens a copy with the released program and returns its answers.
+// replay opens a copy of the node with the released daemon and returns its responses.
 func (r Recorder) replay(ctx context.Context, raw []byte, dir string) (replies []response, err error) {
 	m, err := unpack(raw, dir)
 	if err != nil {

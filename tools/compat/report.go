@@ -8,14 +8,14 @@ import (
 // ReportPrefix starts a line that a test reports for the table of `make compat`.
 const ReportPrefix = "COMPARED "
 
-// Line is a row of that table.
+// Line is a row of the table that `make compat` prints.
 type Line struct {
 	What  string `json:"what"`
 	Kind  string `json:"kind"`
 	Count int    `json:"count"`
 }
 
-// Report tells what a test compared.
+// Report adds a row to the table that `make compat` prints.
 func Report(tb testing.TB, what, kind string, count int) {
 	tb.Helper()
 	raw, err := json.Marshal(Line{what, kind, count})

@@ -13,8 +13,7 @@ import (
 	"strings"
 )
 
-// Source puts the source of a released version, as the repository's history has it, into a directory. Only below its folders are
-// files taken; none means all.
+// Source extracts a release's source from git history into dir: only the given folders, or everything if there are none.
 func Source(ctx context.Context, version, dir string, folders ...string) error {
 	raw, err := File(version, "commit")
 	if err != nil {
@@ -28,7 +27,7 @@ func Source(ctx context.Context, version, dir string, folders ...string) error {
 	if err != nil {
 		return fmt.Errorf("the source of %s is in the history of the repository, and this is no clone of it: %w", version, err)
 	}
-	c.Dir = strings.TrimSpace(string(top)) // git archive takes the folder that it runs in
+	c.Dir = strings.TrimSpace(string(top)) // git archive covers only its working directory
 	out, err := c.Output()
 	if err != nil {
 		return fmt.Errorf("the source of %s is commit %s, which this clone lacks: run 'git fetch --unshallow' (%w: %s)",

@@ -17,10 +17,10 @@ import (
 	"text/tabwriter"
 )
 
-// mark begins what a test reports; package engine/crypto/vectortest writes it.
+// mark prefixes the report lines that package engine/crypto/vectortest writes.
 const mark = "VECTORS "
 
-// line is the account of one algorithm and source.
+// line is the result for one algorithm and source.
 type line struct {
 	Algorithm string         `json:"algorithm"`
 	Source    string         `json:"source"`
@@ -70,7 +70,7 @@ func run(in io.Reader, out io.Writer) error {
 	return nil
 }
 
-// read returns the accounts in the output of go test, and its lines that tell of a failure.
+// read returns the results and the failure lines in the output of go test.
 func read(in io.Reader) (lines []line, failed []string, err error) {
 	s := bufio.NewScanner(in)
 	s.Buffer(nil, 1<<20)

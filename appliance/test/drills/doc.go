@@ -1,7 +1,4 @@
-// Package drills goes through the bad days of the manual on three real nodes. It types the commands that a page begins with, as they
-// stand there, and then opens everything that was encrypted before.
-//
-//	make drills
-//
-// prints for each how long the service was away or at risk, what was lost, and what the operator saw.
+// Package drills executes the manual's runbooks on a three-node cluster. Each drill runs the commands at the top of a
+// page verbatim and then verifies that all earlier ciphertexts still decrypt. `make drills` prints the downtime, the
+// losses and the operator's view for each.
 package drills

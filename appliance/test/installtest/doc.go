@@ -1,3 +1,3 @@
-// Package installtest installs the packages on Debian machines with a real systemd: `make e2e-install`. The machines are containers
-// with a network of their own, which testdata/boot.sh makes. They have no way out: apt finds everything on the machine itself.
+// Package installtest installs the packages in Debian containers with systemd; run it with `make e2e-install`.
+// testdata/boot.sh creates the containers on an isolated network, so apt uses only local files.
 package installtest

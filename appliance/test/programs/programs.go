@@ -14,13 +14,13 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// The programs by their packages.
+// Import paths of the binaries.
 const (
 	Daemon = "cryptoserve/appliance/cmd/cryptoserved"
 	CLI    = "cryptoserve/tools/cryptoserve"
 )
 
-// built has the path of each program that this process has built, by its package and flags.
+// built maps a package and its build flags to the binary that this process has built.
 var built sync.Map
 
 // Build builds a program into dir and returns its path. Flags are those of go build. A TestMain must call flag.Parse
@@ -30,12 +30,12 @@ func Build(dir, program string, flags ...string) (string, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	// Asking Go whether anything has changed takes a second. A file that is gone is built anew.
+	// Reuse the binary, because even an up-to-date check takes a second. Rebuild it if it was deleted.
 	if before, ok := built.Load(key); ok && os.Link(before.(string), path) == nil {
 		return path, nil
 	}
-	// Unlike go build, go run keeps what it has linked, which takes longer than all else here: the next test gets a copy.
-	// With -trimpath it also shares what `make build` has compiled.
+	// Unlike go build, go run caches the linked binary, and linking is the slowest step. With -trimpath it also shares
+	// compiled packages with `make build`.
 	run := exec.Command("go", append(append([]string{"run", "-trimpath", "-exec", "cp"}, flags...), program, path)...) // #nosec G204 -- of tests
 	// A release links the frozen FIPS module, which recompiles nearly every package. The short and race tiers have no
 	// test that depends on it, so they reuse the packages of the test binaries instead.

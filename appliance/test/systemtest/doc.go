@@ -1,4 +1,3 @@
-// Package systemtest starts the daemon as its users do, as a process of its own with a SoftHSM2 token, a Raft log and an
-// audit log on a real disk, and talks to it over TLS. Faults are real ones: signals, moved folders, flipped bytes, full
-// file systems.
+// Package systemtest runs the daemon as a separate process, with SoftHSM2, a Raft log and an audit log, and tests it
+// over TLS. It injects real faults: signals, moved directories, corrupted bytes and full file systems.
 package systemtest

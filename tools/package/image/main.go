@@ -1,4 +1,5 @@
-// Command image makes an OCI image of a tar file with a whole tree, without a container engine: image VERSION TREE.tar DIR
+// Command image converts a root file system archive to an OCI image, without a container engine: image VERSION TREE.tar
+// DIR
 package main
 
 import (
@@ -18,7 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// data is where the container keeps its node.
+// data is the data directory in the container.
 const data = "/var/lib/cryptoserve"
 
 func main() {
@@ -32,7 +33,7 @@ func main() {
 	}
 }
 
-// write makes an OCI image layout in a folder. Its time is that of SOURCE_DATE_EPOCH.
+// write creates an OCI image layout in dir, with SOURCE_DATE_EPOCH as its timestamp.
 func write(version, tree, dir string) error {
 	seconds, err := strconv.ParseInt(os.Getenv("SOURCE_DATE_EPOCH"), 10, 64)
 	if err != nil {

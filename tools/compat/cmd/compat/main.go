@@ -1,4 +1,4 @@
-// Command compat compares today's programs with the released ones and prints what it compared. `make compat` runs it.
+// Command compat checks the current source against each release and prints what it compared. `make compat` runs it.
 package main
 
 import (
@@ -24,7 +24,7 @@ var packages = []string{
 	"./tools/compat", "./appliance", "./appliance/cmd/cryptoserved", "./appliance/test/clustertest", "./tools/cryptoserve",
 }
 
-// sdk are the packages that programs import.
+// sdk lists the packages that applications import.
 var sdk = []string{"api/client", "api/wire", "api/sdk", "api/evidence"}
 
 func main() {
@@ -40,7 +40,7 @@ func run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	row := func(l compat.Line) { _, _ = fmt.Fprintf(table, "%s\t%s\t%d\n", l.What, l.Kind, l.Count) } // Flush tells
+	row := func(l compat.Line) { _, _ = fmt.Fprintf(table, "%s\t%s\t%d\n", l.What, l.Kind, l.Count) } // Flush reports errors
 	var differences []string
 	for _, v := range versions {
 		lines, found, err := api(ctx, v)
@@ -111,7 +111,7 @@ func api(ctx context.Context, version string) (lines []compat.Line, differences 
 	return lines, found, nil
 }
 
-// contract returns how a contract breaks clients of an older one.
+// contract returns the changes between two OpenAPI documents that break clients.
 func contract(ctx context.Context, before, today string) (differences []string, err error) {
 	out, err := tool(ctx, ".", "oasdiff", "breaking", "--format", "json", before, today)
 	if err != nil {
@@ -127,7 +127,8 @@ func contract(ctx context.Context, before, today string) (differences []string, 
 		}
 	}
 	for _, d := range list {
-		// Level 3 is what surely breaks clients: a pattern that took on more is not. Answers may gain values, such as codes of errors.
+		// Only level 3 certainly breaks clients; a relaxed pattern does not. Responses may gain enum values, such as
+		// error codes.
 		if d.Level < 3 || d.ID == "response-property-enum-value-added" {
 			continue
 		}
@@ -136,7 +137,7 @@ func contract(ctx context.Context, before, today string) (differences []string, 
 	return differences, nil
 }
 
-// exported returns what programs that import a package lose, and how many names it had.
+// exported returns the incompatible changes in a package's API, and the number of its released names.
 func exported(ctx context.Context, released, path string) (differences []string, names int, err error) {
 	file := filepath.Join(released, "exported")
 	if _, err := tool(ctx, released, "apidiff", "-w", file, path); err != nil {
@@ -179,7 +180,7 @@ func command(ctx context.Context, dir, name string, args ...string) ([]byte, err
 // event is a line of `go test -json`.
 type event struct{ Action, Package, Test, Output string }
 
-// tests runs the tests that compare, and returns what they did and what failed.
+// tests runs the compatibility tests and returns their reports and failures.
 func tests(ctx context.Context) (lines []compat.Line, failures []string, err error) {
 	args := []string{"test", "-trimpath", "-vet=off", "-tags", "compat", "-count=1", "-json", "-run", "^TestCompat"}
 	c := exec.CommandContext(ctx, "go", append(args, packages...)...) // #nosec G204 -- constant arguments
@@ -191,14 +192,14 @@ func tests(ctx context.Context) (lines []compat.Line, failures []string, err err
 	if err := c.Start(); err != nil {
 		return nil, nil, err
 	}
-	said := map[string][]string{} // by tests that have not ended
+	said := map[string][]string{} // output of running tests
 	failed := map[string]bool{}   // packages
 	in := bufio.NewScanner(out)
 	in.Buffer(nil, 16<<20)
 	for in.Scan() {
 		var e event
 		if json.Unmarshal(in.Bytes(), &e) != nil {
-			continue // of the compiler
+			continue // compiler output
 		}
 		test := e.Package + " " + e.Test
 		switch e.Action {
@@ -215,7 +216,7 @@ func tests(ctx context.Context) (lines []compat.Line, failures []string, err err
 		case "build-output":
 			_, _ = os.Stderr.WriteString(e.Output)
 		case "fail":
-			// A package fails with its tests, or by itself when it does not build or ends early.
+			// A package fails when its tests do, or on its own when it does not build or exits early.
 			if e.Test == "" && failed[e.Package] {
 				continue
 			}
@@ -227,7 +228,7 @@ func tests(ctx context.Context) (lines []compat.Line, failures []string, err err
 	}
 	err = c.Wait()
 	if len(failures) > 0 {
-		err = nil // they tell more
+		err = nil // the failures are more specific
 	}
 	return lines, failures, errors.Join(err, in.Err())
 }

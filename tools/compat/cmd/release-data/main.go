@@ -1,4 +1,4 @@
-// Command release-data writes the data of a release that later programs are tested with; tools/release-data.sh runs it.
+// Command release-data records the stored data of a release for the compatibility tests. tools/release-data.sh runs it.
 package main
 
 import (
