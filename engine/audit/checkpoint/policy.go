@@ -228,8 +228,11 @@ type Node struct {
 	Witness string
 }
 
-// publicKey returns the part of a verifier key after its last plus sign, which excludes the name and ID.
-func publicKey(key string) string { return key[strings.LastIndexByte(key, '+')+1:] }
+// publicKey returns the KEY of a verifier key NAME+ID+KEY. KEY is base64 and may itself contain plus signs.
+func publicKey(key string) string {
+	parts := strings.SplitN(key, "+", 3)
+	return parts[len(parts)-1]
+}
 
 // ExternalWitness is a witness outside the cluster. URL may be empty.
 type ExternalWitness struct{ Key, URL string }

@@ -130,3 +130,9 @@ func FuzzParsePolicy(f *testing.F) {
 		}
 	})
 }
+
+func TestPublicKeyMayContainPlusSigns(t *testing.T) {
+	if got := publicKey("example.com/log+0a1b2c3d+AXy+z+Q"); got != "AXy+z+Q" {
+		t.Errorf("got %q, want the whole key", got)
+	}
+}
