@@ -27,11 +27,11 @@ import (
 const maxLatency = time.Second
 
 func main() {
-	daemon := flag.String("daemon", "bin/cryptoserved", "the `program` to try")
-	dir := flag.String("dir", ".cache", "where the node's directory is made, a `folder`")
-	seconds := flag.Int("seconds", 60, "how long each way goes on")
-	memory := flag.Int("memory", 1024, "what the node may take, in `MiB`")
-	only := flag.String("only", "", "the `name` of the one way to try")
+	daemon := flag.String("daemon", "bin/cryptoserved", "`path` of the daemon")
+	dir := flag.String("dir", ".cache", "parent `directory` of the node's data")
+	seconds := flag.Int("seconds", 60, "duration of each scenario")
+	memory := flag.Int("memory", 1024, "memory limit of the node in `MiB`")
+	only := flag.String("only", "", "run only the scenario with this `name`")
 	flag.Parse()
 	if err := run(*daemon, *dir, time.Duration(*seconds)*time.Second, *memory, *only); err != nil {
 		fmt.Fprintln(os.Stderr, "abuse:", err)
@@ -40,7 +40,8 @@ func main() {
 }
 
 func run(daemon, dir string, length time.Duration, memory int, only string) error {
-	fmt.Printf("each way for %v, a node with %d MiB\n\n| way | peak memory, MiB | calls of others | p50 | p99 | worst | failed |\n|---|---|---|---|---|---|---|\n",
+	fmt.Printf("%v per scenario, memory limit %d MiB\n\n| scenario | peak memory, MiB | requests | p50 | p99 | max "+
+		"| failed |\n|---|---|---|---|---|---|---|\n",
 		length, memory)
 	var problems []error
 	for _, w := range scenarios {
@@ -72,11 +73,11 @@ func runScenario(daemon, parent string, length time.Duration, memory int, w scen
 	<-done
 	peak, err := n.peak()
 	if err != nil {
-		return fmt.Errorf("the node ended: %w\n%s", err, n.log())
+		return fmt.Errorf("the node exited: %w\n%s", err, n.log())
 	}
 	fmt.Printf("| %s | %d | %d | %v | %v | %v | %d |\n", w.name, peak, len(others.latencies), others.percentile(50), others.percentile(99), others.percentile(100), others.failed)
 	if others.percentile(100) > maxLatency || others.failed > 0 {
-		return fmt.Errorf("others waited for up to %v and %d calls failed, the last with: %w", others.percentile(100), others.failed, others.lastErr)
+		return fmt.Errorf("the client waited up to %v and %d requests failed; last error: %w", others.percentile(100), others.failed, others.lastErr)
 	}
 	return nil
 }
@@ -178,7 +179,7 @@ func peakOf(pid string) (kib int, err error) {
 	}
 	_, rest, ok := strings.Cut(string(b), "VmHWM:")
 	if _, err := fmt.Sscan(rest, &kib); !ok || err != nil {
-		return 0, errors.New("it has no memory any more")
+		return 0, errors.New("the process has exited")
 	}
 	return kib, nil
 }

@@ -28,7 +28,7 @@ var scenarios = []scenario{
 	{"idle connections", func(ctx context.Context, n *node) {
 		holdConnections(ctx, maxConnections, func() io.Closer { return dialAndWrite(n, "", "GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n") })
 	}},
-	{"TLS handshakes that stop", func(ctx context.Context, n *node) {
+	{"stalled TLS handshakes", func(ctx context.Context, n *node) {
 		holdConnections(ctx, maxConnections, func() io.Closer {
 			c, err := net.DialTimeout("tcp", n.address, time.Second)
 			if err != nil {
@@ -38,32 +38,32 @@ var scenarios = []scenario{
 			return c
 		})
 	}},
-	{"headers that do not end", func(ctx context.Context, n *node) {
+	{"incomplete headers", func(ctx context.Context, n *node) {
 		holdConnections(ctx, maxConnections, func() io.Closer {
 			return dialAndWrite(n, "", "GET / HTTP/1.1\r\nHost: x\r\nX-Long: "+strings.Repeat("x", 12<<10))
 		})
 	}},
-	{"bodies that do not end, HTTP/1.1", func(ctx context.Context, n *node) {
+	{"incomplete bodies, HTTP/1.1", func(ctx context.Context, n *node) {
 		holdConnections(ctx, maxConnections, func() io.Closer {
 			return dialAndWrite(n, "", "POST /api/v1/auth/login HTTP/1.1\r\nHost: x\r\nContent-Length: 65536\r\n\r\n"+strings.Repeat(" ", 60_000))
 		})
 	}},
-	{"bodies that do not end, HTTP/2", func(ctx context.Context, n *node) {
+	{"incomplete bodies, HTTP/2", func(ctx context.Context, n *node) {
 		holdConnections(ctx, 200, func() io.Closer { return streams(n, "/api/v1/auth/login", 65535, 500) })
 	}},
-	{"small answers that nobody takes, HTTP/2", func(ctx context.Context, n *node) {
+	{"unread small responses, HTTP/2", func(ctx context.Context, n *node) {
 		holdConnections(ctx, 500, func() io.Closer { return streams(n, "/health/live", 0, 0) })
 	}},
-	{"large answers that nobody takes, HTTP/2", func(ctx context.Context, n *node) {
+	{"unread large responses, HTTP/2", func(ctx context.Context, n *node) {
 		holdConnections(ctx, 500, func() io.Closer { return streams(n, "/openapi.yaml", 0, 0) })
 	}},
-	{"streams that stand still", func(ctx context.Context, n *node) {
+	{"stalled streams", func(ctx context.Context, n *node) {
 		holdConnections(ctx, 500, func() io.Closer {
 			return dialAndWrite(n, "", "POST /api/v1/crypto/encrypt?context=user-pii HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer "+n.token+
 				"\r\nContent-Type: application/octet-stream\r\nContent-Length: 1000000000\r\n\r\n"+strings.Repeat("x", 100_000))
 		})
 	}},
-	{"computations on passwords", func(ctx context.Context, n *node) {
+	{"password hashing", func(ctx context.Context, n *node) {
 		const work = `{"algorithm":"Argon2id","secret":"eHh4eHh4eHh4eHh4eHh4eA==","salt":"eXl5eXl5eXl5eXl5eXl5eQ==","output_bytes":32}`
 		holdConnections(ctx, 200, func() io.Closer {
 			return dialAndWrite(n, "", fmt.Sprintf("POST /api/v1/crypto/kdf HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s",

@@ -31,7 +31,7 @@ func parseBreaks(text string) (list []Break, err error) {
 		}
 		parts := columns.Split(line, 2)
 		if len(parts) != 2 {
-			return nil, fmt.Errorf("breaks.txt: %q has no reason: put it behind two blanks", line)
+			return nil, fmt.Errorf("breaks.txt: %q has no reason; add one after two spaces", line)
 		}
 		list = append(list, Break{parts[0], parts[1]})
 	}

@@ -25,7 +25,7 @@ func MissingFields(answer, older []byte) ([]string, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(answer, &got); err != nil {
-		return nil, fmt.Errorf("the answer is no JSON: %w", err)
+		return nil, fmt.Errorf("the response is not JSON: %w", err)
 	}
 	return missingFields("", got, want), nil
 }

@@ -30,7 +30,7 @@ func (m *populator) keys() {
 	}); ok {
 		m.useKey("public-encryption", "aes-hsm")
 	} else {
-		m.Log("no AES key in the token: %v", answer["detail"])
+		m.Log("no HSM-protected AES key: %v", answer["detail"])
 	}
 	// Other forms of signatures.
 	for _, form := range []object{
@@ -129,6 +129,6 @@ func (m *populator) legacy() {
 	}
 	in := func(name string) string { return filepath.Join(m.Work, name) }
 	m.command("import-legacy", "--master-file", in("master.txt"), "--salt-file", in("salt.txt"), "--keys", in("keys.json"))
-	m.recordDecrypt("frame of the public original", "user-pii", b64("record:42|tenant:acme"), parts["frame.b64"], "AwoRGB8mLTQ7QklQV15lbA==")
-	m.recordDecrypt("hybrid frame of the public original", "user-pii", "", parts["hybrid.b64"], "Aw==")
+	m.recordDecrypt("upstream frame", "user-pii", b64("record:42|tenant:acme"), parts["frame.b64"], "AwoRGB8mLTQ7QklQV15lbA==")
+	m.recordDecrypt("upstream hybrid frame", "user-pii", "", parts["hybrid.b64"], "Aw==")
 }

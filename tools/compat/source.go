@@ -25,7 +25,7 @@ func Source(ctx context.Context, version, dir string, folders ...string) error {
 	c.Stderr = &stderr
 	top, err := exec.CommandContext(ctx, "git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
-		return fmt.Errorf("the source of %s is in the history of the repository, and this is no clone of it: %w", version, err)
+		return fmt.Errorf("the source of %s comes from git history, but this directory is not a git clone: %w", version, err)
 	}
 	c.Dir = strings.TrimSpace(string(top)) // git archive covers only its working directory
 	out, err := c.Output()

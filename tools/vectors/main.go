@@ -79,7 +79,7 @@ func read(in io.Reader) (lines []line, failed []string, err error) {
 		if _, report, ok := strings.Cut(text, mark); ok {
 			var l line
 			if err := json.Unmarshal([]byte(report), &l); err != nil {
-				return nil, nil, fmt.Errorf("a report of the tests: %w", err)
+				return nil, nil, fmt.Errorf("parse a test report: %w", err)
 			}
 			lines = append(lines, l)
 		}

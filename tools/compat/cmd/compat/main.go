@@ -73,7 +73,8 @@ func run(ctx context.Context, out io.Writer) error {
 		_, _ = fmt.Fprintln(out, "BROKEN", d)
 	}
 	if n := len(differences) + len(failures); n > 0 {
-		return fmt.Errorf("%d things that were released no longer work; mend them, or give the reason in tools/compat/breaks.txt", n)
+		return fmt.Errorf("%d released interfaces no longer work; fix them, or give the reason in "+
+			"tools/compat/breaks.txt", n)
 	}
 	return nil
 }
