@@ -121,7 +121,7 @@ echo "   revocation returned after $(($(millis) - begin)) ms"
 kill -CONT "$paused"
 paused=
 if echo x | token=$work/tour.token app "${others[1]}" encrypt --context "$context" >/dev/null 2>"$work/refusal"; then
-	fail "node ${others[1]} honoured a right that was taken away"
+	fail "node ${others[1]} honored a revoked grant"
 fi
 echo "   node ${others[1]} resumed and rejects the application: $(head -n 1 "$work/refusal")"
 echo "== all checks passed"

@@ -73,7 +73,7 @@ func (k *RetentionWorker) compressSegment(ctx context.Context, ref segmentRef) e
 	if err := k.verifyCompressed(ctx, room, size); err != nil {
 		return err
 	}
-	if err := k.beforeStep("name the packed segment"); err != nil {
+	if err := k.beforeStep("rename the compressed segment"); err != nil {
 		return err
 	}
 	if err := errors.Join(os.Rename(room, ref.path+compressedSuffix), atomicfile.SyncDir(k.dir)); err != nil {

@@ -1,6 +1,6 @@
-// Package compat checks the current programs against the interfaces and stored data of each release.
+// Package compat checks the current source against the interfaces and stored data of each release.
 //
-// testdata has one directory per released cluster protocol version (command.Newest at that release):
+// testdata has one directory per released cluster protocol version (command.LatestVersion at that release):
 //
 //   - commit: the release's commit, from which tests build its daemon, CLI and SDKs
 //   - node.tar.gz: a node's data directory with its SoftHSM2 store, and a manifest of requests and responses. From v3
@@ -15,7 +15,7 @@
 // The programs in clients are applications written against the released SDKs. They run with released and current SDKs,
 // on credential files that either version wrote.
 //
-// Tests that build or start released programs need the build tag compat, which `make compat` sets.
+// Tests that build or start released binaries need the build tag compat, which `make compat` sets.
 //
 // breaks.txt lists the deliberate incompatibilities with their reasons; `make compat` prints it. To add a release, run
 // tools/release-data.sh. Existing directories never change.

@@ -22,7 +22,7 @@ func buildPreviousRelease(t *testing.T) string {
 
 // rollBackUpgrade goes back to the released program after all nodes had today's, one after the other.
 func rollBackUpgrade(s *site) *outcome {
-	s.placeholders["FORMER"] = s.hosts[0].program
+	s.placeholders["PREVIOUS"] = s.hosts[0].program
 	for _, m := range s.hosts {
 		s.stop(m)
 		m.program = filepath.Join(m.dir, "cryptoserved")
@@ -37,7 +37,7 @@ func rollBackUpgrade(s *site) *outcome {
 	for i, m := range s.hosts {
 		s.target = s.hosts[(i+1)%len(s.hosts)]
 		s.stop(m)
-		s.placeholders["PROGRAM"] = m.program
+		s.placeholders["BINARY"] = m.program
 		s.followRunbook("upgrade-rollback", m)
 		s.awaitHealthy()
 		s.encryptSamples("on the way back")
