@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // searchOwnLog has the engine search its own audit log.
@@ -212,7 +213,7 @@ func TestReplaySeesItsTenantAlone(t *testing.T) {
 
 // TestReplayWithoutANode: what the others have is judged, and the one that does not answer is named once.
 func TestReplayWithoutANode(t *testing.T) {
-	t.Parallel()
+	testenv.Sequential(t) // and not parallel: a search that reaches its time limit would add a page
 	w := newFixture(t, searchOwnLog, func(c *engine.Config) {
 		own := c.Trails
 		c.Trails = func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult {
