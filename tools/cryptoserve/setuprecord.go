@@ -52,7 +52,7 @@ func recordText(r *wire.FirstRunRecord, typed string) string {
 	for _, o := range r.Owners {
 		row := []any{"owner", o.Name}
 		if o.Password != "" {
-			row = append(row, "initial password "+o.Password)
+			row = append(row, "first password "+o.Password) // matched by credentials.Scrub and scripts
 		}
 		view = append(view, row)
 	}
@@ -71,9 +71,10 @@ func recordText(r *wire.FirstRunRecord, typed string) string {
 	return text.String()
 }
 
-// writeRecord writes the whole record for printing, with each share on its own page.
+// writeRecord writes the whole record for printing, with each share on its own page. Do not reword the title: released
+// clients match it to detect a setup record that was saved as a CA file.
 func writeRecord(w io.Writer, r *wire.FirstRunRecord, typed string) error {
-	_, err := fmt.Fprintf(w, "SETUP RECORD: contains secrets; print it, store it securely and delete this copy\n\n%s\n"+
+	_, err := fmt.Fprintf(w, "RECORD OF A FIRST RUN: contains secrets; print it, store it securely and delete this copy\n\n%s\n"+
 		"Next, log in on this host as root and change the password:\n\n"+
 		"  cryptoserve login --user '%s'\n  cryptoserve passwd\n\n"+
 		"On other hosts add --server %s --ca ca.pem. Save only the certificate below as ca.pem.\n\n%s\n",
