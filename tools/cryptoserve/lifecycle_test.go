@@ -44,7 +44,7 @@ func TestPromptForWord(t *testing.T) {
 	} {
 		var screen bytes.Buffer
 		a := &app{stdin: strings.NewReader(typed), stderr: &screen}
-		if err := a.promptForWord(t.Context(), "yes"); !errors.Is(err, want) || !strings.Contains(screen.String(), "type yes") {
+		if err := a.promptForWord(t.Context(), "yes"); !errors.Is(err, want) || !strings.Contains(screen.String(), "Type yes") {
 			t.Errorf("%q: %v, shown %q", typed, err, screen.String())
 		}
 	}
