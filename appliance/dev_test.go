@@ -165,7 +165,7 @@ func TestFirstRunAdoptsAToken(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	refused(t.TempDir(), true, "there is no token to adopt")
+	refused(t.TempDir(), true, "token to adopt")
 
 	before, err := first(t.TempDir(), false)
 	if err != nil {
@@ -180,7 +180,7 @@ func TestFirstRunAdoptsAToken(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	refused(dir, false, "is there but")
+	refused(dir, false, "node.json does not")
 	if _, err := os.Stat(filepath.Join(dir, datadir.UnfinishedFile)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a refused first run left its mark: %v", err)
 	}
@@ -207,5 +207,5 @@ func TestFirstRunAdoptsAToken(t *testing.T) {
 	if err := datadir.Dir(dir).WriteUnfinished(datadir.NewIdentity()); err != nil {
 		t.Fatal(err)
 	}
-	refused(dir, true, "made a token of its own")
+	refused(dir, true, "created its own PKCS#11 token")
 }

@@ -78,7 +78,7 @@ func TestJoinedButDidNotOpen(t *testing.T) {
 // TestNoFirstRunWhileJoining: both would make the node of one directory.
 func TestNoFirstRunWhileJoining(t *testing.T) {
 	s := &setupServer{join: &joinRun{}}
-	if _, err := s.FirstRun(t.Context(), &wire.FirstRun{}); fault.Of(err) != fault.Conflict || !strings.Contains(err.Error(), "joins a cluster") {
+	if _, err := s.FirstRun(t.Context(), &wire.FirstRun{}); fault.Of(err) != fault.Conflict || !strings.Contains(err.Error(), "join is in progress") {
 		t.Errorf("got %v", err)
 	}
 }

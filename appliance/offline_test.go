@@ -24,7 +24,7 @@ func TestWriteAuthority(t *testing.T) {
 	expired := n.pki.CACertificate().NotAfter.Add(time.Hour)
 	host.Now = func() time.Time { return expired }
 	t.Cleanup(func() { host.Now = time.Now })
-	if err := WriteAuthority(n.cfg, io.Discard); err == nil || !strings.Contains(err.Error(), "start the node, which renews it") {
+	if err := WriteAuthority(n.cfg, io.Discard); err == nil || !strings.Contains(err.Error(), "start the node to renew") {
 		t.Errorf("one that has ended: %v", err)
 	}
 	if err := WriteAuthority(Config{DataDir: t.TempDir()}, io.Discard); !errors.Is(err, datadir.ErrUnprovisioned) {

@@ -66,7 +66,7 @@ func TestRestoreWritesProblems(t *testing.T) {
 	for want, report := range map[string]fleet.StateReport{
 		"":                                   {},
 		"WARNING: generation 2 is missing\n": {MissingMasterKeys: []string{"generation 2 is missing"}},
-		"2 records of the backup do not fit together:\n  a has no key\n  b has no tenant\n": {ProblemCount: 2, Problems: []string{"a has no key", "b has no tenant"}},
+		"the backup has 2 inconsistent records:\n  a has no key\n  b has no tenant\n": {ProblemCount: 2, Problems: []string{"a has no key", "b has no tenant"}},
 	} {
 		var out bytes.Buffer
 		if err := writeProblems(&out, &report); err != nil || out.String() != want {

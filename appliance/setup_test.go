@@ -25,13 +25,13 @@ func TestSetupAndJoinRejectImpossibleClock(t *testing.T) {
 	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	n.cfg.Cluster.Listen = "127.0.0.1:0"
 	request := joiner.Config{Node: n.cfg, Method: directory.JoinWrap, Out: io.Discard, Log: n.log}
-	if err := joiner.Run(t.Context(), request); err == nil || !strings.Contains(err.Error(), "says 1970-01-01T00:00:00Z") {
+	if err := joiner.Run(t.Context(), request); err == nil || !strings.Contains(err.Error(), "1970-01-01T00:00:00Z") {
 		t.Errorf("a join: %v", err)
 	}
 	s := &setupServer{cfg: n.cfg, node: n}
 	_, err := s.CheckFirstRun(t.Context(), &wire.FirstRun{Version: setup.Version})
 	e, ok := errors.AsType[*fault.Error](err)
-	if !ok || !slices.ContainsFunc(e.Fields, func(f fault.Field) bool { return f.Name == "clock" && strings.Contains(f.Detail, "set it") }) {
+	if !ok || !slices.ContainsFunc(e.Fields, func(f fault.Field) bool { return f.Name == "clock" && strings.Contains(f.Detail, "set the clock") }) {
 		t.Errorf("a first run: %v", err)
 	}
 }

@@ -46,7 +46,7 @@ func TestBackupConfig(t *testing.T) {
 		"no place":       {BackupTargetConfig{Name: "x"}, "either directory or s3"},
 		"two places":     {BackupTargetConfig{Name: "x", Directory: "/a", S3: &S3Config{}}, "either directory or s3"},
 		"no name":        {BackupTargetConfig{Directory: "/a"}, ".name"},
-		"twice":          {local, "there twice"},
+		"twice":          {local, "duplicate name"},
 		"relative":       {BackupTargetConfig{Name: "x", Directory: "a"}, "absolute"},
 		"no TLS":         {s3(func(c *S3Config) { c.Endpoint = "http://s3.example.com" }), ".s3:"},
 		"no bucket":      {s3(func(c *S3Config) { c.Bucket = "" }), ".s3:"},

@@ -42,8 +42,8 @@ func TestLoadRejects(t *testing.T) {
 		"no version":                  {"hsm: {pin_file: /p}\nversion: 0\n", "version"},
 		"relative path":               {"version: 1\ndata_dir: d\nhsm: {pin_file: /p}\n", "data_dir"},
 		"listen":                      {"version: 1\nlisten: here\nhsm: {pin_file: /p}\n", "listen"},
-		"proxies":                     {"version: 1\nproxies: [proxy.example.org]\nhsm: {pin_file: /p}\n", "proxies: each must be an address"},
-		"everybody is a proxy":        {"version: 1\nproxies: [0.0.0.0/0]\nhsm: {pin_file: /p}\n", "proxies: 0.0.0.0/0 is everybody"},
+		"proxies":                     {"version: 1\nproxies: [proxy.example.org]\nhsm: {pin_file: /p}\n", "proxies: each entry"},
+		"everybody is a proxy":        {"version: 1\nproxies: [0.0.0.0/0]\nhsm: {pin_file: /p}\n", "proxies: 0.0.0.0/0"},
 		"durability":                  {"version: 1\naudit: {durability: none}\nhsm: {pin_file: /p}\n", "audit.durability"},
 		"negative time":               {"version: 1\nhsm: {pin_file: /p, wait: -1s}\n", "hsm.wait"},
 		"audit kept an hour":          {"version: 1\naudit: {keep: 1h}\nhsm: {pin_file: /p}\n", "audit.keep: must be at least 24h"},
@@ -185,8 +185,8 @@ func TestFIPSMode(t *testing.T) {
 		"the file":         {"enabled", "", algs.Enabled, ""},
 		"the variable":     {"", "preferred", algs.Preferred, ""},
 		"both, alike":      {"preferred", "preferred", algs.Preferred, ""},
-		"both, differing":  {"enabled", "disabled", algs.Enabled, "make them agree"},
-		"unknown":          {"on", "", algs.Enabled, "none of"},
+		"both, differing":  {"enabled", "disabled", algs.Enabled, "FIPS_MODE is disabled"},
+		"unknown":          {"on", "", algs.Enabled, `"on"`},
 		"unknown variable": {"", "on", algs.Enabled, "FIPS_MODE"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -41,14 +41,14 @@ func TestSignInConfig(t *testing.T) {
 		"plain HTTP":             {"https://keys", "http://keys", "sign_in.base_url"},
 		"a path":                 {"keys.example.org", "keys.example.org/", "sign_in.base_url"},
 		"no secret file":         {"client_secret_file: /s", "client_secret_file: ''", "sign_in.providers[0].client_secret_file"},
-		"unknown role":           {"[owner]", "[root]", `there is no role "root"`},
-		"a role not to be given": {"[owner]", "[operator]", "the role operator needs appliance_roles"},
-		"default role":           {"tenant: default", "tenant: default\n      default_roles: [auditor]", "the role auditor needs appliance_roles"},
+		"unknown role":           {"[owner]", "[root]", `unknown role "root"`},
+		"a role not to be given": {"[owner]", "[operator]", "the role operator requires appliance_roles"},
+		"default role":           {"tenant: default", "tenant: default\n      default_roles: [auditor]", "the role auditor requires appliance_roles"},
 		"unknown preset":         {"preset: oidc", "preset: saml", `sign_in.provider "corp"`},
 		"no claim for a mapping": {"groups_claim: groups", "groups_claim: ''", "groups claim"},
 		"no tenant":              {"tenant: default", "tenant: ''", "tenant is missing"},
 		"bad issuer":             {"issuer: https://", "issuer: http://", "https"},
-		"a bad name":             {"name: corp", "name: Corp!", "lower-case"},
+		"a bad name":             {"name: corp", "name: Corp!", "lowercase"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := load(t, provider(t, c.old, c.instead))
@@ -88,7 +88,7 @@ func TestSignInFiles(t *testing.T) {
 		"open":      {open, "chmod 600"},
 		"empty":     {write("empty", "\n", 0o600), "is empty"},
 		"no CA":     {good + "\n      ca_file: /nowhere/ca", "ca_file"},
-		"not a CA":  {good + "\n      ca_file: " + good, "holds no certificate"},
+		"not a CA":  {good + "\n      ca_file: " + good, "no PEM certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := Check(write("config.yaml", provider(t, "client_secret_file: /s", "client_secret_file: "+c.with), 0o600))

@@ -12,23 +12,23 @@ func TestSinkConfig(t *testing.T) {
 		"relp":                        {"name: siem, kind: relp, address: 'logs.example.org:2514'", ""},
 		"syslog without TLS":          {"name: siem, kind: syslog, address: 'logs.example.org:514', unencrypted: true, format: ecs", ""},
 		"https":                       {"name: siem, kind: https, url: 'https://logs.example.org/in', token_file: /t, token_scheme: Splunk", ""},
-		"an unknown body":             {"name: siem, kind: https, url: 'https://logs.example.org/in', body: xml", `sinks[0].body: "xml" is none of`},
+		"an unknown body":             {"name: siem, kind: https, url: 'https://logs.example.org/in', body: xml", `sinks[0].body: "xml"`},
 		"elasticsearch":               {"name: siem, kind: https, url: 'https://logs.example.org/_bulk', body: elasticsearch, format: ecs", ""},
 		"elasticsearch as native":     {"name: siem, kind: https, url: 'https://logs.example.org/_bulk', body: elasticsearch", "sinks[0].format: must be ecs or ocsf"},
 		"http on this machine":        {"name: siem, kind: https, url: 'http://127.0.0.1:9428/in'", ""},
 		"file":                        {"name: agent, kind: file, path: /var/log/cryptoserve/audit.ndjson", ""},
-		"no name":                     {"kind: file, path: /l", `sinks[0].name: "" is not`},
-		"a name with a path":          {"name: ../x, kind: file, path: /l", `sinks[0].name: "../x" is not`},
-		"unknown kind":                {"name: siem, kind: gelf, address: 'logs:1'", `sinks[0].kind: "gelf" is none of`},
-		"unknown format":              {"name: siem, kind: file, path: /l, format: cef", `sinks[0].format: "cef" is none of`},
+		"no name":                     {"kind: file, path: /l", `sinks[0].name: "" must be`},
+		"a name with a path":          {"name: ../x, kind: file, path: /l", `sinks[0].name: "../x" must be`},
+		"unknown kind":                {"name: siem, kind: gelf, address: 'logs:1'", `sinks[0].kind: "gelf"`},
+		"unknown format":              {"name: siem, kind: file, path: /l, format: cef", `sinks[0].format: "cef"`},
 		"no port":                     {"name: siem, kind: relp, address: logs.example.org", `sinks[0].address: "logs.example.org" is not host:port`},
-		"a setting of another kind":   {"name: siem, kind: relp, address: 'logs:1', token_file: /t", "sinks[0].token_file: is not for the kind relp"},
-		"http on another machine":     {"name: siem, kind: https, url: 'http://logs.example.org/in'", "sinks[0].url: must begin with https://"},
-		"a password in the URL":       {"name: siem, kind: https, url: 'https://me:pa55@logs.example.org/in'", "sinks[0].url: holds a password"},
+		"a setting of another kind":   {"name: siem, kind: relp, address: 'logs:1', token_file: /t", "sinks[0].token_file: does not apply to kind relp"},
+		"http on another machine":     {"name: siem, kind: https, url: 'http://logs.example.org/in'", "sinks[0].url: must start with https://"},
+		"a password in the URL":       {"name: siem, kind: https, url: 'https://me:pa55@logs.example.org/in'", "sinks[0].url: must not contain credentials"},
 		"no URL":                      {"name: siem, kind: https, address: 'logs:1'", "sinks[0].url: must have the form"},
-		"a file of the node":          {"name: agent, kind: file, path: /d/audit/audit-1.log", "sinks[0].path: is below /d"},
-		"a certificate without a key": {"name: siem, kind: relp, address: 'logs:1', certificate_file: /c", "sinks[0].certificate_file: is needed"},
-		"TLS and no TLS":              {"name: siem, kind: relp, address: 'logs:1', unencrypted: true, ca_file: /c", "sinks[0].unencrypted: is true"},
+		"a file of the node":          {"name: agent, kind: file, path: /d/audit/audit-1.log", "sinks[0].path: is inside /d"},
+		"a certificate without a key": {"name: siem, kind: relp, address: 'logs:1', certificate_file: /c", "sinks[0].certificate_file: must be set together with key_file"},
+		"TLS and no TLS":              {"name: siem, kind: relp, address: 'logs:1', unencrypted: true, ca_file: /c", "sinks[0].unencrypted: conflicts"},
 		"a relative file":             {"name: siem, kind: relp, address: 'logs:1', ca_file: ca.pem", `sinks[0].ca_file: "ca.pem" is not an absolute path`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -42,7 +42,7 @@ func TestSinkConfig(t *testing.T) {
 		})
 	}
 	if _, err := load(t, "version: 1\nhsm: {pin_file: /p}\naudit:\n  sinks: [{name: a, kind: file, path: /l}, {name: a, kind: file, path: /m}]\n"); err == nil ||
-		!strings.Contains(err.Error(), `sinks[1].name: "a" is there twice`) {
+		!strings.Contains(err.Error(), `sinks[1].name: duplicate name "a"`) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -66,7 +66,7 @@ func TestSinkFiles(t *testing.T) {
 		{SinkConfig{TokenFile: token, HMACKeyFile: token}, ""},
 		{SinkConfig{TokenFile: open}, "chmod 600"},
 		{SinkConfig{HMACKeyFile: dir + "/none"}, "the HMAC key file cannot be read"},
-		{SinkConfig{CAFile: token}, "holds no certificate in PEM"},
+		{SinkConfig{CAFile: token}, "no PEM certificate"},
 		{SinkConfig{CertificateFile: token, KeyFile: token}, "no RSA, ECDSA or Ed25519 private key"},
 	} {
 		problems := sinkFileProblems([]SinkConfig{c.sink})

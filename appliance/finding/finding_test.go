@@ -23,7 +23,7 @@ func TestCheckInstalledVersion(t *testing.T) {
 	if list := slices.Concat(CheckInstalledVersion("1.0", "1.0"), CheckInstalledVersion("1.0", "")); len(list) > 0 {
 		t.Errorf("found %v", list)
 	}
-	if list := CheckInstalledVersion("1.0", "1.1"); len(list) != 1 || list[0].Detail != "The node still runs 1.0; 1.1 is installed." {
+	if list := CheckInstalledVersion("1.0", "1.1"); len(list) != 1 || list[0].Detail != "The node is running version 1.0, but 1.1 is installed." {
 		t.Errorf("found %v", list)
 	}
 }
@@ -32,7 +32,7 @@ func TestCheckCluster(t *testing.T) {
 	cluster := func(voters, healthy int, edit func(*directory.NodeStatus)) *fleet.ClusterStatus {
 		s := &fleet.ClusterStatus{
 			Quorum:         fleet.Quorum{Voters: voters, Healthy: healthy, Majority: voters/2 + 1},
-			FaultTolerance: "2 of 3 nodes are healthy: one more failure stops writes; start or mend node-2, or remove it and add another",
+			FaultTolerance: "2 of 3 nodes are healthy: one more failure stops writes; start or repair node-2, or remove it and add another",
 		}
 		now := &directory.NodeStatus{ID: "n1", Reachable: true}
 		edit(now)
@@ -47,7 +47,7 @@ func TestCheckCluster(t *testing.T) {
 	}{
 		{"all is well", cluster(3, 3, healthyDetail), ""},
 		{"a cluster of one", cluster(1, 1, healthyDetail), ""},
-		{"one of three away", cluster(3, 2, healthyDetail), "no-spare-node|one more failure stops writes.|Start or mend node-2"},
+		{"one of three away", cluster(3, 2, healthyDetail), "no-spare-node|one more failure stops writes.|Start or repair node-2"},
 		{"two of three away", cluster(3, 1, healthyDetail), "no-majority||"},
 		{"a clock ahead", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = 1500 }), "clock-skew|node-1 by 1.5s|chrony"},
 		{"a clock behind", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = -90_000 }), "clock-skew|node-1 by -1m30s|chrony"},
@@ -89,10 +89,10 @@ func TestSummary(t *testing.T) {
 		list []Finding
 		want string
 	}{
-		{nil, "All well. 3 nodes serve."},
-		{[]Finding{owner}, "All well. 3 nodes serve. Notices: 1."},
+		{nil, "Healthy. 3 nodes serve."},
+		{[]Finding{owner}, "Healthy. 3 nodes serve. Notices: 1."},
 		{[]Finding{late, owner}, "It is late."},
-		{[]Finding{token, late, owner}, "It is away. That is the worst of 2 things that are wrong."},
+		{[]Finding{token, late, owner}, "It is away. This is the most urgent of 2 problems."},
 	} {
 		if got := Summary(tt.list, "3 nodes serve."); got != tt.want {
 			t.Errorf("%q, want %q", got, tt.want)

@@ -55,13 +55,13 @@ func TestShareEntryMistakes(t *testing.T) {
 	}{
 		"all right":                         {text[1:], nil, true},
 		"a line mistyped, then typed well":  {[]string{text[0], mistyped, text[3]}, []string{"line 1, group 2 is mistyped", "type the line again"}, true},
-		"one of another ceremony":           {[]string{text[0], others[0], text[1], text[2]}, []string{"share 1 is of ceremony", "not of " + c.ID}, true},
-		"the same twice":                    {[]string{text[0], text[0], text[1], text[2]}, []string{"share 1 was given already: give another share"}, true},
-		"too few":                           {text[:2], []string{"2 different shares were given and ceremony " + c.ID + " needs 3"}, false},
-		"too few, one twice":                {[]string{text[0], text[1], text[1]}, []string{"2 different shares", "share 2 was given already"}, false},
-		"one cut off":                       {[]string{text[0], text[1], text[2][:len(text[2])/2]}, []string{"2 different shares"}, false},
+		"one of another ceremony":           {[]string{text[0], others[0], text[1], text[2]}, []string{"share 1 belongs to ceremony", "but ceremony " + c.ID}, true},
+		"the same twice":                    {[]string{text[0], text[0], text[1], text[2]}, []string{"share 1 was already entered"}, true},
+		"too few":                           {text[:2], []string{"2 distinct shares were entered, but ceremony " + c.ID + " requires 3"}, false},
+		"too few, one twice":                {[]string{text[0], text[1], text[1]}, []string{"2 distinct shares", "share 2 was already entered"}, false},
+		"one cut off":                       {[]string{text[0], text[1], text[2][:len(text[2])/2]}, []string{"2 distinct shares"}, false},
 		"one truncated, then enough others": {[]string{text[0][:strings.Index(text[0], "\n\n")+66], text[1], text[2], text[3]}, []string{"8 of 20 groups"}, true},
-		"none":                              {nil, []string{"0 different shares"}, false},
+		"none":                              {nil, []string{"0 distinct shares"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var said bytes.Buffer
@@ -84,7 +84,7 @@ func TestShareEntryMistakes(t *testing.T) {
 	if err := CheckShare(t.Context(), filepath.Join(dir, ceremonyFile), strings.NewReader(text[1]), &said); err != nil || !strings.Contains(said.String(), "share 2 of ceremony "+c.ID) {
 		t.Errorf("a good share: %v\n%s", err, &said)
 	}
-	for want, typed := range map[string]string{"is of ceremony": others[1], "no whole share": "", "is mistyped": wrong} {
+	for want, typed := range map[string]string{"belongs to ceremony": others[1], "before a complete share": "", "is mistyped": wrong} {
 		if err := CheckShare(t.Context(), filepath.Join(dir, ceremonyFile), strings.NewReader(typed), &said); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

@@ -49,7 +49,7 @@ func TestCustodiansOfBackups(t *testing.T) {
 	if err != nil || got.ID != c.ID || MasterCheckValue(got) != "0102030405060708" {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if _, err := Read(file()); err == nil || !strings.Contains(err.Error(), "cluster_1, has no keys for custodians") {
+	if _, err := Read(file()); err == nil || !strings.Contains(err.Error(), "cluster_1 was created before 'cryptoserved custodians set'") {
 		t.Errorf("an older backup: %v", err)
 	}
 	if _, err := Read(file(backup.Blob{Name: fleet.RecoveryBlob, Data: data[:len(data)-1]})); err == nil {

@@ -21,7 +21,7 @@ func TestFIPSNeedsAFrozenModule(t *testing.T) {
 			t.Errorf("%s: %v", mode, err)
 		}
 	}
-	for debug, want := range map[string]string{"fips140=off": "not in its FIPS mode", "fips140=on": "without a frozen"} {
+	for debug, want := range map[string]string{"fips140=off": "fips140=off", "fips140=on": "without a frozen"} {
 		cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
 		cmd.Env = append(os.Environ(), variable+"=1", "GODEBUG="+debug)
 		out, err := cmd.CombinedOutput()

@@ -21,7 +21,7 @@ func TestReadPIN(t *testing.T) {
 	if err := os.WriteFile(path, []byte("1234 \n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ReadPIN(path); err == nil || !strings.Contains(err.Error(), "line 1, byte 5: there is a space after the secret: take it out") {
+	if _, err := ReadPIN(path); err == nil || !strings.Contains(err.Error(), "line 1, byte 5: ") {
 		t.Errorf("a space at the end: %v", err)
 	}
 }

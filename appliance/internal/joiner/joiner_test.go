@@ -23,7 +23,7 @@ func TestJoinKeepsRecordsWithoutAnIdentity(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(j.Node.Dir().RaftDir(), "snapshots"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := j.begin(); err == nil || !strings.Contains(err.Error(), "put node.json back from a backup") {
+	if err := j.begin(); err == nil || !strings.Contains(err.Error(), "restore node.json") {
 		t.Errorf("a directory with records: %v", err)
 	}
 	if err := os.RemoveAll(j.Node.Dir().RaftDir()); err != nil {
@@ -56,7 +56,7 @@ func TestJoinWithAWrongClock(t *testing.T) {
 	for _, c := range []struct {
 		off  time.Duration
 		want string
-	}{{time.Hour, "behind that of the cluster: set it"}, {-time.Hour, "ahead of that of the cluster: set it"}} {
+	}{{time.Hour, "behind the cluster's"}, {-time.Hour, "ahead of the cluster's"}} {
 		off = c.off
 		if err := j.request(t.Context()); err == nil || !strings.Contains(err.Error(), c.want) || j.journal.Asked == nil || out.Len() > 0 {
 			t.Errorf("the cluster is %v ahead: %v; printed %q", c.off, err, &out)

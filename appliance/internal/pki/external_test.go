@@ -115,7 +115,7 @@ func TestExternalCertificateReload(t *testing.T) {
 		if shows("half of the next one", false) != first || r.external.finding(time.Now()) == nil {
 			t.Error("half of the next one was taken, or nobody is told")
 		}
-		if n := strings.Count(r.lines.String(), "for other keys"); n != 1 {
+		if n := strings.Count(r.lines.String(), "matches the key"); n != 1 {
 			t.Errorf("the log has the cause %d times:\n%s", n, &r.lines)
 		}
 		writeText(t, files.Key, text(next))
@@ -141,10 +141,10 @@ func TestInvalidExternalCertificates(t *testing.T) {
 	key := newSigner(t)
 	for says, change := range map[string]func(*x509.Certificate){
 		"":                        nil,
-		"ended on":                func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) },
-		"begins on":               func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) },
-		"that of a CA":            func(c *x509.Certificate) { c.IsCA, c.BasicConstraintsValid = true, true },
-		"not for servers":         func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} },
+		"expired":                 func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) },
+		"not valid until":         func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) },
+		"CA certificate":          func(c *x509.Certificate) { c.IsCA, c.BasicConstraintsValid = true, true },
+		"serverAuth":              func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} },
 		"no subject alternative ": func(c *x509.Certificate) { c.DNSNames = nil },
 	} {
 		_, err := parseChain(issueExternal(t, key.Public(), 24*time.Hour, change), key, time.Now())

@@ -210,7 +210,7 @@ func TestCertificatesThatCannotBeRenewed(t *testing.T) {
 			if n := r.ca.calls.Load() - before; n < 10 {
 				t.Errorf("tried %d times in ten minutes", n)
 			}
-			if n := strings.Count(r.lines.String(), "could not be renewed"); n != streak {
+			if n := strings.Count(r.lines.String(), "failed to renew"); n != streak {
 				t.Errorf("%d lines after %d rows of failures:\n%s", n, streak, &r.lines)
 			}
 			r.ca.broken.Store(false)
@@ -218,7 +218,7 @@ func TestCertificatesThatCannotBeRenewed(t *testing.T) {
 			if r.node.Load() == node || r.standby.Load() == standby {
 				t.Fatal("not renewed when the token was back")
 			}
-			if n := strings.Count(r.lines.String(), "renewed after all"); n != streak {
+			if n := strings.Count(r.lines.String(), "after earlier failure"); n != streak {
 				t.Errorf("%d lines after %d recoveries:\n%s", n, streak, &r.lines)
 			}
 			node, standby = r.node.Load(), r.standby.Load()
