@@ -22,7 +22,8 @@ func healthyCluster() *wire.Cluster {
 		})
 		c.Certificates = append(c.Certificates,
 			wire.NodeCertificate{Node: name, Use: "former-cluster-ca", NotAfter: stamp(time.Hour)},
-			wire.NodeCertificate{Node: name, Use: "api", NotAfter: stamp(time.Duration(20+i) * 24 * time.Hour)})
+			wire.NodeCertificate{Node: name, Use: "api", NotAfter: stamp(time.Duration(20+i) * 24 * time.Hour)},
+			wire.NodeCertificate{Node: name, Use: "cluster", NotBefore: stamp(-11 * time.Hour), NotAfter: stamp(13 * time.Hour)})
 	}
 	return c
 }
@@ -32,7 +33,7 @@ func disconnect(c *wire.Cluster, n int) {
 	for i := len(c.Members) - n; i < len(c.Members); i++ {
 		c.Members[i].Now, c.Members[i].Token = &wire.MemberState{Voter: true}, nil
 	}
-	c.Healthy, c.CanFail, c.Certificates = c.Healthy-n, c.CanFail-n, c.Certificates[:len(c.Certificates)-2*n]
+	c.Healthy, c.CanFail, c.Certificates = c.Healthy-n, c.CanFail-n, c.Certificates[:len(c.Certificates)-3*n]
 }
 
 func TestClusterTiles(t *testing.T) {
@@ -40,13 +41,14 @@ func TestClusterTiles(t *testing.T) {
 		change func(*wire.Cluster)
 		want   [4]string // health, failure tolerance, HSM, certificate
 	}{
-		"healthy":     {func(*wire.Cluster) {}, [4]string{"good Healthy", "good 1 node", "good Available", "good in 20 days"}},
-		"node down":   {func(c *wire.Cluster) { disconnect(c, 1) }, [4]string{"warn Degraded", "warn 0 nodes", "quiet Unknown", "quiet in 20 days"}},
-		"quorum loss": {func(c *wire.Cluster) { disconnect(c, 2) }, [4]string{"bad No quorum", "bad 0 nodes", "quiet Unknown", "quiet in 20 days"}},
-		"HSM down":    {func(c *wire.Cluster) { c.Members[1].Token.Answers = false }, [4]string{"good Healthy", "good 1 node", "bad Unavailable", "good in 20 days"}},
-		"CA expiring": {func(c *wire.Cluster) { c.Certificates[0].Use = "api-ca" }, [4]string{"good Healthy", "good 1 node", "good Available", "warn in 1 hour"}},
-		"expired":     {func(c *wire.Cluster) { c.Certificates[3].NotAfter = stamp(0) }, [4]string{"good Healthy", "good 1 node", "good Available", "bad Expired"}},
-		"no status":   {nil, [4]string{"quiet Unknown", "quiet Unknown", "quiet Unknown", "quiet Unknown"}},
+		"healthy":         {func(*wire.Cluster) {}, [4]string{"good Healthy", "good 1 node", "good Available", "good in 20 days"}},
+		"node down":       {func(c *wire.Cluster) { disconnect(c, 1) }, [4]string{"warn Degraded", "warn 0 nodes", "quiet Unknown", "quiet in 20 days"}},
+		"quorum loss":     {func(c *wire.Cluster) { disconnect(c, 2) }, [4]string{"bad No quorum", "bad 0 nodes", "quiet Unknown", "quiet in 20 days"}},
+		"HSM down":        {func(c *wire.Cluster) { c.Members[1].Token.Answers = false }, [4]string{"good Healthy", "good 1 node", "bad Unavailable", "good in 20 days"}},
+		"CA expiring":     {func(c *wire.Cluster) { c.Certificates[0].Use = "api-ca" }, [4]string{"good Healthy", "good 1 node", "good Available", "warn in 1 hour"}},
+		"renewal overdue": {func(c *wire.Cluster) { c.Certificates[2].NotAfter = stamp(2 * time.Hour) }, [4]string{"good Healthy", "good 1 node", "good Available", "warn in 2 hours"}},
+		"expired":         {func(c *wire.Cluster) { c.Certificates[4].NotAfter = stamp(0) }, [4]string{"good Healthy", "good 1 node", "good Available", "bad Expired"}},
+		"no status":       {nil, [4]string{"quiet Unknown", "quiet Unknown", "quiet Unknown", "quiet Unknown"}},
 	} {
 		var c *wire.Cluster
 		if tt.change != nil {

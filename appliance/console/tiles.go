@@ -152,8 +152,17 @@ func backupTile(b *wire.Backups, now time.Time) tile {
 	}
 }
 
-// certificateTile shows the earliest expiry among the certificates that the nodes reported. A previous cluster CA is
-// expected to expire and is ignored.
+// expiryMatters reports whether a certificate counts toward the next expiry. A previous cluster CA is expected to expire.
+// Peer certificates are short-lived and renewed at half of their lifetime, so they count only in its last quarter.
+func expiryMatters(cert *wire.NodeCertificate, expiry, now time.Time) bool {
+	if cert.Use == "cluster" {
+		issued, err := time.Parse(time.RFC3339, cert.NotBefore)
+		return err != nil || expiry.Sub(now) < expiry.Sub(issued)/4
+	}
+	return cert.Use != "former-cluster-ca"
+}
+
+// certificateTile shows the earliest expiry among the certificates that the nodes reported.
 func certificateTile(o *wire.Overview, c *wire.Cluster, now time.Time) tile {
 	t := tile{Name: "Next certificate expiry", URL: pageURL("certificates")}
 	if c == nil {
@@ -165,7 +174,7 @@ func certificateTile(o *wire.Overview, c *wire.Cluster, now time.Time) tile {
 	for _, cert := range c.Certificates {
 		reported[cert.Node] = true
 		at, err := time.Parse(time.RFC3339, cert.NotAfter)
-		if err == nil && cert.Use != "former-cluster-ca" && (expiry.IsZero() || at.Before(expiry)) {
+		if err == nil && expiryMatters(&cert, at, now) && (expiry.IsZero() || at.Before(expiry)) {
 			use, expiry = cert.Use, at
 		}
 	}
@@ -176,7 +185,7 @@ func certificateTile(o *wire.Overview, c *wire.Cluster, now time.Time) tile {
 	switch total := len(activeMembers(c)); {
 	case !expiry.After(now):
 		return t.with("bad", "Expired", detail)
-	case hasFinding(o.Reasons, "certificate-ends"), caExpiresSoon(use, expiry, now):
+	case hasFinding(o.Reasons, "certificate-ends"), use == "cluster", caExpiresSoon(use, expiry, now):
 		return t.with("warn", value, detail)
 	case len(reported) < total:
 		return t.with("quiet", value, fmt.Sprintf("%s; only %d of %d nodes reported", detail, len(reported), total))
