@@ -26,6 +26,10 @@ func formatInterval(minutes uint32) string {
 	switch {
 	case minutes == 0:
 		return "never"
+	case minutes == 1440:
+		return "daily"
+	case minutes == 60:
+		return "hourly"
 	case minutes%1440 == 0:
 		return "every " + plural(int(minutes/1440), "day")
 	case minutes%60 == 0:
