@@ -61,7 +61,7 @@ func TestProbeOfVendors(t *testing.T) {
 			if report.Verdict.Keys == "" || len(report.Refused) == 0 {
 				t.Fatalf("as an unknown module: %+v, refused %v", report.Verdict, report.Refused)
 			}
-			_, own, _ := strings.Cut(text, "hsm.profile\n\n")
+			_, own, _ := strings.Cut(text, "hsm.profile to its path\n\n")
 			own, _, _ = strings.Cut(own, "vendor setup:")
 			var err error
 			if c.Profile, err = hsm.ParseProfile([]byte(own)); err != nil {

@@ -11,7 +11,7 @@ import (
 // proseFields hold human-readable text, which may be reworded.
 var proseFields = []string{
 	"detail", "details", "rationale", "warnings", "summary", "fault_tolerance", "source", "title", "next_step", "consequence",
-	"why_not", "message", "token",
+	"why_not", "message", "token", "tokens",
 }
 
 // buildDependent is the field whose value depends on GOFIPS140 at build time, not on stored data.

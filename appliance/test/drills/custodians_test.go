@@ -45,7 +45,7 @@ func allHSMsLost(s *site) *outcome {
 	s.mustRun(fmt.Sprintf("mkdir %[2]s && cp %[1]s/ca.pem %[2]s", safe, s.hosts[0].dir))
 	s.placeholders["BACKUP"], s.placeholders["FILE"] = filepath.Join(safe, "b.csbackup"), fresh.config()
 	s.stdin = func() string { return paper(2) + paper(5) }
-	if err := s.tryRun(runbookCommands(s.t, "all-hsms-lost")[0]); err == nil || !strings.Contains(s.output, "2 different shares were given and ceremony") {
+	if err := s.tryRun(runbookCommands(s.t, "all-hsms-lost")[0]); err == nil || !strings.Contains(s.output, "only 2 distinct shares") {
 		s.t.Fatalf("two of three shares: %v, %s", err, s.output)
 	}
 	s.stdin = func() string { return paper(2) + paper(5) + paper(1) }

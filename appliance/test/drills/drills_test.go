@@ -237,7 +237,7 @@ func (s *site) restartAuditLog(changed, knows *host) {
 		s.target = m
 		return s.tryRun("cryptoserve status") == nil && strings.Contains(s.output, text)
 	}
-	const ofItself, ofAnother = "audit log of this node does not go on", "audit log of another node does not go on"
+	const ofItself, ofAnother = "This node's audit log is inconsistent", "Another node's audit log is inconsistent"
 	s.until(func() bool { return says(changed, ofItself) })
 	s.until(func() bool { return says(knows, ofAnother) })
 	s.stop(changed)

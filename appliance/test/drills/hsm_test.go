@@ -35,7 +35,7 @@ func removedNode(s *site) *outcome {
 	s.kill(kept)
 	o := &outcome{began: time.Now(), served: true}
 	s.mustRun("cryptoserve cluster master-key")
-	if !strings.Contains(s.output, "may still have the master key") {
+	if !strings.Contains(s.output, "may still hold master key") {
 		s.t.Errorf("nobody would know:\n%s", s.output)
 	}
 	o.symptom = "cluster master-key: a removed node may still have it"
@@ -81,7 +81,7 @@ func removedNode(s *site) *outcome {
 		s.prepare(thief)
 		s.mustRun(fmt.Sprintf("rm -r %[2]s/token && cp -r %[1]s/token* %[2]s", kept.dir, thief.dir))
 		err := s.tryRun(fmt.Sprintf("cryptoserved restore --config %s %s", thief.config(), file))
-		if opens != (err == nil) || !opens && !strings.Contains(s.output, "another master key") {
+		if opens != (err == nil) || !opens && !strings.Contains(s.output, "different master key") {
 			s.t.Errorf("the kept token opens %s: %v\n%s", file, err, s.output)
 		}
 	}

@@ -143,7 +143,7 @@ func (s *site) interruptForceNew(m *host) {
 		s.killWhen(m, func() bool { return snapshots() > before || time.Now().After(end) }, force...)
 	}
 	err := s.tryRun("cryptoserved " + strings.Join(force, " "))
-	if err != nil && !strings.Contains(s.output, "start this node as usual") { // which it says when it had ended
+	if err != nil && !strings.Contains(s.output, "still has a quorum") { // which it says when it had ended
 		s.t.Fatalf("%v: %s", err, s.output)
 	}
 	s.launch(m, "serve", "--config", m.config())

@@ -45,7 +45,7 @@ func (s *site) interruptRemoval(leads, gone *host) {
 	for range 2 {
 		s.killDuring(leads, remove, recorded(leads, `"action":"cluster.remove"`))
 	}
-	s.until(func() bool { return s.tryRun(remove) == nil || strings.Contains(s.output, "removed already") })
+	s.until(func() bool { return s.tryRun(remove) == nil || strings.Contains(s.output, "already removed") })
 	s.kill(gone)
 	s.awaitHealthy()
 }

@@ -69,7 +69,7 @@ func undoRestore(s *site) *outcome {
 		s.t.Fatalf("nobody could tell which backup was made before the restore:\n%s", s.output)
 	}
 	s.placeholders["BACKUP"] = made[1]
-	if err := s.tryRun(runbookCommands(s.t, "undo-restore")[1]); err == nil || !strings.Contains(s.output, "another operator runs the same command") {
+	if err := s.tryRun(runbookCommands(s.t, "undo-restore")[1]); err == nil || !strings.Contains(s.output, "requires a second approver") {
 		s.t.Fatalf("the first operator is told %q, %v", s.output, err)
 	}
 	s.signInAgain("bob")

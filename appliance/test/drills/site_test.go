@@ -287,7 +287,7 @@ func (s *site) tryRun(c string) error {
 	s.t.Helper()
 	for end := time.Now().Add(stepTimeout); ; time.Sleep(100 * time.Millisecond) {
 		err := s.once(c)
-		if err == nil || !strings.Contains(s.output, "only the node that leads") || time.Now().After(end) {
+		if err == nil || !strings.Contains(s.output, "only the leader") || time.Now().After(end) {
 			return err
 		}
 		_ = s.once("cryptoserve cluster transfer " + s.target.name) // the next try tells

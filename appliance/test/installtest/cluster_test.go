@@ -83,7 +83,7 @@ func (c *cluster) upgradeAndRollBack(l *load, newer string) {
 	c.installPackage(newer, "cryptoserve upgrade")
 	l.underLoad("an upgrade that a power cut stops, and that is called again", func() {
 		out := first.run(as("alice") + `cryptoserve upgrade --all >/root/upgrade 2>&1 & upgrade=$!
-until grep 'goes from' /root/upgrade; do kill -0 $upgrade || { cat /root/upgrade; exit 1; }; sleep 0.1; done
+until grep 'restarting .* -> ' /root/upgrade; do kill -0 $upgrade || { cat /root/upgrade; exit 1; }; sleep 0.1; done
 kill -9 $upgrade`)
 		for _, m := range c.nodes {
 			if strings.Contains(out, m.name) {

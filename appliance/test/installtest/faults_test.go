@@ -75,7 +75,7 @@ dpkg-deb --build -Znone /tmp/older /tmp/older.deb`)
 
 	for name, f := range map[string]struct{ breaks, says, mends string }{
 		"a file of another user": {
-			"chown root: /var/lib/cryptoserve/node.json", "/var/lib/cryptoserve/node.json: permission denied: run this as the user of the node, who must own its files",
+			"chown root: /var/lib/cryptoserve/node.json", "/var/lib/cryptoserve/node.json: permission denied; run this command as the service account",
 			"chown cryptoserve: /var/lib/cryptoserve/node.json",
 		},
 		"a disk that cannot be written to": {
@@ -84,7 +84,7 @@ dpkg-deb --build -Znone /tmp/older /tmp/older.deb`)
 		},
 		"a port that is taken": {
 			`systemd-run --unit=thief perl -e 'use IO::Socket::INET; my $s = IO::Socket::INET->new(LocalAddr => "0.0.0.0:8443", Listen => 1) or die; sleep'
-until ss -ltn | grep -q :8443; do systemctl --quiet is-active thief; sleep 0.1; done`, "address already in use; stop the program",
+until ss -ltn | grep -q :8443; do systemctl --quiet is-active thief; sleep 0.1; done`, "address already in use; stop the process",
 			"systemctl stop thief",
 		},
 	} {

@@ -124,7 +124,7 @@ func (w *world) tryRetire(generation uint32, loseBackups bool) (accepted bool) {
 	w.operator("try to retire a master key", func(c *client.Client) error {
 		request := wire.RetireMasterKeyRequest{LoseBackups: loseBackups, DeleteInherited: true}
 		_, err := c.RetireMasterKey(w.ctx, decimal(generation), request)
-		if err != nil && strings.Contains(err.Error(), "less than ten minutes ago") {
+		if err != nil && strings.Contains(err.Error(), "less than 10 minutes ago") {
 			return pending("%v", err) // this conflict ends by itself and would hide a missing check
 		}
 		accepted = err == nil

@@ -324,16 +324,16 @@ func TestFIPSEnabledRefusesToStart(t *testing.T) {
 	t.Setenv("FIPS_MODE", "enabled")
 	t.Run("module switched off", func(t *testing.T) {
 		t.Setenv("GODEBUG", "fips140=off")
-		requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "fips.mode is enabled", "not in its FIPS mode", "GODEBUG")
+		requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "fips.mode is enabled", "not in FIPS mode", "GODEBUG")
 	})
 	t.Run("the variable and the file differ", func(t *testing.T) {
 		edit(t, filepath.Join(dir, "config.yaml"), `mode: ""`, `mode: preferred`)
-		requireStartFails(t, []string{"serve", "--config", filepath.Join(dir, "config.yaml")}, "fips.mode", "FIPS_MODE", "make them agree")
+		requireStartFails(t, []string{"serve", "--config", filepath.Join(dir, "config.yaml")}, "fips.mode", "FIPS_MODE", "make them match")
 		edit(t, filepath.Join(dir, "config.yaml"), `mode: preferred`, `mode: ""`)
 	})
 	t.Run("an unknown mode", func(t *testing.T) {
 		t.Setenv("FIPS_MODE", "yes")
-		requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "FIPS_MODE", "disabled, preferred, enabled")
+		requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "FIPS_MODE", "disabled, preferred or enabled")
 	})
 	dev(t, dir).stop()
 }

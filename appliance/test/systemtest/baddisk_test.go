@@ -43,13 +43,13 @@ func TestFirstRunOnABadDisk(t *testing.T) {
 	refused := func(says string) {
 		t.Helper()
 		out, code := f.run("", "init", "--file", f.answers, "--setup", data+"/setup.json")
-		if code == 0 || !strings.Contains(out, says) || !strings.Contains(out, "run the same command again") {
+		if code == 0 || !strings.Contains(out, says) || !strings.Contains(out, "rerun the command") {
 			t.Errorf("it does not say %q and ended with %d:\n%s", says, code, out)
 		}
 	}
 
 	free := fillDisk(t, f.dir)
-	refused("free space on the disk")
+	refused("free up space")
 	free()
 
 	if err := unix.Mount(data, data, "", unix.MS_BIND, ""); err != nil {
@@ -79,7 +79,7 @@ func TestFirstRunOnABadDisk(t *testing.T) {
 	f.awaitState(d, lines, "ready")
 	f.requireSignIn(&record, 0)
 	out, _ := run(t, "doctor", "--config", f.config)
-	if told := slices.ContainsFunc(record.Notes, func(n wire.AnswerNote) bool { return n.Answer == "clock" }); told != strings.Contains(out, "nothing synchronises") {
+	if told := slices.ContainsFunc(record.Notes, func(n wire.AnswerNote) bool { return n.Answer == "clock" }); told != strings.Contains(out, "clock: not synchronized") {
 		t.Errorf("the first run told of a wrong clock: %v; the doctor says\n%s", told, out)
 	}
 	d.stop()

@@ -132,7 +132,7 @@ func TestCompanyCertificate(t *testing.T) {
 	f.write(file("company-ca.pem"), string(encodePEM(ca.root)))
 	follow(blocks[3])
 	install, status := blocks[4][1], blocks[5][0]
-	if out, err := types(install); err != nil || !strings.Contains(out, "Company Issuer") || !strings.Contains(out, "lacks 127.0.0.1") {
+	if out, err := types(install); err != nil || !strings.Contains(out, "Company Issuer") || !strings.Contains(out, "not valid for 127.0.0.1") {
 		t.Fatalf("install: %v\n%s", err, out)
 	}
 	waitFor(t, "the certificate of the company", func() bool {
@@ -142,7 +142,7 @@ func TestCompanyCertificate(t *testing.T) {
 
 	// Who has both CAs trusts the node under every name; who has that of the cluster alone, under the others.
 	follow([]string{strings.Replace(status, "company-ca.pem", "ca.pem", 1), "cryptoserve status"})
-	if out, err := types("cryptoserved doctor --config " + f.config); !strings.Contains(out, " runs, ") {
+	if out, err := types("cryptoserved doctor --config " + f.config); !strings.Contains(out, " is running version ") {
 		t.Errorf("doctor: %v\n%s", err, out)
 	}
 	if out, code := f.run("", "unseal", "--setup", d.dir+"/setup.json"); code != 0 {
@@ -158,7 +158,7 @@ func TestCompanyCertificate(t *testing.T) {
 	})
 	other := newTestCA(t)
 	f.write(file("node-1.pem"), string(encodePEM(other.issuer)))
-	if out, err := types(install); err == nil || !strings.Contains(out, "for other keys") {
+	if out, err := types(install); err == nil || !strings.Contains(out, "matches the key") {
 		t.Errorf("a certificate of another key: %v\n%s", err, out)
 	}
 	follow([]string{status})

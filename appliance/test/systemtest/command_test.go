@@ -63,7 +63,7 @@ func TestCommands(t *testing.T) {
 		{"unknown flag", []string{"serve", "--conf", "x"}, 2, []string{"--conf", "--help"}},
 		{"serve without a config", []string{"serve"}, 2, []string{"--config"}},
 		{"serve with a config that is not there", []string{"serve", "--config", "/nowhere.yaml"}, 1, []string{"/nowhere.yaml"}},
-		{"recover access to an empty directory", []string{"recover-access", "--config", unprovisioned}, 1, []string{"holds no node yet", "cryptoserve init"}},
+		{"recover access to an empty directory", []string{"recover-access", "--config", unprovisioned}, 1, []string{"does not contain a node", "cryptoserve init"}},
 		{"dev without a directory", []string{"dev"}, 2, []string{"--dir"}},
 		{"dev with a bad address", []string{"dev", "--dir", empty, "--listen", "nowhere"}, 1, []string{"host:port"}},
 		{"check a good config", []string{"config", "check", config}, 0, []string{"ok"}},
@@ -71,7 +71,7 @@ func TestCommands(t *testing.T) {
 		{"check a config whose files are gone", []string{"config", "check", gone}, 1, []string{"hsm.pin_file", "hsm.softhsm_dir"}},
 		{"check nothing", []string{"config", "check"}, 2, []string{"FILE"}},
 		{"probe the token", []string{"hsm", "probe", "--config", config}, 0, []string{"SHA256_HMAC", "cs-master-1", "cs-wrap-private-1", "cs-wrap-secret-1", "cs-node"}},
-		{"drill the token", []string{"hsm", "drill", "--config", config}, 0, []string{"is killed", "hangs", "are lost"}},
+		{"drill the token", []string{"hsm", "drill", "--config", config}, 0, []string{"process killed", "hangs", "login lost"}},
 		{"verify", []string{"audit", "verify", filepath.Join(dir, "audit")}, 0, nil},
 		{"verify nothing", []string{"audit", "verify", empty}, 1, nil},
 	}

@@ -102,7 +102,7 @@ func TestDevKeepsTheConfig(t *testing.T) {
 
 	moved := filepath.Join(t.TempDir(), "moved")
 	rename(t, dir, moved)
-	requireStartFails(t, []string{"dev", "--dir", moved, "--listen", "127.0.0.1:0"}, "another directory", dir, "correct the paths")
+	requireStartFails(t, []string{"dev", "--dir", moved, "--listen", "127.0.0.1:0"}, "another directory", dir, "correct its paths")
 	edit(t, filepath.Join(moved, "config.yaml"), dir, moved)
 	dev(t, moved).stop()
 
@@ -111,7 +111,7 @@ func TestDevKeepsTheConfig(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(lost, "config.yaml"), written, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	requireStartFails(t, []string{"dev", "--dir", lost, "--listen", "127.0.0.1:0"}, "config.yaml is there but", "node.json")
+	requireStartFails(t, []string{"dev", "--dir", lost, "--listen", "127.0.0.1:0"}, "config.yaml exists but", "node.json")
 }
 
 func TestRefreshRotatesAndNoticesReuse(t *testing.T) {

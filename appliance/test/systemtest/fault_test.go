@@ -163,7 +163,7 @@ func TestCachedKeysServeAcrossHelperCrashes(t *testing.T) {
 	}
 	close(stop)
 	callers.Wait()
-	if n := strings.Count(d.stderr.String(), `"token is down"`); n != 20 {
+	if n := strings.Count(d.stderr.String(), `"HSM is unavailable"`); n != 20 {
 		t.Errorf("the token was lost %d times", n)
 	}
 	t.Logf("%d encryptions", served.Load())
@@ -214,7 +214,7 @@ func TestRejectedPINRequiresOperatorAction(t *testing.T) {
 	rename(t, filepath.Join(other, "token", "tokens"), tokens)
 	waitFor(t, "the node to say that the PIN was refused", func() bool {
 		s := stateOf(d)
-		return s.State == "degraded" && strings.Contains(s.Reasons[0].Detail, "refused the PIN") &&
+		return s.State == "degraded" && strings.Contains(s.Reasons[0].Detail, "rejected the PIN") &&
 			strings.Contains(s.Reasons[0].NextStep, "Correct the PIN file") && strings.Contains(s.Reasons[0].NextStep, "restart the node")
 	})
 	rename(t, tokens, filepath.Join(other, "token", "tokens"))
@@ -253,8 +253,8 @@ func TestSecondDaemonIsRefused(t *testing.T) {
 	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
-	requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "another cryptoserved works in "+dir)
-	requireStartFails(t, []string{"serve", "--config", filepath.Join(dir, "config.yaml")}, "another cryptoserved works in "+dir)
+	requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "another cryptoserved process is using "+dir)
+	requireStartFails(t, []string{"serve", "--config", filepath.Join(dir, "config.yaml")}, "another cryptoserved process is using "+dir)
 	d.as("app.token").encrypt("default", "x")
 	d.stop()
 }
@@ -274,14 +274,14 @@ func TestWrongPIN(t *testing.T) {
 	if err := os.WriteFile(pinFile, []byte("00000000000000000000000000000000"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	requireStartFailsWith(t, 3, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "PIN", "tried once")
+	requireStartFailsWith(t, 3, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "PIN", "not retried")
 	if err := os.WriteFile(pinFile, pin, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Chmod(pinFile, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "open to others", "chmod 600")
+	requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "accessible to other users", "chmod 600")
 	if err := os.Chmod(pinFile, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +339,7 @@ func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(without, "token")); err != nil {
 		t.Fatal(err)
 	}
-	requireStartFails(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "token", "without its token this node cannot start")
+	requireStartFails(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "token", "cannot start without it")
 
 	other := filepath.Join(t.TempDir(), "other")
 	dev(t, other).stop()
@@ -349,7 +349,7 @@ func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
 		}
 		rename(t, filepath.Join(other, name), filepath.Join(without, name))
 	}
-	requireStartFails(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "another master key")
+	requireStartFails(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "different master key")
 }
 
 // TestInvariant02FlippedBytesAreNamed flips single bytes all over the Raft files of a stopped node. Whatever the byte, the node must
@@ -406,7 +406,7 @@ func TestInvariant02FlippedBytesAreNamed(t *testing.T) {
 }
 
 // corruptionPattern matches the damaged item in an error: a log entry, a database page, the database or a record.
-var corruptionPattern = regexp.MustCompile(`raft: (log entry \d+|page \d+ of raft\.db|raft\.db|the record \S+ of the Raft log|the Raft log) is damaged: `)
+var corruptionPattern = regexp.MustCompile(`raft: (log entry \d+|page \d+ of raft\.db|raft\.db|Raft record \S+|the Raft log) is damaged: `)
 
 // usedBytes returns the places of bytes that are not zero: free pages of the log are mostly zeros.
 func usedBytes(raw []byte) []int {

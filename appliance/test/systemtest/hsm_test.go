@@ -63,7 +63,7 @@ func TestDevOnOtherHSMs(t *testing.T) {
 			d = serve(t, dir)
 			d.as("app.token").requireDecrypts("user-pii", sealed.Ciphertext, "hello")
 			d.stop()
-			requireStartFails(t, []string{"dev", "--dir", filepath.Join(t.TempDir(), "E"), "--listen", "127.0.0.1:0", "--config", config}, "already has cs-master-1")
+			requireStartFails(t, []string{"dev", "--dir", filepath.Join(t.TempDir(), "E"), "--listen", "127.0.0.1:0", "--config", config}, "already holds cs-master-1")
 		})
 	}
 }
@@ -81,7 +81,7 @@ func TestProbeExitCodes(t *testing.T) {
 		code  int
 		says  string
 	}{
-		{good, 0, "verdict: full"}, {useless, 1, "the token cannot be used: cs-master-1 cannot be had"}, {locked, 3, "PIN"},
+		{good, 0, "verdict: full"}, {useless, 1, "the HSM cannot be used: key cs-master-1"}, {locked, 3, "PIN"},
 	} {
 		probe := exec.Command(binary, "hsm", "probe", "--config", writeTokenConfig(t, c.token))
 		out, err := probe.CombinedOutput()

@@ -61,7 +61,7 @@ func TestNodeOutlivesItsAuditDisk(t *testing.T) {
 	app.requireDecrypts("default", app.encrypt("default", "after").Ciphertext, "after")
 	key := requestOK[wire.Cluster](d.as("owner.token"), http.MethodGet, "/api/v1/cluster", nil).Members[0].KeyFingerprint
 	report, err := exec.Command(binary, "audit", "verify", folder, "--key", key).CombinedOutput()
-	removed := regexp.MustCompile(`removed:  records 1 to (\d+), .* by the rule "audit.keep: ` + keep.String() + `"`).FindSubmatch(report)
+	removed := regexp.MustCompile(`removed:  records 1 to (\d+), .* under rule "audit.keep: ` + keep.String() + `"`).FindSubmatch(report)
 	if err != nil || removed == nil {
 		t.Fatalf("%v: it does not verify as a log of which a rule removed records:\n%s", err, report)
 	}

@@ -21,7 +21,7 @@ func (d *daemon) metricsURL() string {
 	d.t.Helper()
 	var found []string
 	waitFor(d.t, "the log to say where metrics are", func() bool {
-		found = regexp.MustCompile(`"metrics are served".*"address":"([^"]+)"`).FindStringSubmatch(d.stderr.String())
+		found = regexp.MustCompile(`"serving metrics".*"address":"([^"]+)"`).FindStringSubmatch(d.stderr.String())
 		return found != nil
 	})
 	return "https://" + found[1] + "/metrics"

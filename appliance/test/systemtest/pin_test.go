@@ -38,12 +38,12 @@ func TestChangePIN(t *testing.T) {
 	first := strings.TrimSpace(string(raw))
 
 	f.write(next, "first-new-pin")
-	if out, code := change(); code != 1 || !strings.Contains(out, "stop it first") {
+	if out, code := change(); code != 1 || !strings.Contains(out, "another cryptoserved process") {
 		t.Errorf("with the node running it ended with %d:\n%s", code, out)
 	}
 	d.stop()
 	f.write(next, "1")
-	if out, code := change(); code != 1 || !strings.Contains(out, "does not take the new PIN") {
+	if out, code := change(); code != 1 || !strings.Contains(out, "rejected the new PIN") {
 		t.Errorf("a PIN of one character ended with %d:\n%s", code, out)
 	}
 	holds(first)

@@ -39,7 +39,7 @@ func TestSeal(t *testing.T) {
 	}
 	wrong := filepath.Join(f.dir, "wrong.pin")
 	f.write(wrong, "12345678")
-	if out, code := unseal("--pin-file", wrong); code != 3 || !strings.Contains(out, "refused the PIN") {
+	if out, code := unseal("--pin-file", wrong); code != 3 || !strings.Contains(out, "rejected the PIN") {
 		t.Errorf("a wrong PIN ended with %d:\n%s", code, out)
 	}
 	if out, code := unseal(); code != 0 || !strings.Contains(out, "is operational") {

@@ -177,7 +177,7 @@ func TestFirstRun(t *testing.T) {
 	}
 	edit(t, f.answers, "none, I accept the loss", ceremony+"/ceremony.pem")
 	record := f.init()
-	if !strings.Contains(record.Custodians, "2 of its 3 shares") {
+	if !strings.Contains(record.Custodians, "2 of 3 shares") {
 		t.Errorf("custodians: %s", record.Custodians)
 	}
 	if len(record.Owners) != 2 || record.Name != "node-1" || record.Invitation == "" || len(record.Backups) != 1 {
@@ -189,7 +189,7 @@ func TestFirstRun(t *testing.T) {
 	if f.access().Code != "" {
 		t.Error("the setup code is still there")
 	}
-	if out, code := f.run("", "init", "--file", f.answers, "--setup", d.dir+"/setup.json"); code != 0 || !strings.Contains(out, "set up before") {
+	if out, code := f.run("", "init", "--file", f.answers, "--setup", d.dir+"/setup.json"); code != 0 || !strings.Contains(out, "already set up") {
 		t.Errorf("init once more ended with %d:\n%s", code, out)
 	}
 	if out, code := f.run("", "cluster", "status"); code != 0 || !strings.Contains(out, record.Cluster) {

@@ -40,19 +40,19 @@ func TestInvalidSetupInput(t *testing.T) {
 		from, to string
 		says     []string
 	}{
-		"another version":           {"version: 1", "version: 2", []string{"version", "reads version 1"}},
-		"no YAML":                   {"version: 1", "version: [", []string{"answers"}},
+		"another version":           {"version: 1", "version: 2", []string{"version", "2 is not supported"}},
+		"no YAML":                   {"version: 1", "version: [", []string{"read setup file"}},
 		"an unknown answer":         {"owners:", "onwers:", []string{"onwers"}},
-		"no owner":                  {"[alice, bob]", "[]", []string{"owners", "name the first owner"}},
-		"an owner twice":            {"[alice, bob]", "[alice, alice]", []string{"owners", "twice"}},
+		"no owner":                  {"[alice, bob]", "[]", []string{"owners", "at least one owner"}},
+		"an owner twice":            {"[alice, bob]", "[alice, alice]", []string{"owners", "duplicate"}},
 		"an owner with a line":      {"[alice, bob]", `["al\nice"]`, []string{"owners", "control characters"}},
 		"no word on custodians":     {"custodians: none, I accept the loss", "custodians: nobody", []string{"custodians", "I accept the loss"}},
 		"an unknown setting":        {"cluster:", "clutser:", []string{"clutser"}},
 		"a setting of another type": {"name: node-1", "name: [1]", []string{"config"}},
-		"another data directory":    {"config:", "config:\n  data_dir: /elsewhere", []string{"data_dir", "only the configuration file"}},
-		"another address":           {"config:", "config:\n  listen: 127.0.0.1:1", []string{"listen", "another value", f.config}},
+		"another data directory":    {"config:", "config:\n  data_dir: /elsewhere", []string{"data_dir", "only be set in the configuration file"}},
+		"another address":           {"config:", "config:\n  listen: 127.0.0.1:1", []string{"listen", "different value", f.config}},
 		"no host and port":          {cluster, "cluster: {listen: here}\n", []string{"config.cluster.listen", "host:port"}},
-		"no way to reach it":        {cluster, "cluster: {listen: \"0.0.0.0:1\"}\n", []string{"config.cluster.advertise", "how other nodes reach"}},
+		"no way to reach it":        {cluster, "cluster: {listen: \"0.0.0.0:1\"}\n", []string{"config.cluster.advertise", "wildcard address"}},
 		"a port that is taken":      {cluster, "cluster: {listen: \"" + taken.Addr().String() + "\"}\n", []string{"config.cluster.listen", "in use"}},
 		"a FIPS mode":               {"config:", "config:\n  fips: {mode: certainly}", []string{"config.fips.mode", "certainly"}},
 		"no token":                  {token, "hsm: {token_label: nowhere, pin_file: " + pin + "}\n", []string{"config.hsm", "nowhere"}},
@@ -67,7 +67,7 @@ func TestInvalidSetupInput(t *testing.T) {
 		"an audit log in a file":  {"config:", "config:\n  audit: {dir: " + file + "}", []string{"config.audit.dir"}},
 		"minutes for months":      {"config:", "config:\n  audit: {keep: 13m}", []string{"config.audit.keep", "13 minutes"}},
 		"a place without backups": {"config:", "config:\n  backup: {targets: [{name: a, directory: /nowhere}]}", []string{"config.backup.targets[0]", "/nowhere", "mount"}},
-		"a backup into a file":    {"config:", "config:\n  backup: {targets: [{name: a, directory: " + file + "}]}", []string{"config.backup.targets[0]", "no directory"}},
+		"a backup into a file":    {"config:", "config:\n  backup: {targets: [{name: a, directory: " + file + "}]}", []string{"config.backup.targets[0]", "not a directory"}},
 	} {
 		if !strings.Contains(good, c.from) {
 			t.Fatalf("%s: %q is not in the answers", name, c.from)

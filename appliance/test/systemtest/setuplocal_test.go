@@ -86,12 +86,12 @@ sign_in:
 	}
 	f.expect(4, "proxy", "", "status", "--server", strings.Replace(listen, "127.0.0.1", name, 1), "--ca", out+"/ca.pem")
 
-	f.expect(0, "signed in", password, "login", "--user", "bob", "--password-stdin")
+	f.expect(0, "logged in", password, "login", "--user", "bob", "--password-stdin")
 	f.expect(0, "sealed", "", "seal", "--yes")
 	f.awaitState(d, lines, "sealed")
 	f.expect(4, "sealed", "", "status")
 	f.expect(4, "sealed", "", "doctor")
-	if report, _ := run(t, "doctor", "--config", f.config); !strings.Contains(report, "runs, version") {
+	if report, _ := run(t, "doctor", "--config", f.config); !strings.Contains(report, "is running version") {
 		t.Errorf("doctor does not reach the sealed node:\n%s", report)
 	}
 	f.expect(0, "", "", "unseal")
@@ -111,7 +111,7 @@ func TestSetupRecordStaysOutOfCredentials(t *testing.T) {
 	record := f.read(f.out)
 	_, password, _ := strings.Cut(record, "first password ")
 	password, _, _ = strings.Cut(password, "\n")
-	f.expect(0, "signed in", password, "login", "--user", "alice", "--password-stdin", "--server", d.url, "--ca", f.out)
+	f.expect(0, "logged in", password, "login", "--user", "alice", "--password-stdin", "--server", d.url, "--ca", f.out)
 	f.expect(0, "", "", "app", "create", "shop", "--grant", "general", "--out-dir", f.dir+"/apps", "--ca", f.out)
 	apps, err := filepath.Glob(f.dir + "/apps/app_*.json")
 	if err != nil || len(apps) != 1 {

@@ -149,13 +149,13 @@ func TestFirstRunInBrowser(t *testing.T) {
 	}
 
 	answers := url.Values{"owners": {"alice, alice"}, "custodians": {"2 of 3"}, "config.hsm": {""}, "config.backup": {"/proc/nowhere"}, "config.fips": {"disabled"}}
-	b.open("/console/setup", answers, http.StatusBadRequest, "Owners: \"alice\" is there twice", `value="/proc/nowhere"`)
+	b.open("/console/setup", answers, http.StatusBadRequest, "Owners: duplicate owner \"alice\"", `value="/proc/nowhere"`)
 	answers.Set("owners", "alice, bob")
 	b.open("/console/setup", answers, http.StatusBadRequest, "Directory for backups: ")
 	answers.Set("config.backup", "")
 	b.openFrom("cross-site", "/console/setup", answers, http.StatusForbidden, "another site")
 	b.open("/console/setup/make", nil, http.StatusOK, "Validate settings")
-	ready := b.open("/console/setup", answers, http.StatusOK, "Review settings", "whoever copies the disk has the keys")
+	ready := b.open("/console/setup", answers, http.StatusOK, "Review settings", "no hardware protection")
 	plan := url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}
 	b.open("/console/setup/make", url.Values{"plan": {"of another window"}}, http.StatusConflict, "was not provisioned")
 
@@ -197,7 +197,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 		share := shareDigits.FindStringSubmatch(b.open(fmt.Sprint("/console/setup/papers/", i+1), nil, http.StatusOK, fmt.Sprintf("share %d of 3", i+1)))[1]
 		c := exec.Command(binary, "custodians", "check")
 		c.Stdin = strings.NewReader(share)
-		if out, err := c.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("no digit is wrong")) {
+		if out, err := c.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("no typing errors")) {
 			t.Errorf("share %d: %v: %s", i+1, err, out)
 		}
 		secrets = append(secrets, regexp.MustCompile(`(?m)^\d{7} .*$`).FindString(share))
@@ -205,7 +205,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 	b.open("/console/setup/papers/4", nil, http.StatusNotFound)
 	b.open("/console/setup/papers", url.Values{}, http.StatusBadRequest, "cannot be shown again")
 	b.open("/console/setup/record", nil, http.StatusOK, "Record the secrets")
-	record := b.open("/console/setup/papers", kept, http.StatusOK, "Setup record", "2 of its 3 shares", "Add the next node")
+	record := b.open("/console/setup/papers", kept, http.StatusOK, "Setup record", "2 of 3 shares", "Add the next node")
 	for _, secret := range secrets {
 		if strings.Contains(record, secret) {
 			t.Error("the record has a secret")

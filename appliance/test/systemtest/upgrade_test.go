@@ -40,11 +40,11 @@ func TestUpgrade(t *testing.T) {
 	}
 	upgrade(0, "nothing to do")
 	for _, installed := range []struct{ version, commands, check, says string }{
-		{"exit 1", "", "", "the installed program does not run"},
-		{"echo cryptoserve 9.9", "", "", "the installed program does not run"},
-		{"echo cryptoserved 0.9", "echo 1", "", "knows commands up to version 1"},
-		{"echo cryptoserved 0.9", "exit 2", "", "knows commands up to version 2"}, // the released program does not know the question
-		{"echo cryptoserved 9.9", "echo 99", "exit 1", "does not take the configuration"},
+		{"exit 1", "", "", "cannot be executed"},
+		{"echo cryptoserve 9.9", "", "", "cannot be executed"},
+		{"echo cryptoserved 0.9", "echo 1", "", "protocol versions up to 1"},
+		{"echo cryptoserved 0.9", "exit 2", "", "protocol versions up to 2"}, // the released program does not know the question
+		{"echo cryptoserved 9.9", "echo 99", "exit 1", "rejects the configuration"},
 		{"echo cryptoserved 9.9", "echo 99", "exit 0", "--interrupt"},
 	} {
 		f.write(program+".new", fmt.Sprintf(`#!/bin/sh
@@ -63,7 +63,7 @@ esac
 		}
 		upgrade(5, installed.says)
 	}
-	upgrade(0, "goes from development to 9.9", "--interrupt")
+	upgrade(0, "development -> 9.9", "--interrupt")
 	f.awaitState(d, lines, "ready")
 	f.requireSignIn(&record, 0)
 	if out, code := f.run("", "upgrade", "--all"); code != 0 || !strings.Contains(out, "nothing to do") {
@@ -110,7 +110,7 @@ func TestUpgradeClosedNode(t *testing.T) {
 			f.expect(5, "unseal", "", upgrade...)
 		}
 		install(newer(99))
-		f.expect(0, "to 9.9", "", upgrade...)
+		f.expect(0, "-> 9.9", "", upgrade...)
 		f.awaitState(d, lines, state)
 		d.stop()
 	}

@@ -123,7 +123,7 @@ func keysWithoutSecret(t *testing.T) {
 		}
 		rename(t, filepath.Join(second.dir, name), filepath.Join(copied, name))
 	}
-	requireStartFails(t, []string{"dev", "--dir", copied, "--listen", "127.0.0.1:0"}, "another master key")
+	requireStartFails(t, []string{"dev", "--dir", copied, "--listen", "127.0.0.1:0"}, "different master key")
 }
 
 // keyIn reports whether some part of an answer is the key of a frame: any text in its JSON, as it is, of base64 or of hex.
