@@ -71,7 +71,7 @@ func TestInstall(t *testing.T) {
 			[]string{"apt-get", "-q", "install", "-y", "--no-install-recommends", "softhsm2"}, ""},
 		{"dnf as user", false, has("dnf"), 1000, nil, []string{"sudo", "-n", "dnf", "-q", "-y", "install", "softhsm"}, ""},
 		{"brew needs no root", false, has("brew"), 1000, nil, []string{"brew", "install", "softhsm"}, ""},
-		{"no package manager", false, has(), 0, nil, nil, "by hand"},
+		{"no package manager", false, has(), 0, nil, nil, "manually"},
 		{"sudo refuses", false, has("dnf"), 1000, errors.New("exit status 1"),
 			[]string{"sudo", "-n", "dnf", "-q", "-y", "install", "softhsm"}, "as root"},
 	}

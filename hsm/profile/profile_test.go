@@ -38,12 +38,12 @@ func TestBuiltin(t *testing.T) {
 func TestParseRejects(t *testing.T) {
 	for text, says := range map[string]string{
 		"":                                      "empty",
-		"name: [":                               "cannot be read",
+		"name: [":                               "failed to parse",
 		"name: x\nkeyz: full":                   "keyz",
 		"keys: full":                            "name: is required",
-		"name: x\nkeys: half":                   `"half" is neither`,
+		"name: x\nkeys: half":                   `keys: "half"`,
 		"name: x\nmade: [cs-wrap-secret-1]":     "cs-wrap-secret-1",
-		"name: x\nomit: {rsa: []}":              `"rsa" is none`,
+		"name: x\nomit: {rsa: []}":              `omit: "rsa"`,
 		"name: x\nomit: {all: [CKA_SENSITIVE]}": "CKA_SENSITIVE",
 		"name: x\nomit: {all: [CKA_EXTRACTABLE]}": "CKA_EXTRACTABLE",
 		"name: x\nomit: {aes: [CKA_DECRYPT]}":     "derive-only",
