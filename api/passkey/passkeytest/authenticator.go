@@ -1,4 +1,4 @@
-// Package passkeytest has an authenticator for tests, with the browser in front of it. It can be made to lie.
+// Package passkeytest simulates a WebAuthn authenticator and browser. It can also produce invalid responses.
 package passkeytest
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// The flags of authenticator data (WebAuthn Level 3, section 6.1).
+// Authenticator data flags (WebAuthn Level 3, section 6.1).
 const (
 	UserPresent  = 0x01
 	UserVerified = 0x04
@@ -23,20 +23,20 @@ const (
 	withKey      = 0x40
 )
 
-// Authenticator has one passkey. Its fields may be changed between two answers.
+// Authenticator holds one passkey. Its fields may be changed between calls.
 type Authenticator struct {
 	Key          *ecdsa.PrivateKey
 	Credential   []byte
 	User         []byte
-	RelyingParty string // if set, instead of what the site says
-	Origin       string // of the page that asks
+	RelyingParty string // if set, overrides the requested relying party ID
+	Origin       string // origin of the requesting page
 	Flags        byte
 	Counter      uint32
-	// Bend changes what the browser signs for the page: type, challenge, origin, crossOrigin.
+	// Bend modifies the client data: type, challenge, origin and crossOrigin.
 	Bend func(client map[string]any)
 }
 
-// New returns an authenticator without a passkey, in a browser that looks at a page of an origin.
+// New returns an authenticator for the given origin. It has no passkey yet.
 func New(tb testing.TB, origin string) *Authenticator {
 	tb.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -67,7 +67,7 @@ func read(tb testing.TB, text string) (o options) {
 	return o
 }
 
-// clientData returns what the browser says about the page, as JSON.
+// clientData returns the client data as JSON.
 func (a *Authenticator) clientData(tb testing.TB, ceremony, challenge string) []byte {
 	tb.Helper()
 	client := map[string]any{"type": ceremony, "challenge": challenge, "origin": a.Origin, "crossOrigin": false}
@@ -119,7 +119,7 @@ func (a *Authenticator) coseKey(tb testing.TB) []byte {
 
 func url64(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-// Make makes the passkey that a site asks for, and returns the browser's answer.
+// Make creates a passkey and returns the registration response.
 func (a *Authenticator) Make(tb testing.TB, creation string) string {
 	tb.Helper()
 	o := read(tb, creation)
@@ -127,7 +127,7 @@ func (a *Authenticator) Make(tb testing.TB, creation string) string {
 	if a.User, err = base64.RawURLEncoding.DecodeString(o.User.ID); err != nil {
 		tb.Fatal(err)
 	}
-	data := append(a.data(o.RP.ID, a.Flags|withKey), make([]byte, 16)...) // of no known model
+	data := append(a.data(o.RP.ID, a.Flags|withKey), make([]byte, 16)...) // zero AAGUID: unknown model
 	data = binary.BigEndian.AppendUint16(data, uint16(len(a.Credential))) //nolint:gosec // 32
 	data = append(append(data, a.Credential...), a.coseKey(tb)...)
 	object, err := cbor.Marshal(map[string]any{"fmt": "none", "attStmt": map[string]any{}, "authData": data})
@@ -137,7 +137,7 @@ func (a *Authenticator) Make(tb testing.TB, creation string) string {
 	return a.answer(tb, map[string]any{"clientDataJSON": url64(a.clientData(tb, "webauthn.create", o.Challenge)), "attestationObject": url64(object)})
 }
 
-// Show signs a site's challenge, and returns the browser's answer.
+// Show signs a challenge and returns the authentication response.
 func (a *Authenticator) Show(tb testing.TB, request string) string {
 	tb.Helper()
 	o := read(tb, request)

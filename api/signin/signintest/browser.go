@@ -31,8 +31,8 @@ var (
 	hiddenForm = regexp.MustCompile(`<input type="hidden" name="([^"]*)" value="([^"]*)"`)
 )
 
-// Authorize goes from start, a URL of a provider, through its login page as a browser would, and returns where the
-// provider sends the browser in the end: the first address on another host. The client's cookies and trust are used.
+// Authorize logs in at the provider URL start as a browser would, using the client's cookies and trusted CAs. It
+// returns the first redirect to another host.
 func Authorize(tb testing.TB, client *http.Client, start, username, password string) *url.URL {
 	tb.Helper()
 	browser := *client

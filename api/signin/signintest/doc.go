@@ -1,6 +1,6 @@
-// Package signintest gives tests real counterparts of package signin on loopback TLS: an OpenID provider (the one of
-// zitadel/oidc, over a small storage), and a stand-in for GitHub that is as strict as GitHub about codes, PKCE, client
-// secrets and scopes. Authorize goes through their login pages as a browser would.
+// Package signintest provides identity providers on loopback TLS for testing package signin: an OpenID provider
+// based on zitadel/oidc, and a fake GitHub that validates codes, PKCE, client secrets and scopes as strictly as
+// GitHub does. Authorize completes their login pages as a browser would.
 //
-// Provider.Edit changes ID tokens on their way out and signs them as told, for tests that attack.
+// For negative tests, Provider.Edit modifies and re-signs ID tokens before they are returned.
 package signintest

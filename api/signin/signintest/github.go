@@ -16,7 +16,7 @@ import (
 	"testing"
 )
 
-// GitHubUser is an account of the stand-in.
+// GitHubUser is an account on the fake GitHub.
 type GitHubUser struct {
 	ID                    int64
 	Login, Password, Name string
@@ -24,20 +24,20 @@ type GitHubUser struct {
 	Organisations         []string
 }
 
-// GitHubEmail is one address of an account.
+// GitHubEmail is an email address of a GitHubUser.
 type GitHubEmail struct {
 	Email    string `json:"email"`
 	Primary  bool   `json:"primary"`
 	Verified bool   `json:"verified"`
 }
 
-// GitHub is a stand-in for github.com with one OAuth app: GitHub's addresses, forms, errors and pages. Goroutines share it.
+// GitHub is a fake github.com with one OAuth app. It is safe for concurrent use.
 type GitHub struct {
-	URL   string // "/login/oauth/authorize" and "/login/oauth/access_token" are below it
-	API   string // "/user" is below it
+	URL   string // base URL of "/login/oauth/authorize" and "/login/oauth/access_token"
+	API   string // base URL of "/user"
 	CA    *x509.CertPool
 	CAPEM []byte
-	// ClientID and ClientSecret are the OAuth app's.
+	// ClientID and ClientSecret are the OAuth app's credentials.
 	ClientID, ClientSecret string
 
 	server *httptest.Server
@@ -50,7 +50,7 @@ type GitHub struct {
 	exchanges int
 }
 
-// grant is what a user gave to the app.
+// grant is a user's authorization of the app.
 type grant struct {
 	user      string
 	scopes    []string
@@ -58,7 +58,7 @@ type grant struct {
 	redirect  string
 }
 
-// NewGitHub starts a stand-in that knows nobody. It ends with the test.
+// NewGitHub starts a fake GitHub with no users. It stops when the test ends.
 func NewGitHub(tb testing.TB) *GitHub {
 	tb.Helper()
 	g := &GitHub{
@@ -88,31 +88,31 @@ func NewGitHub(tb testing.TB) *GitHub {
 	return g
 }
 
-// AddUser makes an account, or changes it.
+// AddUser adds or replaces an account.
 func (g *GitHub) AddUser(u GitHubUser) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.users[u.Login] = u
 }
 
-// AllowRedirect sets the app's callback URL. As at GitHub, an address below it is allowed too.
+// AllowRedirect sets the app's callback URL. As on GitHub, its subpaths are also allowed.
 func (g *GitHub) AllowRedirect(callback string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.callback = callback
 }
 
-// Exchanges returns how many codes were traded for tokens.
+// Exchanges returns the number of authorization codes exchanged for tokens.
 func (g *GitHub) Exchanges() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.exchanges
 }
 
-// Stop makes the stand-in unreachable.
+// Stop makes the server unreachable.
 func (g *GitHub) Stop() { g.server.Close() }
 
-// authorize shows the login page for a good request.
+// authorize serves the login page if the request is valid.
 func (g *GitHub) authorize(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	g.mu.Lock()
@@ -133,12 +133,12 @@ func (g *GitHub) authorize(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// allows reports whether a code may be sent to an address. The lock is held.
+// allows reports whether a redirect URL is permitted. The caller must hold the lock.
 func (g *GitHub) allows(redirect string) bool {
 	return g.callback != "" && (redirect == g.callback || strings.HasPrefix(redirect, strings.TrimSuffix(g.callback, "/")+"/"))
 }
 
-// session checks the password and gives a code.
+// session checks the password and issues an authorization code.
 func (g *GitHub) session(w http.ResponseWriter, r *http.Request) {
 	target, err := url.Parse(r.FormValue("redirect"))
 	g.mu.Lock()
@@ -164,7 +164,7 @@ func (g *GitHub) session(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, target.String(), http.StatusFound) //nolint:gosec // G710: the app's own callback
 }
 
-// accessToken trades a code. GitHub answers errors with status 200, and everything as a form unless asked for JSON.
+// accessToken redeems a code. Like GitHub, it returns errors with status 200 and form-encodes unless JSON is requested.
 func (g *GitHub) accessToken(w http.ResponseWriter, r *http.Request) {
 	answer := url.Values{}
 	g.mu.Lock()
@@ -200,7 +200,7 @@ func (g *GitHub) accessToken(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, flat)
 }
 
-// api answers a resource to a token that has the scope, in pages when it is a list.
+// api serves a resource if the access token has the required scope. Lists are paginated.
 func (g *GitHub) api(scope string, resource func(GitHubUser) any) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -228,7 +228,7 @@ func (g *GitHub) api(scope string, resource func(GitHubUser) any) http.HandlerFu
 	}
 }
 
-// part is the page of a list that a request asks for: 30 entries unless it says otherwise, 100 at most.
+// part returns the requested page of a list. The page size defaults to 30 and is limited to 100.
 func part[T any](list []T, r *http.Request) []T {
 	size, err := strconv.Atoi(r.FormValue("per_page"))
 	if err != nil || size < 1 {

@@ -26,23 +26,23 @@ const (
 	discoveryPath = "/.well-known/openid-configuration"
 )
 
-// User is a person whom the provider knows. The subject is the user name.
+// User is an account at the provider. Its subject is the user name.
 type User struct {
 	Subject, Password string
 	Email             string
 	EmailVerified     bool
 	Name              string
-	Claims            map[string]any // further claims of the ID token, such as groups
-	Info              map[string]any // what the UserInfo endpoint says, besides the subject
-	InfoFails         bool           // it refuses instead
+	Claims            map[string]any // additional ID token claims, such as groups
+	Info              map[string]any // UserInfo claims other than the subject
+	InfoFails         bool           // makes the UserInfo endpoint return an error
 }
 
-// Provider is a running OpenID provider with one client. Goroutines share it.
+// Provider is a running OpenID provider with one client. It is safe for concurrent use.
 type Provider struct {
 	URL   string         // also the issuer
-	CA    *x509.CertPool // whom to trust for URL
+	CA    *x509.CertPool // verifies the server certificate
 	CAPEM []byte
-	// ClientID and ClientSecret are the client's, by client_secret_basic.
+	// ClientID and ClientSecret are the client's credentials for client_secret_basic.
 	ClientID, ClientSecret string
 
 	server  *httptest.Server
@@ -54,7 +54,7 @@ type Provider struct {
 	requests      map[string]int
 }
 
-// NewProvider starts a provider that signs with ES256 and knows nobody. It ends with the test.
+// NewProvider starts a provider that has no users and signs with ES256. It stops when the test ends.
 func NewProvider(tb testing.TB) *Provider {
 	tb.Helper()
 	p := &Provider{ClientID: "client-" + random()[:8], ClientSecret: random(), requests: map[string]int{}}
@@ -86,7 +86,7 @@ func NewProvider(tb testing.TB) *Provider {
 	return p
 }
 
-// AddUser adds or replaces a person.
+// AddUser adds or replaces a user.
 func (p *Provider) AddUser(u User) {
 	u.Claims = maps.Clone(u.Claims)
 	p.storage.mu.Lock()
@@ -94,14 +94,14 @@ func (p *Provider) AddUser(u User) {
 	p.storage.users[u.Subject] = u
 }
 
-// AllowRedirect registers the URL of a callback for the client.
+// AllowRedirect registers a redirect URL for the client.
 func (p *Provider) AllowRedirect(callback string) {
 	p.storage.mu.Lock()
 	defer p.storage.mu.Unlock()
 	p.storage.redirects = append(p.storage.redirects, callback)
 }
 
-// SetKey replaces the signing key by a new one for RS256, RS384, RS512, PS256, PS512, ES256, ES384, ES512 or EdDSA. Its key id is new too.
+// SetKey generates a new signing key and key ID for RS256, RS384, RS512, PS256, PS512, ES256, ES384, ES512 or EdDSA.
 func (p *Provider) SetKey(tb testing.TB, alg jose.SignatureAlgorithm) {
 	tb.Helper()
 	k := signingKey{id: random()[:8], algorithm: alg}
@@ -131,21 +131,21 @@ func (p *Provider) SetKey(tb testing.TB, alg jose.SignatureAlgorithm) {
 	p.storage.key = k
 }
 
-// Edit changes the ID tokens that the provider gives out from now on. Nil stops that.
+// Edit sets a hook that modifies subsequent ID tokens. Nil removes the hook.
 func (p *Provider) Edit(edit func(*IDToken)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.edit = edit
 }
 
-// EditDiscovery changes the discovery document. Nil stops that.
+// EditDiscovery sets a hook that modifies the discovery document. Nil removes the hook.
 func (p *Provider) EditDiscovery(edit func(document map[string]any)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.editDiscovery = edit
 }
 
-// Requests returns how often a path was asked for.
+// Requests returns the number of requests received for a path.
 func (p *Provider) Requests(path string) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -155,7 +155,7 @@ func (p *Provider) Requests(path string) int {
 // Stop makes the provider unreachable.
 func (p *Provider) Stop() { p.server.Close() }
 
-// login shows the login page, and sends the browser on once the password is right.
+// login serves the login page and redirects the browser after a correct password.
 func (p *Provider) login(callbackURL func(context.Context, string) string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id := r.FormValue("id")
@@ -171,7 +171,7 @@ func (p *Provider) login(callbackURL func(context.Context, string) string) http.
 	}
 }
 
-// intercept counts requests and edits answers.
+// intercept counts requests and applies the edit hooks to responses.
 func (p *Provider) intercept(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
@@ -198,7 +198,7 @@ func (p *Provider) intercept(next http.Handler) http.Handler {
 	})
 }
 
-// change lets edit change a JSON answer on its way out.
+// change applies edit to a JSON response before it is sent.
 func change(w http.ResponseWriter, r *http.Request, next http.Handler, edit func(map[string]any) error) {
 	recorder := httptest.NewRecorder()
 	next.ServeHTTP(recorder, r)

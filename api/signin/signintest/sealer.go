@@ -9,8 +9,8 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/op"
 )
 
-// sealer seals the provider's codes and access tokens: base64url(nonce(12) || ciphertext || tag(16)). The provider's own
-// way does not run where Go enforces FIPS 140, and tests must.
+// sealer encrypts the provider's codes and access tokens as base64url(nonce(12) || ciphertext || tag(16)). The
+// library's default encryption is unavailable when Go enforces FIPS 140, and the tests must run in that mode.
 type sealer struct{ aead cipher.AEAD }
 
 var _ op.Crypto = sealer{}

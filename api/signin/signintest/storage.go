@@ -20,7 +20,7 @@ var (
 	errForbidden = errors.New("signintest: not offered")
 )
 
-// storage keeps what the provider knows: users, one client, requests and codes. It is the provider's op.Storage.
+// storage implements op.Storage. It holds the users, the single client, authorization requests and codes.
 type storage struct {
 	clientID, clientSecret, url string
 
@@ -37,7 +37,7 @@ var (
 	_ op.CanSetUserinfoFromRequest = (*storage)(nil)
 )
 
-// request is one authorization request. It is copied out, never shared.
+// request is an authorization request. Callers receive copies.
 type request struct {
 	id, user  string
 	asked     oidc.AuthRequest
@@ -62,7 +62,7 @@ func (r *request) GetState() string                      { return r.asked.State 
 func (r *request) GetSubject() string                    { return r.user }
 func (r *request) Done() bool                            { return r.done }
 
-// login marks a request as done by a user who knows the password.
+// login completes a request if the user's password is correct.
 func (s *storage) login(id, username, password string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +76,7 @@ func (s *storage) login(id, username, password string) bool {
 }
 
 func (s *storage) CreateAuthRequest(_ context.Context, asked *oidc.AuthRequest, _ string) (op.AuthRequest, error) {
-	// As a provider that follows RFC 9700 section 2.1.1: no request without S256.
+	// Require PKCE with S256, following RFC 9700 section 2.1.1.
 	if asked.CodeChallenge == "" || asked.CodeChallengeMethod != oidc.CodeChallengeMethodS256 {
 		return nil, oidc.ErrInvalidRequest().WithDescription("PKCE with S256 is required")
 	}
@@ -101,7 +101,7 @@ func (s *storage) AuthRequestByID(_ context.Context, id string) (op.AuthRequest,
 	return &c, nil
 }
 
-// AuthRequestByCode forgets the code: it works once, whatever comes of it (RFC 6749 section 4.1.2).
+// AuthRequestByCode consumes the code, even if the exchange then fails (RFC 6749 section 4.1.2).
 func (s *storage) AuthRequestByCode(_ context.Context, code string) (op.AuthRequest, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,7 +186,7 @@ func (s *storage) SetUserinfoFromScopes(context.Context, *oidc.UserInfo, string,
 	return nil
 }
 
-// SetUserinfoFromRequest puts the claims of the scopes into the ID token.
+// SetUserinfoFromRequest adds the claims for the requested scopes to the ID token.
 func (s *storage) SetUserinfoFromRequest(_ context.Context, info *oidc.UserInfo, r op.IDTokenRequest, scopes []string) error {
 	s.mu.Lock()
 	u, ok := s.users[r.GetSubject()]
@@ -207,7 +207,7 @@ func (s *storage) SetUserinfoFromRequest(_ context.Context, info *oidc.UserInfo,
 	return nil
 }
 
-// SetUserinfoFromToken answers at the UserInfo endpoint.
+// SetUserinfoFromToken fills in the UserInfo response.
 func (s *storage) SetUserinfoFromToken(_ context.Context, info *oidc.UserInfo, _, subject, _ string) error {
 	s.mu.Lock()
 	u, ok := s.users[subject]
@@ -244,7 +244,7 @@ func (s *storage) ValidateJWTProfileScopes(context.Context, string, []string) ([
 
 func (s *storage) Health(context.Context) error { return nil }
 
-// signingKey is what ID tokens are signed with.
+// signingKey signs ID tokens.
 type signingKey struct {
 	id        string
 	algorithm jose.SignatureAlgorithm
@@ -263,7 +263,7 @@ func (p publicKey) Algorithm() jose.SignatureAlgorithm { return p.k.algorithm }
 func (p publicKey) Use() string                        { return "sig" }
 func (p publicKey) Key() any                           { return p.k.public }
 
-// client is the one that the provider knows: a web application with a secret.
+// client is the provider's only client, a web application with a secret.
 type client struct {
 	id, loginURL string
 	redirects    []string

@@ -15,15 +15,15 @@ import (
 	"strings"
 )
 
-// IDToken is an ID token on its way to the client. An Edit may change all of it; it is signed afterwards.
+// IDToken is a decoded ID token. An Edit hook may modify any part of it before it is signed.
 type IDToken struct {
 	Header map[string]any
 	Claims map[string]any
-	// Sign makes the signature over the encoded header and claims. See Signer.
+	// Sign signs the encoded header and claims. See Signer.
 	Sign func(input []byte) ([]byte, error)
 }
 
-// Signer returns a function that signs as a JOSE algorithm does (RFC 7518 section 3): none (the key is nil), HS256 (bytes),
+// Signer returns a signing function for a JOSE algorithm (RFC 7518 section 3): none (the key is nil), HS256 (bytes),
 // RS256 and RS512 (*rsa.PrivateKey), ES256 (*ecdsa.PrivateKey) or EdDSA (ed25519.PrivateKey).
 func Signer(alg string, key any) func([]byte) ([]byte, error) {
 	return func(input []byte) ([]byte, error) {
@@ -58,7 +58,7 @@ func Signer(alg string, key any) func([]byte) ([]byte, error) {
 	}
 }
 
-// rewrite takes an encoded ID token apart, lets edit change it and puts it together again.
+// rewrite decodes an ID token, applies edit and encodes the result.
 func rewrite(token string, sign func([]byte) ([]byte, error), edit func(*IDToken)) (string, error) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
