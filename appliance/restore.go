@@ -105,11 +105,11 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 func (n *node) restoreFinished() (bool, error) {
 	finished, err := n.cfg.Dir().ReadIdentity()
 	if err != nil {
-		return false, nil //nolint:nilerr // beginRestore looks at it, too
+		return false, nil //nolint:nilerr // beginRestore repeats this check
 	}
 	begun, err := n.cfg.Dir().ReadUnfinished()
 	if err != nil || begun.NodeID != finished.NodeID {
-		return false, nil //nolint:nilerr // there was another node before
+		return false, nil //nolint:nilerr // the identity belongs to an earlier node
 	}
 	return true, n.cfg.Dir().RemoveUnfinished()
 }

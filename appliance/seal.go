@@ -57,7 +57,7 @@ func (n *node) sealedReason() (*wire.Reason, error) {
 	case err != nil:
 		return nil, err
 	case !sealed && n.cfg.HSM.PINPath() != "":
-		return nil, nil //nolint:nilnil // it is not sealed
+		return nil, nil //nolint:nilnil // the node is not sealed
 	case !sealed:
 		reason.Detail = "The node is waiting for its HSM PIN."
 	case record.At == "":

@@ -26,7 +26,7 @@ const setupTimeout = 5 * time.Minute
 // setupServer implements api.Setup for an unprovisioned node.
 type setupServer struct {
 	cfg  Config
-	ctx  context.Context //nolint:containedctx // ends when the program does; requests come and go
+	ctx  context.Context //nolint:containedctx // process lifetime, not request lifetime
 	node *node           // holds the data directory lock
 
 	mu          sync.Mutex

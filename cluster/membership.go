@@ -102,7 +102,7 @@ func (n *Node) updateConnections(r *reconcileState, changed bool) {
 // reconcile makes at most one configuration change.
 func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 	if err := n.stoppedErr(); err != nil {
-		return nil //nolint:nilerr // Failed and Status tell
+		return nil //nolint:nilerr // reported by Failed and Status
 	}
 	leads := n.isLeader()
 	if n.fsm.nodeRemoved.Load() && !leads {

@@ -136,7 +136,7 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 	case spec.RotationDays != nil:
 		record.RotationDays = *spec.RotationDays
 	case resolved != nil:
-		record.RotationDays = uint16(resolved.KeyRotationDays) //nolint:gosec // a year at most
+		record.RotationDays = uint16(resolved.KeyRotationDays) //nolint:gosec // at most one year
 	}
 	if record.RotationDays > MaxRotationDays {
 		return fault.BadField("rotation_days", "must be at most 3650 days")

@@ -132,7 +132,7 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 		}
 	}
 	m := keys.LegacyMaster{
-		Number: uint32(e.store.View().LegacyMasters()) + 1, //nolint:gosec // a few
+		Number: uint32(e.store.View().LegacyMasters()) + 1, //nolint:gosec // the number of imported master keys is small
 		Tenant: cmd.Tenant, KCV: kcv, Wrapped: blob, CreatedAt: e.now().UnixMilli(),
 	}
 	cmd.Masters = append(cmd.Masters, m)

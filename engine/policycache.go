@@ -92,7 +92,7 @@ type policyCache struct {
 func newPolicyCache() (*policyCache, error) {
 	cache, err := otter.New(&otter.Options[string, *tenantPolicies]{
 		MaximumWeight:    maxCachedPolicies,
-		Weigher:          func(_ string, b *tenantPolicies) uint32 { return uint32(len(b.enabled)) + 1 }, //nolint:gosec // a thousand
+		Weigher:          func(_ string, b *tenantPolicies) uint32 { return uint32(len(b.enabled)) + 1 }, //nolint:gosec // the policy count is bounded
 		ExpiryCalculator: otter.ExpiryAccessing[string, *tenantPolicies](defaultCacheIdle),
 	})
 	if err != nil {

@@ -160,11 +160,11 @@ func (e *Engine) trialAlgorithm(
 		return row, nil, nil, fault.BadField("algorithm", "is unknown or not supported for this operation")
 	}
 	if rbac.ClassOf(action) == keys.Process {
-		denial, _ = e.checkFIPS(row, algs.Process).(*fault.Error) //nolint:errorlint // it is not wrapped
+		denial, _ = e.checkFIPS(row, algs.Process).(*fault.Error) //nolint:errorlint // the error is never wrapped
 		return row, nil, denial, nil
 	}
 	if !usesContextKey(action) {
-		denial, _ = e.checkFIPS(row, algs.Protect).(*fault.Error) //nolint:errorlint // it is not wrapped
+		denial, _ = e.checkFIPS(row, algs.Protect).(*fault.Error) //nolint:errorlint // the error is never wrapped
 		return row, e.fipsWarnings(row), denial, nil
 	}
 	chosen, err := e.chooseSuite(p, name, "")
@@ -172,7 +172,7 @@ func (e *Engine) trialAlgorithm(
 		chosen, err = e.streamSuite(p)
 	}
 	if err != nil {
-		denial, _ = err.(*fault.Error) //nolint:errorlint // it is not wrapped
+		denial, _ = err.(*fault.Error) //nolint:errorlint // the error is never wrapped
 		return row, nil, denial, nil
 	}
 	return chosen.row, chosen.warnings, nil, nil

@@ -47,7 +47,7 @@ func isPrintableLine(s string) bool {
 
 // publicDetail returns the part of an error that may be shown to the caller.
 func publicDetail(err error) string {
-	if f, ok := err.(*fault.Error); ok { //nolint:errorlint // it is not wrapped
+	if f, ok := err.(*fault.Error); ok { //nolint:errorlint // the error is never wrapped
 		return f.Detail
 	}
 	return "evaluation failed"

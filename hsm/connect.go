@@ -214,7 +214,7 @@ func (c *Config) parameters() string {
 // sessionLimit returns the token's session limit. Many HSMs report zero or all ones, which both mean unknown.
 func sessionLimit(token pkcs11.TokenInfo) (limit int, known bool) {
 	for _, n := range []uint{token.MaxSessionCount, token.MaxRwSessionCount} {
-		if n == pkcs11.CK_EFFECTIVELY_INFINITE || n > 1<<31 || known && int(n) >= limit { // #nosec G115 -- bounded before
+		if n == pkcs11.CK_EFFECTIVELY_INFINITE || n > 1<<31 || known && int(n) >= limit { // #nosec G115 -- bounds checked earlier
 			continue
 		}
 		limit, known = int(n), true // #nosec G115 -- bounded above

@@ -291,7 +291,7 @@ func (t *Token) checkLength(s *session, k *keyKind, h pkcs11.ObjectHandle) error
 	}
 	n := 0
 	if err == nil && len(value) == 8 {
-		n = int(binary.NativeEndian.Uint64(value)) //nolint:gosec // G115: what does not fit is no length of a key
+		n = int(binary.NativeEndian.Uint64(value)) //nolint:gosec // G115: a valid key length fits in an int
 	}
 	if n == 0 { // SoftHSM2 reports zero for unwrapped keys
 		if n, err = t.secretKeyLength(s, h); err != nil {

@@ -6,7 +6,7 @@ import (
 	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
-	_ "crypto/sha1" // #nosec G505 -- the only hash that some tokens have for OAEP, whose security does not rest on collisions
+	_ "crypto/sha1" // #nosec G505 -- some HSMs support OAEP only with SHA-1; OAEP does not need collision resistance
 	"errors"
 
 	"github.com/miekg/pkcs11"

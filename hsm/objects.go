@@ -17,7 +17,7 @@ import (
 const (
 	LabelMaster      = profile.LabelMaster
 	LabelWrapPrivate = "cs-wrap-private-1"
-	LabelWrapSecret  = "cs-wrap-secret-1" // #nosec G101 -- a label, no secret
+	LabelWrapSecret  = "cs-wrap-secret-1" // #nosec G101 -- a label, not a secret
 	LabelNode        = profile.LabelNode
 )
 

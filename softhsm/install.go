@@ -74,7 +74,7 @@ func choosePackageManager(look func(string) (string, error)) (packageManager, er
 }
 
 func run(ctx context.Context, w io.Writer, command []string) error {
-	c := exec.CommandContext(ctx, command[0], command[1:]...) // #nosec G204 -- rows of the table above
+	c := exec.CommandContext(ctx, command[0], command[1:]...) // #nosec G204 -- commands come from the table above
 	c.Stdout, c.Stderr = w, w
 	c.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
 	return c.Run()

@@ -138,7 +138,7 @@ func New(config Config) (*Server, error) {
 		ReadHeaderTimeout: idleTimeout, ReadTimeout: idleTimeout, IdleTimeout: idleTimeout, WriteTimeout: setupTimeout,
 		MaxHeaderBytes: conn.DefaultHeaderBytes, Protocols: new(http.Protocols),
 		ConnState: func(c net.Conn, state http.ConnState) {
-			switch state { //nolint:exhaustive // the listener does the rest
+			switch state { //nolint:exhaustive // the listener handles the other cases
 			case http.StateActive:
 				conn.From(c).Hold.Working()
 			case http.StateIdle:

@@ -57,7 +57,7 @@ func (r Retry) backoff(attempts int) time.Duration {
 		wait *= 2
 	}
 	half := wait / 2
-	return half + rand.N(wait-half+1) //nolint:gosec // spreads retries in time, protects nothing
+	return half + rand.N(wait-half+1) //nolint:gosec // retry jitter is not security-sensitive
 }
 
 // operation is one row of what the API can be asked.

@@ -65,7 +65,7 @@ func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 	case <-ctx.Done():
 	}
 	if last := n.lastProbe.Load(); now.UnixNano()-last > int64(probeInterval) && n.lastProbe.CompareAndSwap(last, now.UnixNano()) {
-		go n.probe(c) //nolint:gosec // it is about the nodes, and outlives the call that begins it
+		go n.probe(c) //nolint:gosec // the probe outlives the request that starts it
 	}
 	best := n.best(now)
 	on := *c

@@ -46,7 +46,7 @@ type Stream struct {
 	upload    *upload
 	watchdog  *watchdog
 	cancel    context.CancelCauseFunc
-	ctx       context.Context //nolint:containedctx // tells why the stream ended early
+	ctx       context.Context //nolint:containedctx // reports why the stream was interrupted
 	ranged    bool
 	bytesRead int64
 	err       error // of all further reads

@@ -59,7 +59,7 @@ func (k *messageKey) tryUse(now time.Time) bool {
 func (k *messageKey) seal(plaintext, associated []byte) []byte {
 	frame := make([]byte, len(k.head), len(k.head)+nonceBytes+len(plaintext)+tagBytes)
 	copy(frame, k.head)
-	return k.aead.Seal(frame, nil, plaintext, k.additionalData(associated)) //nolint:gosec // nil has the cipher draw a random nonce
+	return k.aead.Seal(frame, nil, plaintext, k.additionalData(associated)) //nolint:gosec // the AEAD generates a random nonce
 }
 
 // open takes what follows the head.

@@ -106,7 +106,7 @@ func (q *Queue) Write(p []byte) (int, error) {
 	if q.tail > 0 && (!q.store.hasSpace(size) || q.resize(q.tail+size) != nil) {
 		return 0, ErrFull
 	}
-	q.block = binary.BigEndian.AppendUint32(q.block[:0], uint32(len(p)+overhead)) //nolint:gosec // G115: BlockBytes at most
+	q.block = binary.BigEndian.AppendUint32(q.block[:0], uint32(len(p)+overhead)) //nolint:gosec // G115: at most BlockBytes
 	q.block = q.aead.Seal(q.block, nil, p, offsetAAD(q.tail))                     //nolint:gosec // G407: the AEAD generates a random nonce for each block
 	if _, err := q.file.WriteAt(q.block, q.tail); err != nil {
 		if q.tail > 0 && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) {

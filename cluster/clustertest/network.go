@@ -32,7 +32,7 @@ type Network struct {
 // New returns an empty network. seed determines the injected duplicates and delays.
 func New(seed uint64) *Network {
 	return &Network{
-		random: rand.New(rand.NewPCG(seed, 1)), //nolint:gosec // for a test that must run the same again
+		random: rand.New(rand.NewPCG(seed, 1)), //nolint:gosec // tests must be reproducible
 		ports:  map[string]*Port{}, partitioned: map[[2]string]bool{},
 	}
 }

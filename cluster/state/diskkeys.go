@@ -92,7 +92,7 @@ func (s *diskKeys) mayContain(i int, key string) bool {
 func fingerprint(key string) uint16 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(key)) // never returns an error
-	return uint16(h.Sum32())    //nolint:gosec // half of it
+	return uint16(h.Sum32())    //nolint:gosec // intentional truncation to 16 bits
 }
 
 // findInFrame searches frame i, decoding only the records whose fingerprint matches.

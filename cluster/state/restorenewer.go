@@ -107,7 +107,7 @@ func (m *merger) mergeNewerVersion(v *keys.Version) *keys.Version {
 // renumberLegacyMasters assigns new numbers to current imported master keys whose numbers the backup uses for different
 // keys.
 func (m *merger) renumberLegacyMasters() {
-	last := uint32(max(m.backup.LegacyMasters(), m.current.LegacyMasters())) //nolint:gosec // a few
+	last := uint32(max(m.backup.LegacyMasters(), m.current.LegacyMasters())) //nolint:gosec // the number of imported master keys is small
 	for record := range allRecords(m.current.txn, tableMasters) {
 		now := record.(*keys.LegacyMaster)
 		other := first[keys.LegacyMaster](m.backup.txn, tableMasters, indexID, numberKey(now.Number))

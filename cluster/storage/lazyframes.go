@@ -75,7 +75,7 @@ type LazyFrames struct {
 // Frame returns the encoded records of frame i.
 func (s *LazyFrames) Frame(i int) ([]byte, error) {
 	offset := binary.BigEndian.Uint64(s.index.Offsets[i*offsetBytes:])
-	encoded, _, err := s.frames.From(s.index.First.Number+uint64(i), int64(offset)).Next() //nolint:gosec // as they were written
+	encoded, _, err := s.frames.From(s.index.First.Number+uint64(i), int64(offset)).Next() //nolint:gosec // this node wrote the offsets
 	if err != nil {
 		return nil, damagedSnapshot(s.snapshot, err.Error())
 	}

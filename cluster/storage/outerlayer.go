@@ -243,7 +243,7 @@ func (c *outerReader) open(number int64) (err error) {
 	if c.plaintext != nil && c.number == number {
 		return nil
 	}
-	frame := c.frames.From(uint64(number), seal.StreamIDBytes+number*outerSealedFrameBytes) //nolint:gosec // a place in a file is not negative
+	frame := c.frames.From(uint64(number), seal.StreamIDBytes+number*outerSealedFrameBytes) //nolint:gosec // a file offset is not negative
 	c.number = number
 	if c.plaintext, _, err = frame.Next(); err == nil {
 		c.onVerified()

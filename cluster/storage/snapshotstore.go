@@ -314,7 +314,7 @@ func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, *SnapshotFile, erro
 // file opens a snapshot's state file directly. Raft's Open would first read it all for a checksum, which authenticated
 // encryption makes redundant.
 func (s *snapshotStore) file(id string) (*os.File, error) {
-	return os.Open(filepath.Join(s.dir, id, stateFile)) // #nosec G304 -- the node's own
+	return os.Open(filepath.Join(s.dir, id, stateFile)) // #nosec G304 -- in the node's data directory
 }
 
 func (s *snapshotStore) failure() error {

@@ -285,7 +285,7 @@ func (s *Store) SlowestWrite() time.Duration {
 // WriteError returns the current failure to save the term or the high-water mark, or nil.
 func (s *Store) WriteError() error {
 	if err := s.stable.writeErr.Load(); err != nil {
-		return fmt.Errorf("Raft cannot save its term: %w", *err) //nolint:staticcheck // a name
+		return fmt.Errorf("Raft cannot save its term: %w", *err) //nolint:staticcheck // Raft is a proper noun
 	}
 	if err := s.logs.markErr.Load(); err != nil {
 		return *err

@@ -26,7 +26,7 @@ type syncingSink struct {
 
 func newSyncingSink(sink raft.SnapshotSink, snapshots string) (*syncingSink, error) {
 	dirPath := filepath.Join(snapshots, sink.ID()+".tmp")
-	file, err := os.Open(filepath.Join(dirPath, stateFile)) // #nosec G304 -- the node's own
+	file, err := os.Open(filepath.Join(dirPath, stateFile)) // #nosec G304 -- in the node's data directory
 	return &syncingSink{SnapshotSink: sink, tempDir: dirPath, file: file}, err
 }
 

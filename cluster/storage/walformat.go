@@ -38,7 +38,7 @@ func appendEntry(dst []byte, l *raft.Log) ([]byte, error) {
 	dst = binary.BigEndian.AppendUint64(dst, l.Index)
 	dst = binary.BigEndian.AppendUint64(dst, l.Term)
 	dst = lp.Append(lp.Append(append(dst, byte(l.Type)), at), l.Extensions)
-	dst = binary.BigEndian.AppendUint32(dst, uint32(len(l.Data))) //nolint:gosec // a group of 4 GiB does not fit into the tail
+	dst = binary.BigEndian.AppendUint32(dst, uint32(len(l.Data))) //nolint:gosec // the WAL is too small for a 4 GiB group
 	return append(dst, l.Data...), nil
 }
 
@@ -80,7 +80,7 @@ func (k *Keys) sealGroup(id []byte, at int64, entries []byte) []byte {
 
 func (k *Keys) groupMAC(id []byte, at int64, entries []byte) []byte {
 	data := make([]byte, 0, len(id)+8+len(entries))
-	data = binary.BigEndian.AppendUint64(append(data, id...), uint64(at)) //nolint:gosec // a place in a file is not negative
+	data = binary.BigEndian.AppendUint64(append(data, id...), uint64(at)) //nolint:gosec // a file offset is not negative
 	return k.computeMAC("tail", append(data, entries...))
 }
 

@@ -203,6 +203,6 @@ func (t *Transport) awaitWelcome(ctx context.Context, c *memberConn) error {
 	if err != nil {
 		return err
 	}
-	t.recordSkew(c.node, time.Unix(0, int64(binary.BigEndian.Uint64(b[:]))), time.Since(began)) //nolint:gosec // as i64
+	t.recordSkew(c.node, time.Unix(0, int64(binary.BigEndian.Uint64(b[:]))), time.Since(began)) //nolint:gosec // encoded as a signed 64-bit integer
 	return c.SetDeadline(time.Time{})
 }

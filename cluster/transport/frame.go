@@ -114,14 +114,14 @@ type timing struct {
 
 func (c timing) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.wall.UnixNano()))
-	return binary.BigEndian.AppendUint64(b, uint64(max(c.elapsed, 0).Nanoseconds())) //nolint:gosec // as i64
+	return binary.BigEndian.AppendUint64(b, uint64(max(c.elapsed, 0).Nanoseconds())) //nolint:gosec // encoded as a signed 64-bit integer
 }
 
 func parseTiming(body []byte) (timing, []byte, error) {
 	if len(body) < clockBytes {
 		return timing{}, nil, fmt.Errorf("%w: truncated timing fields", errFrame)
 	}
-	wall, taken := int64(binary.BigEndian.Uint64(body)), int64(binary.BigEndian.Uint64(body[8:])) //nolint:gosec // as i64
+	wall, taken := int64(binary.BigEndian.Uint64(body)), int64(binary.BigEndian.Uint64(body[8:])) //nolint:gosec // encoded as a signed 64-bit integer
 	return timing{wall: time.Unix(0, wall), elapsed: time.Duration(taken)}, body[clockBytes:], nil
 }
 
@@ -133,7 +133,7 @@ func responseHeader(id uint64, c timing, payload int) []byte {
 func errorFrame(id uint64, c timing, e *RemoteError) []byte {
 	code, detail := truncate(e.Code, maxCodeBytes), truncate(e.Detail, maxDetailBytes)
 	b := c.append(appendHeader(nil, kindError, id, clockBytes+1+len(code)+len(detail)))
-	return append(append(append(b, byte(len(code))), code...), detail...) //nolint:gosec // cut
+	return append(append(append(b, byte(len(code))), code...), detail...) //nolint:gosec // truncated to maxCodeBytes above
 }
 
 func parseErrorFrame(body []byte) (*RemoteError, error) {

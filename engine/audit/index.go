@@ -153,7 +153,7 @@ func encodePages(terms []uint64, blocks int) [][]byte {
 func appendBlocks(b []byte, terms []uint64, blocks int) []byte {
 	if all := newBitmap(blocks); len(terms) > len(all) {
 		for _, t := range terms {
-			all.set(int(t &^ termBits)) // #nosec G115 -- the number of a block
+			all.set(int(t &^ termBits)) // #nosec G115 -- a block number
 		}
 		return append(append(b, 0), all...)
 	}

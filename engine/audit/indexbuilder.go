@@ -176,7 +176,7 @@ func (x *indexBuilder) addRecord(l *line, number int, k *block) {
 	k.from, k.to = min(k.from, at.Unix()), max(k.to, at.Unix())
 	term := func(kind termKind, text []byte) {
 		if len(text) > 0 {
-			x.terms = append(x.terms, termOf(kind, text)|uint64(number)) // #nosec G115 -- the number of a block
+			x.terms = append(x.terms, termOf(kind, text)|uint64(number)) // #nosec G115 -- a block number
 		}
 	}
 	term(inRequestID, l.requestID)
@@ -208,7 +208,7 @@ func (x *index) addAction(action []byte, number int) {
 func (x *indexBuilder) find(term uint64, to bitmap) error {
 	for _, t := range x.terms {
 		if t&termBits == term {
-			to.set(int(t &^ termBits)) // #nosec G115 -- the number of a block
+			to.set(int(t &^ termBits)) // #nosec G115 -- a block number
 		}
 	}
 	return nil

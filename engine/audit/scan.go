@@ -144,7 +144,7 @@ func (s *scan) link(off int64, l *line) {
 	if !l.header {
 		s.at.next++
 		s.records++
-		s.items += uint64(l.items) // #nosec G115 -- counted up from 0
+		s.items += uint64(l.items) // #nosec G115 -- a non-negative counter
 		if s.record != nil {
 			s.record(l)
 		}

@@ -52,7 +52,7 @@ func Space(dir string) (free, total int64, err error) {
 	if err := unix.Statfs(dir, &s); err != nil {
 		return 0, 0, os.NewSyscallError("statfs", err)
 	}
-	return int64(s.Bavail) * s.Bsize, int64(s.Blocks) * s.Bsize, nil // #nosec G115 -- sizes of disks
+	return int64(s.Bavail) * s.Bsize, int64(s.Blocks) * s.Bsize, nil // #nosec G115 -- disk sizes
 }
 
 // threadTime returns the CPU time used by the calling thread.

@@ -47,7 +47,7 @@ func (s usageTotals) add(l *line) {
 	var one UsageCounts
 	switch string(l.result) {
 	case Success.String():
-		one = UsageCounts{Calls: 1, Items: uint64(l.items)} // #nosec G115 -- counted up from 0
+		one = UsageCounts{Calls: 1, Items: uint64(l.items)} // #nosec G115 -- a non-negative counter
 	case Started.String():
 		return // the matching outcome record is counted instead
 	default:

@@ -51,7 +51,7 @@ func (b *Base) ChangeWithApproval(
 		now := b.Clock().Latest()
 		waiting = &directory.Approval{
 			ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Action, Resource: about.Resource, Command: encoded,
-			Required: uint8(needed), Requester: user.ID, Revision: user.Revision, Reason: about.Reason, //nolint:gosec // MaxApprovers
+			Required: uint8(needed), Requester: user.ID, Revision: user.Revision, Reason: about.Reason, //nolint:gosec // at most MaxApprovers
 			State: directory.ApprovalPending, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(approvalLifetime).UnixMilli(),
 		}
 		r.Cause = "approval-asked"

@@ -112,7 +112,7 @@ var builtShim = sync.OnceValues(func() ([]byte, error) {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	library := filepath.Join(dir, "shim.so")
-	c := exec.Command("gcc", "-xc", "-O1", "-shared", "-fPIC", "-I"+strings.TrimSpace(string(headers)), "-o", library, "-", "-ldl") // #nosec G204 -- all from here
+	c := exec.Command("gcc", "-xc", "-O1", "-shared", "-fPIC", "-I"+strings.TrimSpace(string(headers)), "-o", library, "-", "-ldl") // #nosec G204 -- arguments are built in this function
 	c.Stdin = strings.NewReader(string(shimSource))
 	if said, err := c.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("compile the shim: %w\n%s", err, said)

@@ -20,7 +20,7 @@ var pairsSource string
 func PreloadRSAKeys(folder string) error {
 	library := filepath.Join(folder, "pairs.so")
 	// -z lazy lets processes without libcrypto load the library.
-	c := exec.Command("gcc", "-xc", "-O1", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", library, "-", "-ldl") // #nosec G204 -- the folder is the test's
+	c := exec.Command("gcc", "-xc", "-O1", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", library, "-", "-ldl") // #nosec G204 -- the directory belongs to the test
 	c.Stdin = strings.NewReader(pairsSource)
 	if said, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("compile the RSA key preload library: %w\n%s", err, said)

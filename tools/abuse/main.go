@@ -102,14 +102,14 @@ func start(daemon, parent string, memory int) (*node, error) {
 	}
 	n := &node{dir: dir}
 	// The data limit counts all writable mappings, used or not; the extra 256 MiB are for thread stacks.
-	n.cmd = exec.Command("sh", "-c", `ulimit -d "$1"; shift; exec "$@"`, "sh", fmt.Sprint((memory+256)<<10), //nolint:gosec // the program to try
+	n.cmd = exec.Command("sh", "-c", `ulimit -d "$1"; shift; exec "$@"`, "sh", fmt.Sprint((memory+256)<<10), //nolint:gosec // the binary under test
 		daemon, "dev", "--dir", filepath.Join(dir, "node"), "--listen", "127.0.0.1:0")
 	n.cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%dMiB", memory*3/4))
 	stderr, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		return nil, err
 	}
-	defer stderr.Close() //nolint:errcheck // the daemon has its own
+	defer stderr.Close() //nolint:errcheck // the daemon has its own descriptor
 	n.cmd.Stderr = stderr
 	out, err := n.cmd.StdoutPipe()
 	if err != nil {

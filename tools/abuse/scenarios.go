@@ -115,7 +115,7 @@ func dialAndWrite(n *node, protocol, words string) io.Closer {
 func streams(n *node, path string, window uint32, body int) io.Closer {
 	var b bytes.Buffer
 	frame := func(kind, flags byte, stream uint32, payload []byte) {
-		head := binary.BigEndian.AppendUint32(nil, uint32(len(payload))<<8|uint32(kind)) //nolint:gosec // G115: short
+		head := binary.BigEndian.AppendUint32(nil, uint32(len(payload))<<8|uint32(kind)) //nolint:gosec // G115: the length is small
 		b.Write(binary.BigEndian.AppendUint32(append(head, flags), stream))
 		b.Write(payload)
 	}
@@ -126,7 +126,7 @@ func streams(n *node, path string, window uint32, body int) io.Closer {
 		method, flags = 0x83, 4
 	}
 	// Fields of RFC 7541: method, scheme, path and authority.
-	head := append([]byte{method, 0x87, 4, byte(len(path))}, path...) //nolint:gosec // G115: a path of this program
+	head := append([]byte{method, 0x87, 4, byte(len(path))}, path...) //nolint:gosec // G115: the paths are short and defined by this tool
 	head = append(head, 1, 1, 'x')
 	for i := range uint32(100) {
 		frame(1, flags, 2*i+1, head)

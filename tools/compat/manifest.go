@@ -178,7 +178,7 @@ func pack(dir string, at addresses, m *Manifest) ([]byte, error) {
 		if d.IsDir() {
 			return w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: 0o700})
 		}
-		data, err := os.ReadFile(path) // #nosec G122 -- nobody else writes there
+		data, err := os.ReadFile(path) // #nosec G122 -- the directory has no other writer
 		if err != nil {
 			return err
 		}

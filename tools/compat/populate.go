@@ -18,7 +18,7 @@ type object = map[string]any
 type populator struct {
 	Recorder
 
-	ctx      context.Context //nolint:containedctx // of one run
+	ctx      context.Context //nolint:containedctx // scoped to one run
 	node     *daemonProcess
 	dir      string
 	manifest *Manifest
@@ -37,7 +37,7 @@ func (m *populator) populate() {
 		return
 	}
 	for name, file := range map[string]string{"owner": "owner.token", "demo": "app.token"} {
-		raw, err := os.ReadFile(filepath.Join(m.dir, file)) // #nosec G304 -- of the node that was made
+		raw, err := os.ReadFile(filepath.Join(m.dir, file)) // #nosec G304 -- a file of the generated node
 		if err != nil {
 			m.err = err
 			return
@@ -125,7 +125,7 @@ func (m *populator) command(args ...string) {
 	if m.err != nil {
 		return
 	}
-	c := exec.CommandContext(m.ctx, m.Command, args...) // #nosec G204 -- of the developer who records
+	c := exec.CommandContext(m.ctx, m.Command, args...) // #nosec G204 -- developer-supplied arguments
 	c.Env = append(os.Environ(), "CRYPTOSERVE_SERVER="+m.node.url, "CRYPTOSERVE_CA="+filepath.Join(m.dir, "ca.pem"),
 		"CRYPTOSERVE_TOKEN_FILE="+filepath.Join(m.dir, "owner.token"), "CRYPTOSERVE_HOME="+m.Work)
 	out, err := c.CombinedOutput()

@@ -161,7 +161,7 @@ type daemonProcess struct {
 }
 
 func (r Recorder) start(ctx context.Context, args ...string) (*daemonProcess, error) {
-	n := &daemonProcess{cmd: exec.CommandContext(ctx, r.Daemon, args...)} // #nosec G204 -- of the developer who records
+	n := &daemonProcess{cmd: exec.CommandContext(ctx, r.Daemon, args...)} // #nosec G204 -- developer-supplied arguments
 	n.cmd.Stderr = os.Stderr
 	out, err := n.cmd.StdoutPipe()
 	if err != nil {
@@ -197,7 +197,7 @@ func (n *daemonProcess) trust(dir string) (err error) {
 
 // Client returns a client that trusts the CA of a node's directory.
 func Client(dir string) (*http.Client, error) {
-	pem, err := os.ReadFile(filepath.Join(dir, "ca.pem")) // #nosec G304 -- of the caller
+	pem, err := os.ReadFile(filepath.Join(dir, "ca.pem")) // #nosec G304 -- caller-supplied path
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func Source(ctx context.Context, version, dir string, folders ...string) error {
 	}
 	commit := strings.TrimSpace(string(raw))
 	var stderr bytes.Buffer
-	c := exec.CommandContext(ctx, "git", append([]string{"archive", "--format=tar", commit}, folders...)...) // #nosec G204 -- of testdata
+	c := exec.CommandContext(ctx, "git", append([]string{"archive", "--format=tar", commit}, folders...)...) // #nosec G204 -- the commit comes from testdata
 	c.Stderr = &stderr
 	top, err := exec.CommandContext(ctx, "git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
@@ -75,7 +75,7 @@ func untar(raw []byte, dir string) error {
 		if !filepath.IsLocal(h.Name) {
 			return fmt.Errorf("%s is outside of the archive", h.Name)
 		}
-		path := filepath.Join(dir, h.Name) //nolint:gosec // G305: IsLocal has looked at it
+		path := filepath.Join(dir, h.Name) //nolint:gosec // G305: validated by IsLocal
 		if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 			return err
 		}

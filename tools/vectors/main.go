@@ -32,7 +32,7 @@ type line struct {
 
 func main() {
 	args := append([]string{"test", "-trimpath", "-vet=off", "-count=1", "-v", "-run", "Vectors"}, os.Args[1:]...)
-	cmd := exec.Command("go", args...) // #nosec G204 G702 -- the packages that the developer names
+	cmd := exec.Command("go", args...) // #nosec G204 G702 -- developer-supplied package names
 	cmd.Stderr = os.Stderr
 	output, err := cmd.Output()
 	if err := errors.Join(run(bytes.NewReader(output), os.Stdout), err); err != nil {

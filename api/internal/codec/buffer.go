@@ -25,7 +25,7 @@ func Grow(b []byte, n int) []byte {
 	if n <= MaxRetainedBytes || n > MaxPooledBytes {
 		return make([]byte, 0, max(n, 512))
 	}
-	class := bits.Len(uint(n - 1)) // #nosec G115 -- n is above 0
+	class := bits.Len(uint(n - 1)) // #nosec G115 -- n is positive
 	if pooled, ok := largeBuffers[class].Get().(*[]byte); ok {
 		return *pooled
 	}

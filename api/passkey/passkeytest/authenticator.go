@@ -128,7 +128,7 @@ func (a *Authenticator) Make(tb testing.TB, creation string) string {
 		tb.Fatal(err)
 	}
 	data := append(a.data(o.RP.ID, a.Flags|withKey), make([]byte, 16)...) // zero AAGUID: unknown model
-	data = binary.BigEndian.AppendUint16(data, uint16(len(a.Credential))) //nolint:gosec // 32
+	data = binary.BigEndian.AppendUint16(data, uint16(len(a.Credential))) //nolint:gosec // the credential ID is 32 bytes
 	data = append(append(data, a.Credential...), a.coseKey(tb)...)
 	object, err := cbor.Marshal(map[string]any{"fmt": "none", "attStmt": map[string]any{}, "authData": data})
 	if err != nil {

@@ -27,7 +27,7 @@ func newSealer() (sealer, error) {
 }
 
 func (s sealer) Encrypt(text string) (string, error) {
-	sealed := s.aead.Seal(nil, nil, []byte(text), nil) //nolint:gosec // G407: this AEAD draws its nonces itself and takes none
+	sealed := s.aead.Seal(nil, nil, []byte(text), nil) //nolint:gosec // G407: the AEAD generates a random nonce
 	return base64.RawURLEncoding.EncodeToString(sealed), nil
 }
 

@@ -286,7 +286,7 @@ func (c *client) IsScopeAllowed(scope string) bool     { return scope == "groups
 func (c *client) IDTokenUserinfoClaimsAssertion() bool { return true }
 func (c *client) ClockSkew() time.Duration             { return 0 }
 
-//nolint:staticcheck // ST1003: the interface's name
+//nolint:staticcheck // ST1003: the interface requires this name
 func (c *client) RestrictAdditionalIdTokenScopes() func([]string) []string {
 	return func(scopes []string) []string { return scopes }
 }

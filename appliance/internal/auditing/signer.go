@@ -235,7 +235,7 @@ func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byt
 	if err != nil && ctx.Err() == nil {
 		s.log.Error("failed to cosign audit checkpoint of peer", "error", err)
 	}
-	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), response...), nil // #nosec G115 -- of HTTP
+	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), response...), nil // #nosec G115 -- an HTTP status code
 }
 
 // recordCheckpoint commits a signed checkpoint to the replicated state.

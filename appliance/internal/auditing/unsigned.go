@@ -57,7 +57,7 @@ func signedUpTo(l *directory.AuditLog) uint64 {
 	if err != nil {
 		return 0 // the cluster rejects such origins
 	}
-	return first - 1 + uint64(l.Size) // #nosec G115 -- Valid has it above 0
+	return first - 1 + uint64(l.Size) // #nosec G115 -- Valid ensures that Size is positive
 }
 
 // Watch checks that the logs of all members keep being signed, until ctx is canceled. Every node checks for itself,

@@ -71,7 +71,7 @@ func Read(path string) (*directory.Custodians, error) {
 
 // ReadManifest reads the manifest of a backup file.
 func ReadManifest(path string) (m backup.Manifest, err error) {
-	f, err := os.Open(path) // #nosec G304 -- the operator's own file
+	f, err := os.Open(path) // #nosec G304 -- operator-supplied path
 	if err != nil {
 		return m, err
 	}

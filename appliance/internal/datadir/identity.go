@@ -127,7 +127,7 @@ func (d Dir) InterruptedSetup() (*Identity, error) {
 	id, err := d.ReadUnfinished()
 	switch {
 	case errors.Is(err, ErrUnprovisioned):
-		return nil, nil //nolint:nilnil // none was cut off
+		return nil, nil //nolint:nilnil // there is no interrupted setup
 	case err != nil:
 		return nil, err
 	case id.MasterKCV != "":

@@ -60,14 +60,14 @@ func RunInstalled() error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%s: %w", path, syscall.Exec(path, os.Args, os.Environ())) // #nosec G204 G702 -- where this program came from
+	return fmt.Errorf("%s: %w", path, syscall.Exec(path, os.Args, os.Environ())) // #nosec G204 G702 -- the path of this binary
 }
 
 // RunProgram runs the binary at path and returns its standard output. An error includes its standard error.
 func RunProgram(ctx context.Context, path string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, programTimeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, path, args...).Output() // #nosec G204 -- where this program came from
+	out, err := exec.CommandContext(ctx, path, args...).Output() // #nosec G204 -- the path of this binary
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
 		err = fmt.Errorf("%s: %w", strings.TrimSpace(string(exit.Stderr)), err)
 	}

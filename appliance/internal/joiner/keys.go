@@ -71,7 +71,7 @@ func (j *attempt) receive(ctx context.Context, a *join.Approved) error {
 
 // nodeSigner signs with the node key, which is usable before the cluster's keys have been imported.
 type nodeSigner struct {
-	ctx   context.Context //nolint:containedctx // a crypto.Signer takes none
+	ctx   context.Context //nolint:containedctx // crypto.Signer takes no context
 	token *hsm.Token
 }
 

@@ -36,7 +36,7 @@ func Build(dir, program string, flags ...string) (string, error) {
 	}
 	// Unlike go build, go run caches the linked binary, and linking is the slowest step. With -trimpath it also shares
 	// compiled packages with `make build`.
-	run := exec.Command("go", append(append([]string{"run", "-trimpath", "-exec", "cp"}, flags...), program, path)...) // #nosec G204 -- of tests
+	run := exec.Command("go", append(append([]string{"run", "-trimpath", "-exec", "cp"}, flags...), program, path)...) // #nosec G204 -- arguments come from tests
 	// A release links the frozen FIPS module, which recompiles nearly every package. The short and race tiers have no
 	// test that depends on it, so they reuse the packages of the test binaries instead.
 	if !testing.Short() && !testenv.SkipsSequential() {

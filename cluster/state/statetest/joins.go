@@ -26,7 +26,7 @@ func NewJoin(n int, from, to int64) command.RequestJoin {
 	return command.RequestJoin{Join: directory.Join{
 		ID: JoinID(n), Invitation: JoinCodeID(n), Hash: JoinHash(n), Node: JoinNodeID(n), Name: fmt.Sprintf("host-%d", n),
 		Address: fmt.Sprintf("192.0.2.%d:8444", n), API: fmt.Sprintf("192.0.2.%d:8443", n), Method: directory.JoinWrap,
-		NodeKey: Fill(91, byte(n)), JoinKey: Fill(550, byte(n)), OAEP: "SHA-256", CommandVersion: 1, Program: "1.0.0", // #nosec G115 -- tests count no further than a byte
+		NodeKey: Fill(91, byte(n)), JoinKey: Fill(550, byte(n)), OAEP: "SHA-256", CommandVersion: 1, Program: "1.0.0", // #nosec G115 -- test values fit in a byte
 		State: directory.JoinWaiting, CreatedAt: from, ExpiresAt: to,
 	}}
 }

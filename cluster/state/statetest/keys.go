@@ -14,7 +14,7 @@ func KeyID(context string, n int) string { return fmt.Sprintf("key_%s_%016x", co
 func NewVersion(tenant, context string, number uint32, id string) keys.Version {
 	return keys.Version{
 		ID: id, Tenant: tenant, Context: context, Number: number, State: keys.Active, Algorithm: algs.AES256GCM, Bits: 256,
-		Salt: Fill(keys.SaltBytes, byte(number)), CreatedAt: int64(number) * 1000, // #nosec G115 -- tests count no further than a byte
+		Salt: Fill(keys.SaltBytes, byte(number)), CreatedAt: int64(number) * 1000, // #nosec G115 -- test values fit in a byte
 	}
 }
 
@@ -39,7 +39,7 @@ var LeaseOne = command.LeaseUsage{Key: KeyID("apple", 3), Count: 1}
 func NewObjectVersion(tenant, context, object string, number uint32, id string) keys.Version {
 	return keys.Version{
 		ID: id, Tenant: tenant, Context: context, Object: object, Number: number, State: keys.Active, Algorithm: algs.Ed25519,
-		CreatedAt: int64(number) * 1000, Public: Fill(32, 9), Sealed: Fill(93, byte(number)), // #nosec G115 -- tests count no further than a byte
+		CreatedAt: int64(number) * 1000, Public: Fill(32, 9), Sealed: Fill(93, byte(number)), // #nosec G115 -- test values fit in a byte
 	}
 }
 
@@ -80,7 +80,7 @@ func Imported(c command.CreateKey) command.CreateKey {
 
 func NewMaster(tenant string, number uint32) keys.LegacyMaster {
 	return keys.LegacyMaster{
-		Number: number, Tenant: tenant, KCV: Fill(8, byte(number)), Wrapped: Fill(40, 3), CreatedAt: 5, // #nosec G115 -- tests count no further than a byte
+		Number: number, Tenant: tenant, KCV: Fill(8, byte(number)), Wrapped: Fill(40, 3), CreatedAt: 5, // #nosec G115 -- test values fit in a byte
 	}
 }
 

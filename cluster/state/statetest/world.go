@@ -12,7 +12,7 @@ import (
 // Names that must never be readable on disk or in a log.
 const (
 	SecretContext     = "zebra-context"
-	SecretApplication = "walrus-application" // #nosec G101 -- a name, no credential
+	SecretApplication = "walrus-application" // #nosec G101 -- a name, not a credential
 )
 
 // Seed returns the commands for a small state with two tenants. See World for a state that fills every table.

@@ -42,7 +42,7 @@ func ParseBody(name string) (Body, error) {
 	names := make([]string, 0, len(bodies))
 	for body := range bodies {
 		if known := bodies[body].name; name == known || name == "" {
-			return Body(body), nil // #nosec G115 -- there are four
+			return Body(body), nil // #nosec G115 -- an index into four formats
 		}
 		names = append(names, bodies[body].name)
 	}

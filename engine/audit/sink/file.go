@@ -24,7 +24,7 @@ func (t *File) open(_ context.Context, o options) (collector, error) {
 		return nil, fmt.Errorf("%s is not a regular file", t.Path)
 	}
 	isNew := errors.Is(err, fs.ErrNotExist)
-	f, err := os.OpenFile(t.Path, os.O_CREATE|os.O_APPEND|os.O_RDWR, fileMode) // #nosec G302 G304 -- an agent reads it; the path is the operator's
+	f, err := os.OpenFile(t.Path, os.O_CREATE|os.O_APPEND|os.O_RDWR, fileMode) // #nosec G302 G304 -- read by a log agent; operator-supplied path
 	if err != nil {
 		return nil, atomicfile.Explain(err)
 	}

@@ -69,7 +69,7 @@ func (w *Witness) Handler(failed func(error)) http.Handler {
 			http.Error(rw, "the witness has not cosigned any checkpoint for this log", http.StatusNotFound)
 		default:
 			rw.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			_, _ = rw.Write(signed) // #nosec G705 -- as plain text
+			_, _ = rw.Write(signed) // #nosec G705 -- served as plain text
 		}
 	})
 	return mux

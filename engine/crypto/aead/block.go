@@ -29,7 +29,7 @@ func sealGCM(dst, key, plaintext, associated []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.Seal(dst, nil, plaintext, associated), nil //nolint:gosec // G407: it draws the nonce itself
+	return a.Seal(dst, nil, plaintext, associated), nil //nolint:gosec // G407: the AEAD generates a random nonce
 }
 
 func openGCM(dst, key, sealed, associated []byte) ([]byte, error) {

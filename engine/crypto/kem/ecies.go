@@ -116,7 +116,7 @@ func (p eciesPublic) encrypt(plaintext, info, aad []byte) ([]byte, error) {
 		return nil, fault.Wrap(fault.Internal, op, "", err)
 	}
 	out := make([]byte, 0, len(ephemeral)+gcmOverhead+len(plaintext))
-	return aead.Seal(append(out, ephemeral...), nil, plaintext, aad), nil //nolint:gosec // the AEAD draws the nonce
+	return aead.Seal(append(out, ephemeral...), nil, plaintext, aad), nil //nolint:gosec // the AEAD generates a random nonce
 }
 
 type eciesPrivate struct {

@@ -3,7 +3,7 @@ package keywrap
 import (
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/sha1" // #nosec G505 -- for OAEP of tokens that have no other hash
+	"crypto/sha1" // #nosec G505 -- for HSMs that support OAEP only with SHA-1
 	"crypto/sha256"
 	"errors"
 	"fmt"

@@ -124,7 +124,7 @@ func (e *encoded) argon2i(ctx context.Context, password []byte) ([]byte, error) 
 		return nil, err
 	}
 	defer release()
-	//nolint:gosec // G115: parse holds all of them against kdf's limits
+	//nolint:gosec // G115: parse checks these values against the kdf limits
 	return argon2.Key(password, e.salt, uint32(c.Time), uint32(c.MemoryKiB), uint8(c.Parallelism), uint32(len(e.hash))), nil
 }
 

@@ -85,7 +85,7 @@ func (k *ecdsaPrivate) public() ([]byte, error) { return k.key.PublicKey.Bytes()
 func (k *ecdsaPrivate) destroy() { destroyECDSA(k.key) }
 
 func destroyECDSA(key *ecdsa.PrivateKey) {
-	clear(key.D.Bits()) //nolint:staticcheck // SA1019: there is no other way to overwrite the scalar
+	clear(key.D.Bits()) //nolint:staticcheck // SA1019: the only way to zeroize the scalar
 }
 
 type ecdsaPublic struct {

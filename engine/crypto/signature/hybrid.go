@@ -118,7 +118,7 @@ func representative(message []byte, s settings) []byte {
 	m := make([]byte, 0, len(hybridPrefix)+len(hybridLabel)+1+maxContext+sha512.Size)
 	m = append(m, hybridPrefix...)
 	m = append(m, hybridLabel...)
-	m = append(m, byte(len(s.context))) //nolint:gosec // G115: settle refuses more than 255 bytes
+	m = append(m, byte(len(s.context))) //nolint:gosec // G115: the context is limited to 255 bytes
 	m = append(m, s.context...)
 	if s.prehashed {
 		return append(m, message...)

@@ -70,7 +70,7 @@ func moduleDir(module string) (string, error) {
 		return dir.(string), nil
 	}
 	// This uses the version in go.mod, downloads it if necessary and verifies it against go.sum.
-	out, err := exec.Command("go", "mod", "download", "-json", module).Output() // #nosec G204 -- a module that a test names
+	out, err := exec.Command("go", "mod", "download", "-json", module).Output() // #nosec G204 -- module name supplied by the test
 	if err != nil {
 		return "", fmt.Errorf("download %s: %w", module, err)
 	}

@@ -68,7 +68,7 @@ func NewMessages(p Params, dek []byte) (*Messages, error) {
 // message key share a head and are therefore linkable.
 func (m *Messages) Seal(dst, plaintext, associated []byte) []byte {
 	dst = append(slices.Grow(dst, len(m.head)+len(plaintext)+aeadRoom), m.head...)
-	return m.gcm.Seal(dst, nil, plaintext, concat(m.head, associated)) //nolint:gosec // G407: it draws the nonce itself
+	return m.gcm.Seal(dst, nil, plaintext, concat(m.head, associated)) //nolint:gosec // G407: the AEAD generates a random nonce
 }
 
 // ParseHead parses the head of a non-stream format 4 frame. It returns ErrFrame for any other input, including trailing

@@ -75,7 +75,7 @@ func (k *Key) Seal(dst, associated, plaintext []byte) ([]byte, error) {
 	}
 	dst = append(dst, version)
 	dst = append(dst, salt[:]...)
-	return aead.Seal(dst, nil, plaintext, associatedData(version, associated)), nil //nolint:gosec // G407: no nonce is passed, the AEAD makes a random one
+	return aead.Seal(dst, nil, plaintext, associatedData(version, associated)), nil //nolint:gosec // G407: the AEAD generates a random nonce
 }
 
 // Open decrypts blob, appends the plaintext to dst and returns the result. If authentication fails, it returns

@@ -222,7 +222,7 @@ func (o *Reader) read() (sealed []byte, last bool, err error) {
 // only at the authenticated end.
 func readError(what string, err error) error {
 	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("stream: %s: %w (%v)", what, io.ErrUnexpectedEOF, err) //nolint:errorlint // the end of something else
+		return fmt.Errorf("stream: %s: %w (%v)", what, io.ErrUnexpectedEOF, err) //nolint:errorlint // must not match io.EOF
 	}
 	return fmt.Errorf("stream: %s: %w", what, err)
 }

@@ -139,12 +139,12 @@ func (m *Master) TryKeyPair(p *KeyPair) (Verdict, error) {
 	defer clear(wrapping)
 	private, err := p.Open(wrapping)
 	if err != nil {
-		return Mismatch, nil //nolint:nilerr // which is the answer
+		return Mismatch, nil //nolint:nilerr // a decryption failure means a mismatch
 	}
 	defer clear(private)
 	key, err := kem.ParseExpanded(algs.Canonical(p.Algorithm), private)
 	if err != nil {
-		return Mismatch, nil //nolint:nilerr // which is the answer
+		return Mismatch, nil //nolint:nilerr // a decryption failure means a mismatch
 	}
 	key.Destroy()
 	return Match, nil

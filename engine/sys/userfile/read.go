@@ -27,7 +27,7 @@ func Open(ctx context.Context, name string) (*os.File, error) {
 	case info.Mode()&fs.ModeNamedPipe != 0:
 		return openPipe(ctx, name)
 	}
-	f, err := os.Open(name) // #nosec G304 -- the user names it
+	f, err := os.Open(name) // #nosec G304 -- user-supplied path
 	return f, sanitizeError(err)
 }
 
@@ -39,7 +39,7 @@ func openPipe(ctx context.Context, name string) (*os.File, error) {
 	}
 	done := make(chan result, 1)
 	go func() {
-		f, err := os.Open(name) // #nosec G304 -- the user names it
+		f, err := os.Open(name) // #nosec G304 -- user-supplied path
 		done <- result{f, err}
 	}()
 	timer := time.NewTimer(pipeOpenTimeout)

@@ -9,7 +9,7 @@ import (
 
 func selfCommand() *exec.Cmd {
 	path, _ := os.Executable()              // on error, starting the command fails
-	return exec.Command(path, arguments...) // #nosec G204 -- this program
+	return exec.Command(path, arguments...) // #nosec G204 -- runs this binary
 }
 
 func harden() error { return nil }

@@ -204,7 +204,7 @@ func (s *server) dispatch(r *request, a *reply) (err error) {
 	case callDecrypt:
 		a.data, err = m.Decrypt(r.session, r.mechanism, r.object, r.data)
 	case callGenerateRandom:
-		a.data, err = m.GenerateRandom(r.session, int(r.number)) // #nosec G115 -- the other side's length
+		a.data, err = m.GenerateRandom(r.session, int(r.number)) // #nosec G115 -- a length from the peer process
 	case callEnd: // rejected by parseRequest
 	}
 	return err

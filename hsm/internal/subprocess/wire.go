@@ -74,7 +74,7 @@ func (s *sender) add(number uint64, m message) {
 	begin := len(s.frames)
 	s.frames = m.append(append(s.frames, make([]byte, frameHeaderBytes)...))
 	frame := s.frames[begin:]
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-frameHeaderBytes)) // #nosec G115 -- the other side refuses what is too long
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-frameHeaderBytes)) // #nosec G115 -- the receiver rejects oversized frames
 	binary.BigEndian.PutUint64(frame[4:], number)
 }
 

@@ -93,7 +93,7 @@ func api(ctx context.Context, version string) (lines []compat.Line, differences 
 	if err != nil {
 		return nil, nil, err
 	}
-	released, err := os.ReadFile(filepath.Join(dir, "api", "openapi.yaml")) // #nosec G304 -- of the archive
+	released, err := os.ReadFile(filepath.Join(dir, "api", "openapi.yaml")) // #nosec G304 -- a path in the archive
 	if err != nil {
 		return nil, nil, err
 	}
@@ -167,7 +167,7 @@ func tool(ctx context.Context, dir, name string, args ...string) ([]byte, error)
 }
 
 func command(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
-	c := exec.CommandContext(ctx, name, args...) // #nosec G204 -- programs named above
+	c := exec.CommandContext(ctx, name, args...) // #nosec G204 -- binaries named above
 	c.Dir = dir
 	var stderr bytes.Buffer
 	c.Stderr = &stderr
