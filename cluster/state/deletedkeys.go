@@ -68,11 +68,11 @@ func (m *merger) replayDeletions(b *Backup) {
 	}
 	txn := cloneState(b.view.txn)
 	for _, t := range tenants {
-		m.notePreserved("tenant %s was deleted with its keys and stays deleted", t.Name)
+		m.notePreserved("tenant %s and its keys remain deleted", t.Name)
 		dropTenant(txn, t)
 	}
 	for _, v := range versions {
-		m.notePreserved("key version %s is destroyed; its context %s was deleted", v.ID, v.Context)
+		m.notePreserved("key version %s remains destroyed because context %s was deleted", v.ID, v.Context)
 		put(txn, tableVersions, v)
 	}
 	m.freeReusedNames(txn, versions)

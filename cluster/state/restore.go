@@ -148,7 +148,7 @@ func (b *Backup) PreservedSafeguards(current *View) (kept []string, count int) {
 	m := newMerger(b, current, 0)
 	m.records(func(string, any) {})
 	for _, u := range m.essentialUsers() {
-		m.notePreserved("user %s, without whom nobody could manage the tenant or the appliance", u.Name)
+		m.notePreserved("user %s is kept so that the tenant or appliance can still be administered", u.Name)
 	}
 	return m.preserved, m.preservedCount
 }
@@ -162,7 +162,7 @@ func (b *Backup) Losses(current *View) (names []string, count int) {
 			continue
 		}
 		for record := range allRecords(current.txn, t.name) {
-			what := "goes back to what the backup has"
+			what := "reverts to its state in the backup"
 			if m.backupLacks(t, record) {
 				switch after := m.mergeNewer(record); after {
 				case record:
@@ -170,7 +170,7 @@ func (b *Backup) Losses(current *View) (names []string, count int) {
 				case nil:
 					what = "is dropped"
 				default:
-					what = "is kept, but changed"
+					what = "is kept but modified"
 				}
 			} else if bytes.Equal(encodedRecord(record), encodedRecord(findByPrimaryKey(m.backup.txn, t, record))) {
 				continue

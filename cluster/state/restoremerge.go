@@ -103,12 +103,12 @@ func (m *merger) merge(record any) any {
 		return m.mergeVersion(r)
 	case *directory.Policy:
 		if now := m.current.Tenant(r.Tenant).Policy(r.Name); now != nil && now.Status == directory.Enabled && now.UpdatedAt != r.UpdatedAt {
-			m.notePreserved("policy %s of tenant %s as it is now", r.Name, r.Tenant)
+			m.notePreserved("policy %s of tenant %s keeps its current definition", r.Name, r.Tenant)
 			return now
 		}
 	case *keys.LegacyMaster:
 		if now := m.destroyedMaster(r.Tenant, r.Number); now != nil {
-			m.notePreserved("master key %d of an imported deployment, which was destroyed", r.Number)
+			m.notePreserved("imported master key %d remains destroyed", r.Number)
 			return now
 		}
 		return m.mergeLegacyMaster(r)
@@ -154,7 +154,7 @@ func (m *merger) mergeTenant(r *directory.Tenant) *directory.Tenant {
 	}
 	settings := now.EffectiveSettings().Stricter(r.EffectiveSettings())
 	if settings.Revision = r.EffectiveSettings().Revision; !settings.Equal(r.EffectiveSettings()) {
-		m.notePreserved("tenant %s: limits, waiting periods and the acts that need approval, where they are stricter now", r.Name)
+		m.notePreserved("tenant %s keeps its current limits, waiting periods and approval rules where they are stricter", r.Name)
 	}
 	settings.Revision = max(r.EffectiveSettings().Revision, now.EffectiveSettings().Revision) + 1 // invalidates updates based on either revision
 	next.Settings = settings
@@ -191,7 +191,7 @@ func (m *merger) mergeUser(r *directory.User) *directory.User {
 	if now == nil {
 		if m.deletedSinceBackup(r.Tenant, r.CreatedAt) && r.Status == directory.Enabled {
 			next.Status = directory.Disabled
-			m.notePreserved("user %s, who was deleted since, comes back disabled", r.Name)
+			m.notePreserved("user %s was deleted after the backup and is restored as disabled", r.Name)
 		}
 		return &next
 	}
@@ -202,7 +202,7 @@ func (m *merger) mergeUser(r *directory.User) *directory.User {
 		if next.Roles = roles; len(roles) == 0 {
 			next.Roles, next.Status = r.Roles, directory.Disabled
 		}
-		m.notePreserved("user %s has no role that was taken away since", r.Name)
+		m.notePreserved("user %s does not regain roles revoked after the backup", r.Name)
 	}
 	next.Password, next.PasswordBy, next.Controls, next.Issuer, next.Subject = now.Password, now.PasswordBy, now.Controls, now.Issuer, now.Subject
 	next.Passkeys = now.Passkeys
@@ -242,7 +242,7 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 	if now == nil {
 		if m.deletedSinceBackup(r.Tenant, r.CreatedAt) && r.Status == directory.Enabled {
 			next.Status, next.DisabledByAdmin = directory.Disabled, m.current.Cluster().Since3()
-			m.notePreserved("application %s, which was deleted since, comes back disabled", r.ID)
+			m.notePreserved("application %s was deleted after the backup and is restored as disabled", r.ID)
 		}
 		if len(r.Certificate) == 32 && m.current.ApplicationByCertificate([32]byte(r.Certificate)) != nil {
 			next.Certificate = nil // now registered to another application
@@ -267,7 +267,7 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 			next.Grants = append(next.Grants, left)
 		}
 		if left.Encrypt != g.Encrypt || left.Decrypt != g.Decrypt || left.Compromised != g.Compromised {
-			m.notePreserved("application %s has no right in context %s that was taken away since", r.ID, g.Context)
+			m.notePreserved("application %s does not regain permissions in context %s revoked after the backup", r.ID, g.Context)
 		}
 	}
 	for _, g := range now.Grants {
@@ -287,7 +287,7 @@ func (m *merger) mergeContext(r *directory.Context) *directory.Context {
 	next := r.Stricter(now)
 	same := *next
 	if same.Revision = r.Revision; !slices.Equal(encodedRecord(&same), encodedRecord(r)) {
-		m.notePreserved("context %s of tenant %s: status, algorithm policy and minimum version, where they are stricter now", r.Name, r.Tenant)
+		m.notePreserved("context %s of tenant %s keeps its current status, algorithm policy and minimum version where they are stricter", r.Name, r.Tenant)
 		next.Revision = max(r.Revision, now.Revision) + 1
 	}
 	next.Versions = max(r.Versions, now.Versions) // newer versions keep their numbers
@@ -304,7 +304,7 @@ func (m *merger) mergeNamedKey(r *keys.Object) *keys.Object {
 	next.MinimumVersion = max(r.MinimumVersion, min(now.MinimumVersion, r.Versions))
 	next.RotationDays = directory.StricterBound(r.RotationDays, now.RotationDays)
 	if next != *r {
-		m.notePreserved("key %s of tenant %s: disabled, minimum version and rotation, where they are stricter now", r.Name, r.Tenant)
+		m.notePreserved("key %s of tenant %s keeps its current status, minimum version and rotation settings where they are stricter", r.Name, r.Tenant)
 	}
 	next.Versions = max(r.Versions, now.Versions)
 	return &next
@@ -319,7 +319,7 @@ func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 	case r.State == keys.Destroyed:
 		return r
 	case now == nil && isRetired(m.current.txn, r):
-		m.notePreserved("key version %s is destroyed, with the master key that it needs", r.ID)
+		m.notePreserved("key version %s is destroyed because its master key was destroyed", r.ID)
 		return r.Destroy(m.at)
 	case now == nil:
 		next.DestroyAt = m.postponedDeadline(r.DestroyAt)

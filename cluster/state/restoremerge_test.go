@@ -45,29 +45,29 @@ func TestRestoreKeepsTheStricter(t *testing.T) {
 	}{
 		"approval rules": {[]command.Command{noApprovals}, []command.Command{statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2))}, func(v *TenantView) bool {
 			return v.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) == 2
-		}, "acts that need approval"},
+		}, "approval rules"},
 		"approval rules of the backup": {nil, []command.Command{noApprovals}, func(v *TenantView) bool {
 			return v.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) == 2
 		}, ""},
 		"a user who was disabled":     {nil, []command.Command{statusOf(3, directory.Disabled)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "is disabled"},
-		"a user who was deleted":      {nil, []command.Command{deletionOf(3)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "comes back disabled"},
-		"a role that was taken away":  {nil, []command.Command{rolesOf(2, directory.Viewer)}, func(v *TenantView) bool { return slices.Equal(user(2)(v).Roles, []directory.Role{directory.Viewer}) }, "no role that was taken away"},
+		"a user who was deleted":      {nil, []command.Command{deletionOf(3)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "restored as disabled"},
+		"a role that was taken away":  {nil, []command.Command{rolesOf(2, directory.Viewer)}, func(v *TenantView) bool { return slices.Equal(user(2)(v).Roles, []directory.Role{directory.Viewer}) }, "does not regain roles"},
 		"a role that was given":       {[]command.Command{rolesOf(3, directory.Viewer)}, []command.Command{rolesOf(3, directory.Owner)}, func(v *TenantView) bool { return slices.Equal(user(3)(v).Roles, []directory.Role{directory.Viewer}) }, ""},
 		"a password that was changed": {nil, []command.Command{ownPassword(3)}, func(v *TenantView) bool { return user(3)(v).Password == "$own" }, ""},
 		"an application that was disabled": {nil, []command.Command{command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled}},
 			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "is disabled"},
 		"an application that was deleted": {nil, []command.Command{command.DeleteApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a")}},
-			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "comes back disabled"},
+			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "restored as disabled"},
 		"a grant that was taken away": {nil, []command.Command{grants(true, false)}, func(v *TenantView) bool {
 			g, _ := app(v).Grant(statetest.Orchard)
 			return g.Encrypt && !g.Decrypt
-		}, "no right in context"},
+		}, "does not regain permissions"},
 		"a context that was disabled": {nil, []command.Command{command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: directory.Disabled}},
 			func(v *TenantView) bool { return v.Context(statetest.Orchard).Status == directory.Disabled }, "context " + statetest.Orchard},
 		"a version that was compromised": {nil, []command.Command{command.SetVersionState{Tenant: "ten-a", Key: statetest.OrchardKey(1, 1), State: keys.Compromised, At: 60}},
 			func(v *TenantView) bool { return v.Version(statetest.OrchardKey(1, 1)).State == keys.Compromised }, "is compromised"},
 		"an imported master key that was destroyed": {nil, []command.Command{noApprovals, command.DestroyLegacy{Tenant: "ten-a", Master: 1, At: 60, Reason: "over"}},
-			func(v *TenantView) bool { return v.LegacyMaster(1) == nil && len(slices.Collect(v.LegacyKeys())) == 0 }, "which was destroyed"},
+			func(v *TenantView) bool { return v.LegacyMaster(1) == nil && len(slices.Collect(v.LegacyKeys())) == 0 }, "remains destroyed"},
 		"a minimum version": {nil, []command.Command{command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 2}},
 			func(v *TenantView) bool { return v.Context(statetest.Orchard).MinimumVersion == 2 }, "minimum version"},
 	} {

@@ -29,21 +29,21 @@ func (m *merger) mergeNewer(record any) any {
 	case *keys.Version:
 		return m.mergeNewerVersion(r)
 	case *directory.Context:
-		m.notePreserved("context %s of tenant %s, which is newer, with its keys", r.Name, r.Tenant)
+		m.notePreserved("context %s of tenant %s is newer than the backup and is kept with its keys", r.Name, r.Tenant)
 		return r
 	case *keys.Object:
 		if m.backup.Tenant(tenant).Context(r.Context) != nil { // otherwise the context was already reported
-			m.notePreserved("key %s of tenant %s, which is newer", r.Name, r.Tenant)
+			m.notePreserved("key %s of tenant %s is newer than the backup and is kept", r.Name, r.Tenant)
 		}
 		return r
 	case *keys.LegacyMaster:
-		m.notePreserved("master key %d of an imported deployment, which is newer", r.Number)
+		m.notePreserved("imported master key %d is newer than the backup and is kept", r.Number)
 		return m.renumbered(r)
 	case *keys.LegacyKey, *keys.Usage:
 		return m.renumbered(r)
 	case *directory.Policy:
 		if r.Status == directory.Enabled {
-			m.notePreserved("policy %s of tenant %s, which is newer", r.Name, r.Tenant)
+			m.notePreserved("policy %s of tenant %s is newer than the backup and is kept", r.Name, r.Tenant)
 			return r
 		}
 	}
@@ -63,10 +63,10 @@ func (m *merger) mergeNewerTenant(tenant string, record any) any {
 			next.Name = fmt.Sprintf("%.50s-%d", r.Name, n)
 		}
 		if next.Name == r.Name {
-			m.notePreserved("tenant %s, which is newer, with all that it has", r.Name)
+			m.notePreserved("tenant %s is newer than the backup and is kept with its contents", r.Name)
 			return r
 		}
-		m.notePreserved("tenant %s, which is newer, with all that it has, as tenant %s", r.Name, next.Name)
+		m.notePreserved("tenant %s is newer than the backup and is kept with its contents, renamed to %s", r.Name, next.Name)
 		return &next
 	case *directory.Application:
 		if r.NotBefore >= m.at {
@@ -98,7 +98,7 @@ func (m *merger) mergeNewerVersion(v *keys.Version) *keys.Version {
 		if u := m.current.Tenant(v.Tenant).Usage(v.ID); u != nil {
 			uses = u.Protected
 		}
-		m.notePreserved("key version %s, which is newer, number %d of %s of tenant %s: it is %s and opens what it protected, %d times by the last count",
+		m.notePreserved("key version %s (version %d of %s, tenant %s) is newer than the backup and is kept as %s; it was used to protect data %d times",
 			v.ID, v.Number, of, v.Tenant, next.State, uses)
 	}
 	return &next
@@ -196,9 +196,9 @@ func describeRecord(record any) (tenant, name string) {
 	case *directory.Policy:
 		return r.Tenant, "policy " + r.Name
 	case *keys.Usage:
-		return r.Tenant, "use of " + r.Key
+		return r.Tenant, "usage counter of " + r.Key
 	case *directory.Approval:
-		return r.Tenant, "request for approval " + r.ID
+		return r.Tenant, "approval request " + r.ID
 	default:
 		panic(fmt.Sprintf("cluster: a restore takes no %T", record)) // a test covers all tables
 	}

@@ -108,7 +108,7 @@ func TestRestoreNamesWhatItChanges(t *testing.T) {
 	changed, count := backup.Losses(now)
 	text := strings.Join(append(kept, changed...), "\n")
 	user := now.Tenant("ten-a").User(statetest.UserID("ten-a", 30))
-	for _, want := range []string{newer + ", which is newer, number 3", "deactivated", "1204 times", "user " + user.Name + " is dropped", "context orchard goes back"} {
+	for _, want := range []string{newer + " (version 3 of", "deactivated", "1204 times", "user " + user.Name + " is dropped", "context orchard reverts"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("nothing says %q:\n%s", want, text)
 		}
