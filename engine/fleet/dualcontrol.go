@@ -32,8 +32,7 @@ func dualControl(view usecase.View, at int64) directory.DualControl {
 	return p
 }
 
-// secondApproverError denies an operation under dual control and lists the operators who can approve it. The console
-// matches "Who can" in the message.
+// secondApproverError denies an operation under dual control and lists the operators who can approve it.
 func secondApproverError(p directory.DualControl, u *directory.User, what, next string) error {
 	var names []string
 	for _, o := range p.SecondApprovers(u) {
@@ -45,7 +44,7 @@ func secondApproverError(p directory.DualControl, u *directory.User, what, next 
 			"retry one day after the removal, or grant the operator role to a user who signs in through an "+
 			"identity provider")
 	}
-	return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver: "+next+" Who can approve it: "+strings.Join(names, ", "))
+	return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver: "+next+" Eligible approvers: "+strings.Join(names, ", "))
 }
 
 // requireRestoreApproval allows a restore if another operator requested the same restore within the last 24 hours.
