@@ -319,7 +319,7 @@ func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 	case r.State == keys.Destroyed:
 		return r
 	case now == nil && isRetired(m.current.txn, r):
-		m.notePreserved("key version %s is destroyed because its master key was destroyed", r.ID)
+		m.notePreserved("key version %s is destroyed because its master key was retired", r.ID)
 		return r.Destroy(m.at)
 	case now == nil:
 		next.DestroyAt = m.postponedDeadline(r.DestroyAt)
