@@ -6,14 +6,14 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// Changed is the outcome of an act that may need approval: Approval is set when it waits for others, and then nothing has
-// changed yet.
+// Changed is the result of an operation that may require approval. If Approval is set, the operation is pending and
+// nothing has changed yet.
 type Changed[T any] struct {
 	Result   T
 	Approval *wire.Approval
 }
 
-// Decide approves or rejects an act that another user wants.
+// Decide approves or rejects another user's approval request.
 func (c *Client) Decide(ctx context.Context, id string, approve bool, reason string) (wire.Approval, error) {
 	act := "reject"
 	if approve {
@@ -22,7 +22,7 @@ func (c *Client) Decide(ctx context.Context, id string, approve bool, reason str
 	return call[wire.Approval](ctx, c, post(apiPath("approvals", id, act), wire.DecisionRequest{Reason: reason}))
 }
 
-// callApprovable makes a call whose response is either its result or, with status 202, the approval that it waits for.
+// callApprovable calls an operation that returns either its result or, with status 202, a pending approval request.
 func callApprovable[T any](ctx context.Context, c *Client, op operation) (Changed[T], error) {
 	var waiting wire.Approval
 	op.approval = &waiting
@@ -33,7 +33,7 @@ func callApprovable[T any](ctx context.Context, c *Client, op operation) (Change
 	return Changed[T]{Approval: &waiting}, nil
 }
 
-// PlanAct tells what an act that takes something away would do, and does nothing.
+// PlanAct previews the effects of a destructive operation without executing it.
 func (c *Client) PlanAct(ctx context.Context, req wire.ActRequest) (wire.ActPlan, error) {
 	op := post(apiPath("plan"), req)
 	op.repeatable = true
@@ -42,8 +42,8 @@ func (c *Client) PlanAct(ctx context.Context, req wire.ActRequest) (wire.ActPlan
 
 type planKey struct{}
 
-// WithPlan returns a context under which an act is carried out only as in the plan with this digest. If the facts have changed since, the
-// act is refused, and the Error has the new plan.
+// WithPlan returns a context that restricts an operation to the plan with the given digest. If the plan is out of date,
+// the server rejects the operation and returns the current plan in Error.ActPlan.
 func WithPlan(ctx context.Context, digest string) context.Context {
 	return context.WithValue(ctx, planKey{}, digest)
 }

@@ -14,7 +14,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// SearchAudit looks through the audit logs of all nodes, the newest records first. After goes on where an answer ended, with its Next.
+// SearchAudit searches the audit logs of all nodes, newest record first. To continue, pass the response's Next as
+// q.After.
 func (c *Client) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.AuditResponse, error) {
 	values := url.Values{}
 	for _, part := range [][2]string{
@@ -40,8 +41,8 @@ func (c *Client) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.Audit
 	return get[wire.AuditResponse](ctx, c, from)
 }
 
-// AuditUsage adds up who had the appliance do how much, by month, from the audit logs of all nodes. It asks as often as the limit needs. Next
-// is there when there is more.
+// AuditUsage returns monthly request counts per caller from the audit logs of all nodes. It fetches pages until it
+// reaches q.Limit, and sets Next if more rows remain.
 func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.AuditUsageResponse, error) {
 	whole := wire.AuditUsageResponse{Usage: []wire.AuditUsage{}, Missing: []wire.AuditMissing{}, More: wire.More{Next: q.After}}
 	for {
@@ -63,7 +64,7 @@ func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.A
 			return wire.AuditUsageResponse{}, err
 		}
 		whole.Usage, whole.Next = append(whole.Usage, answer.Usage...), answer.Next
-		whole.Since = max(whole.Since, answer.Since) // RFC 3339 in UTC, in one form
+		whole.Since = max(whole.Since, answer.Since) // RFC 3339 UTC timestamps sort as text
 		for _, m := range answer.Missing {
 			if !slices.Contains(whole.Missing, m) {
 				whole.Missing = append(whole.Missing, m)
@@ -75,7 +76,7 @@ func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.A
 	}
 }
 
-// AuditLogs says which records of each node's log a time covers; a zero time is no limit.
+// AuditLogs returns, for each node, the range of audit records written between from and to. A zero time is unbounded.
 func (c *Client) AuditLogs(ctx context.Context, from, to time.Time) (wire.AuditLogsResponse, error) {
 	values := url.Values{}
 	for name, limit := range map[string]time.Time{"from": from, "to": to} {
@@ -90,8 +91,8 @@ func (c *Client) AuditLogs(ctx context.Context, from, to time.Time) (wire.AuditL
 	return get[wire.AuditLogsResponse](ctx, c, logs)
 }
 
-// AuditLines returns some lines of one node's log as they were written, about 1 MiB, in their order; none at the end. The seq of the last one
-// is where the next call goes on.
+// AuditLines returns about 1 MiB of raw lines from one node's audit log, in order, or nothing at the end of the log. To
+// continue, pass the seq of the last line as q.After.
 func (c *Client) AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte, error) {
 	values := url.Values{"node": {q.Node}}
 	for name, n := range map[string]uint64{"after": q.After, "last": q.Last} {
@@ -104,7 +105,7 @@ func (c *Client) AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte
 	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: lines, authenticated: true, repeatable: true, mediaType: "application/x-ndjson"})
 }
 
-// WriteAuditUsage writes rows as CSV with a line of names before them.
+// WriteAuditUsage writes usage as CSV with a header row.
 func WriteAuditUsage(w io.Writer, usage []wire.AuditUsage) error {
 	to := NewCSV(w)
 	to.Write("month", "tenant", "tenant_id", "subject", "subject_id", "operation", "calls", "batch_items", "refused")
@@ -119,22 +120,23 @@ func WriteAuditUsage(w io.Writer, usage []wire.AuditUsage) error {
 	return to.Flush()
 }
 
-// ProveRecord returns the proof that the record of a receipt, as the header Audit-Receipt has it, is in the audit log: a file of
-// c2sp.org/tlog-proof. It can be checked without the appliance.
+// ProveRecord returns an inclusion proof (c2sp.org/tlog-proof) for the audit record that receipt identifies. The
+// receipt is the value of an Audit-Receipt header. The proof can be verified offline.
 func (c *Client) ProveRecord(ctx context.Context, receipt string) ([]byte, error) {
 	node, rest, _ := strings.Cut(receipt, "/")
 	sequence, hash, _ := strings.Cut(rest, "/")
-	// What is missing gets a place of its own, so that the appliance says what a receipt is.
+	// Send "-" for a missing part, so that the request matches the route and the server explains the receipt format.
 	to := apiPath("audit/proofs", node, cmp.Or(url.PathEscape(sequence), "-"), cmp.Or(url.PathEscape(hash), "-"))
 	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: to, authenticated: true, repeatable: true, mediaType: "text/plain"})
 }
 
-// AuditPolicy returns the file that says whose signatures count for the audit logs (c2sp.org/tlog-policy). Proofs are checked with it.
+// AuditPolicy returns the trust policy (c2sp.org/tlog-policy) for verifying audit checkpoints and proofs.
 func (c *Client) AuditPolicy(ctx context.Context) ([]byte, error) {
 	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: apiPath("audit/policy"), authenticated: true, repeatable: true, mediaType: "text/plain"})
 }
 
-// AuditFile returns a file of a node's signed audit log as c2sp.org/tlog-tiles has it: checkpoint, or a tile such as tile/0/000.
+// AuditFile returns a c2sp.org/tlog-tiles resource from a node's signed audit log: "checkpoint", or a tile such as
+// "tile/0/000".
 func (c *Client) AuditFile(ctx context.Context, node, path string) ([]byte, error) {
 	file := apiPath("audit/files")
 	file.path += "?" + url.Values{"node": {node}, "path": {path}}.Encode()

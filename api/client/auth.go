@@ -12,41 +12,42 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// The codes that RedeemDevice is refused with while a sign-in is no session.
+// Error codes that RedeemDevice returns for a device login that has not been approved.
 const (
-	CodeDevicePending = "authorization-pending" // ask again after the interval
-	CodeSlowDown      = "slow-down"             // and not so often
+	CodeDevicePending = "authorization-pending" // poll again after the interval
+	CodeSlowDown      = "slow-down"             // poll less often
 	CodeDeviceExpired = "expired"
 	CodeDeviceDenied  = "access-denied"
 )
 
-// Providers lists the identity providers that a browser can sign in at. It needs no token.
+// Providers lists the identity providers available for browser login. It requires no token.
 func (c *Client) Providers(ctx context.Context) ([]wire.Provider, error) {
 	ways, err := c.SignInWays(ctx)
 	return ways.Providers, err
 }
 
-// BeginPasskeySignIn begins a sign-in with a passkey, and SignInWithPasskey ends it. They need no token.
+// BeginPasskeySignIn starts a passkey login, which SignInWithPasskey completes. Neither requires a token.
 func (c *Client) BeginPasskeySignIn(ctx context.Context) (wire.PasskeyCeremony, error) {
 	return call[wire.PasskeyCeremony](ctx, c, operation{
 		method: http.MethodPost, endpoint: apiPath("auth/passkey/begin"), body: wire.BeginPasskeySignInRequest{},
 	})
 }
 
-// BeginPasskeyConfirmation begins to show the passkey of the token's user, whose role needs one. ConfirmWithPasskey ends it with another session.
+// BeginPasskeyConfirmation starts step-up authentication for a logged-in user whose role requires a passkey.
+// ConfirmWithPasskey completes it.
 func (c *Client) BeginPasskeyConfirmation(ctx context.Context) (wire.PasskeyCeremony, error) {
 	return call[wire.PasskeyCeremony](ctx, c, post(apiPath("auth/passkey/begin"), wire.BeginPasskeySignInRequest{Confirm: true}))
 }
 
-// ConfirmWithPasskey replaces the session of the token by one that was made with a passkey.
+// ConfirmWithPasskey replaces the current session with a passkey-authenticated session.
 func (c *Client) ConfirmWithPasskey(ctx context.Context, req wire.PasskeyAnswer) (wire.SessionResponse, error) {
 	return call[wire.SessionResponse](ctx, c, post(apiPath("auth/passkey"), req))
 }
 
-// ProveKey returns the proof that registers a key for an application: what wire.ApplicationKey has as Proof. Tenant and application
-// are names or ids. The key itself is not sent.
+// ProveKey returns the proof of possession (wire.ApplicationKey.Proof) that registers a key for an application. The
+// tenant and application are names or IDs. The proof does not contain the private key.
 func ProveKey(key crypto.Signer, tenant, application string) (string, error) {
-	const longest = 64 // characters of a common name: RFC 5280
+	const longest = 64 // maximum common name length (RFC 5280)
 	if name := []rune(application); len(name) > longest {
 		application = string(name[:longest])
 	}

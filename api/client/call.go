@@ -25,14 +25,14 @@ const (
 	streamType = "application/octet-stream"
 )
 
-// Retry says how a failed call is tried again. The pause before try n+1 is random between half and the whole of
-// MinWait * 2^(n-1), at most MaxWait, or what the server asks for in Retry-After, if that is longer.
+// Retry configures retries with exponential backoff. The delay after attempt n is a random 50% to 100% of MinWait *
+// 2^(n-1), capped at MaxWait. A longer Retry-After from the server takes precedence.
 type Retry struct {
-	// Attempts is the highest number of tries of one call; 0 means 4, 1 means no second try.
+	// Attempts is the maximum number of attempts per call. The default is 4; 1 disables retries.
 	Attempts int
-	// MinWait is the pause after the first try; 0 means 100 ms.
+	// MinWait is the base delay after the first attempt. The default is 100 ms.
 	MinWait time.Duration
-	// MaxWait bounds each pause; 0 means 5 s. A server that asks for a longer one ends the call.
+	// MaxWait caps each delay. The default is 5 s. If the server requests a longer delay, the call fails.
 	MaxWait time.Duration
 }
 
@@ -60,20 +60,20 @@ func (r Retry) backoff(attempts int) time.Duration {
 	return half + rand.N(wait-half+1) //nolint:gosec // retry jitter is not security-sensitive
 }
 
-// operation is one row of what the API can be asked.
+// operation describes an API request.
 type operation struct {
 	method string
 	endpoint
 	body any // nil: no body
-	// authenticated operations carry the access token; the others must not, so that it goes nowhere without need.
+	// authenticated operations send the access token. Other operations omit it to limit its exposure.
 	authenticated bool
-	// repeatable operations do no harm when carried out twice.
+	// repeatable operations are safe to execute twice.
 	repeatable bool
-	// acceptUnavailable operations answer with their usual body under status 503 too.
+	// acceptUnavailable operations return their normal body with status 503 as well.
 	acceptUnavailable bool
-	// mediaType is the type of an answer that is no JSON: it goes into a *[]byte as it is. Empty is JSON.
+	// mediaType is the type of a non-JSON response, which is stored undecoded in a *[]byte. Empty means JSON.
 	mediaType string
-	// approval, if set, takes the answer of an act that waits for approval: status 202.
+	// approval, if set, receives the pending approval request of a 202 response.
 	approval *wire.Approval
 }
 
@@ -125,7 +125,7 @@ func post(to endpoint, body any) operation {
 	return operation{method: http.MethodPost, endpoint: to, body: body, authenticated: true}
 }
 
-// call carries out an operation with retries and decodes its answer.
+// call executes an operation with retries and decodes the response.
 func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
 	var answer, none T
 	if op.err != nil {
@@ -158,8 +158,8 @@ func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
 	}
 }
 
-// invalidateToken reports a rejected token to the TokenSource, and returns whether it may have another. The server did
-// nothing then, so every call may be retried.
+// invalidateToken reports a rejected token to the TokenSource and returns whether a new token may be available. The
+// server has not executed such a request, so any call can be retried.
 func (c *Client) invalidateToken(failed error) bool {
 	apiErr, ok := errors.AsType[*Error](failed)
 	source, can := c.token.(interface {
@@ -168,8 +168,8 @@ func (c *Client) invalidateToken(failed error) bool {
 	return ok && can && apiErr.Status == http.StatusUnauthorized && source.invalidate(apiErr.credential)
 }
 
-// waitForRetry waits until the next attempt, or returns why there is none. It does not wait if another node is
-// healthy.
+// waitForRetry waits until the next attempt is due, or returns an error if the call must not be retried. It does not
+// wait if another node is healthy.
 func (c *Client) waitForRetry(ctx context.Context, failed error, attempts int, repeatable, canFailOver bool) error {
 	again, after := shouldRetry(failed, repeatable)
 	if canFailOver && attempts < c.retry.Attempts && (again || neverSent(failed)) {
@@ -188,7 +188,7 @@ func (c *Client) waitForRetry(ctx context.Context, failed error, attempts int, r
 	}
 }
 
-// neverSent reports whether a request surely did not reach the server.
+// neverSent reports whether the request is known not to have reached the server.
 func neverSent(err error) bool {
 	connect, ok := errors.AsType[*ConnectError](err)
 	return ok && !connect.Sent
@@ -198,9 +198,8 @@ func neverSent(err error) bool {
 func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
 	var apiErr *Error
 	if errors.As(err, &apiErr) {
-		// A request over the limit was turned away before anything was done. After any other retryable problem the act may
-		// still be carried out, or already be: a ledger that did not answer in time is an example.
-		// A node that has lost the others refuses without doing anything, since its state may be out of date.
+		// Rate-limited requests and requests to a stale replica are rejected before they execute. After any other
+		// retryable error, such as a commit timeout, the operation may have taken effect or may still do so.
 		untouched := apiErr.Status == http.StatusTooManyRequests || apiErr.Code == codeStaleReplica
 		return apiErr.Retryable && (repeatable || untouched), apiErr.RetryAfter
 	}
@@ -208,7 +207,7 @@ func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
 	if errors.As(err, &connect) {
 		var badCertificate *tls.CertificateVerificationError
 		if errors.As(err, &badCertificate) {
-			return false, 0 // it will not become right by waiting
+			return false, 0 // retrying cannot fix a certificate
 		}
 		return repeatable || !connect.Sent, 0
 	}
@@ -220,7 +219,7 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 
-	// Once a connection is there, bytes of the request may have left. Before that, surely none have.
+	// Once a connection is established, part of the request may have been sent.
 	var sent atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
@@ -236,7 +235,7 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 	if err != nil {
 		return &ConnectError{Server: c.server, Sent: sent.Load(), Err: withoutURL(err)}
 	}
-	defer func() { _ = resp.Body.Close() }() // read to its end below, or not worth keeping
+	defer func() { _ = resp.Body.Close() }() // close errors do not affect the result
 
 	answer, err := c.readBody(resp)
 	if err != nil {
@@ -266,7 +265,7 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 	return nil
 }
 
-// withoutURL takes the URL off an error: it says no more than Server does.
+// withoutURL removes the *url.Error wrapper, whose URL would duplicate ConnectError.Server.
 func withoutURL(err error) error {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {
@@ -287,9 +286,9 @@ func (c *Client) readBody(resp *http.Response) ([]byte, error) {
 	return answer, nil
 }
 
-// mediaType returns the media type of an answer; a bad one is not the expected one.
+// mediaType returns the media type of a response, or "" if it cannot be parsed.
 func mediaType(resp *http.Response) string {
-	if resp.Header.Get("Content-Type") == jsonType { // nearly always
+	if resp.Header.Get("Content-Type") == jsonType { // fast path
 		return jsonType
 	}
 	media, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
@@ -324,7 +323,7 @@ func (c *Client) newRequest(ctx context.Context, op operation, body io.Reader) (
 	return req, nil
 }
 
-// describeJSONError describes a decoding error without the text that caused it, which may be a plaintext.
+// describeJSONError describes a decoding error without quoting the input, which may contain plaintext.
 func describeJSONError(err error) string {
 	var wrongType *json.UnmarshalTypeError
 	if errors.As(err, &wrongType) {

@@ -18,34 +18,35 @@ const (
 	requestIDHeader         = "X-Request-Id"
 )
 
-// Config says how to reach a server. Server is required, everything else has a default.
+// Config configures a Client. Only Server is required.
 type Config struct {
-	// Server is the base URL, "https://host" or "https://host:port". Only https is accepted. Several nodes of one cluster are separated by
-	// commas: the nearest that is well is asked, and the next one in its place when it fails.
+	// Server is the base URL, "https://host" or "https://host:port". For a cluster, list the nodes separated by commas.
+	// The client uses the healthy node with the lowest latency and fails over to the others.
 	Server string
-	// CA is one or more PEM certificates. Only servers whose certificate leads to one of them are trusted. If nil, Roots
-	// is used.
+	// CA holds the PEM certificates of the trusted CAs. If it is nil, Roots is used.
 	CA []byte
-	// Roots is the same as CA, as a pool. If CA and Roots are both nil the system's roots are used.
+	// Roots is an alternative to CA. If both are nil, the system roots are used.
 	Roots *x509.CertPool
-	// Token supplies the access token. If nil, only Refresh and State can be called.
+	// Token supplies the access token. If it is nil, only unauthenticated methods such as Refresh and State work.
 	Token TokenSource
-	// Retry says how often and how patiently a failed call is tried again. Its zero value is the default.
+	// Retry configures retries. The zero value selects the defaults.
 	Retry Retry
-	// Timeout bounds one try, from dialing to the last byte of the answer; 0 means 30 s. The context of a call bounds all
-	// of its tries together. A stream may take longer: for it, Timeout bounds how long the server may do nothing.
+	// Timeout limits one attempt, from dialing to the last byte of the response. The default is 30 s. Use the call's
+	// context to limit all attempts together. For streams, Timeout is an idle timeout.
 	Timeout time.Duration
-	// MaxAnswerBytes bounds an answer; 0 means 32 MiB, more than any answer that the API gives.
+	// MaxAnswerBytes limits the size of a response. The default, 32 MiB, exceeds any response of the API.
 	MaxAnswerBytes int64
-	// UserAgent is sent with each request; empty means "cryptoserve-go".
+	// UserAgent is sent with each request. The default is "cryptoserve-go".
 	UserAgent string
-	// Transport, if set, carries the requests in the place of connections of the client's own; CA and Roots are its business then.
+	// Transport, if set, replaces the default transport. It is then responsible for certificate verification; CA and
+	// Roots are not used.
 	Transport http.RoundTripper
 }
 
-// Client calls the API of one server, or of the nodes of a cluster, over pooled HTTP/1.1 connections, TLS 1.2 or newer. Goroutines may share it.
+// Client calls the API of one server or cluster over pooled HTTP/1.1 connections with TLS 1.2 or later. It is safe for
+// concurrent use.
 type Client struct {
-	server           string    // scheme and host, without a slash at the end
+	server           string    // scheme and host, no trailing slash
 	nodes            *nodePool // nil when there is only one server
 	http             *http.Client
 	token            TokenSource
@@ -56,7 +57,7 @@ type Client struct {
 	now              func() time.Time
 }
 
-// New checks the configuration and returns a Client. It does not connect.
+// New validates the configuration and returns a Client. It does not connect.
 func New(cfg Config) (*Client, error) {
 	server, several, err := newNodePool(cfg.Server)
 	if err != nil {
@@ -99,7 +100,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c.http = &http.Client{
 		Transport: transport,
-		// A redirect could carry a plaintext and a token to somebody else. The API has none.
+		// The API never redirects, and following a redirect could leak plaintext and the token to another host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return c, nil
@@ -121,7 +122,7 @@ func (c *Client) WithToken(source TokenSource) *Client {
 	return &other
 }
 
-// CloseIdleConnections closes the pooled connections that are not in use, also those of Clients made by WithToken.
+// CloseIdleConnections closes idle pooled connections, including those shared with Clients returned by WithToken.
 func (c *Client) CloseIdleConnections() { c.http.CloseIdleConnections() }
 
 func baseURL(server string) (string, error) {

@@ -7,14 +7,16 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// State asks a node what it is, why, and what to do about it. It needs no token. A node that does not serve answers too.
+// State returns a node's state, with the reasons and suggested fixes. It requires no token and works even if the node
+// is not serving requests.
 func (c *Client) State(ctx context.Context) (wire.State, error) {
 	return call[wire.State](ctx, c, operation{
 		method: http.MethodGet, endpoint: endpoint{path: "/health/state"}, repeatable: true, acceptUnavailable: true,
 	})
 }
 
-// DownloadBackup returns the file of a backup as a stream, which the caller closes. It is whole when Read gave io.EOF.
+// DownloadBackup streams a backup file. The download is complete when Read returns io.EOF. The caller must close the
+// Stream.
 func (c *Client) DownloadBackup(ctx context.Context, id string) (*Stream, error) {
 	op := operation{method: http.MethodGet, endpoint: apiPath("backups", id), authenticated: true}
 	if op.err != nil {
@@ -24,7 +26,7 @@ func (c *Client) DownloadBackup(ctx context.Context, id string) (*Stream, error)
 	return on.attemptStream(ctx, op, nil, &source{r: http.NoBody, eof: true})
 }
 
-// ConfirmRecord is ConfirmFirstRun for one record: it is refused if the node was made anew since.
+// ConfirmRecord is like ConfirmFirstRun, but fails if the node has been set up again since it issued record.
 func (c *Client) ConfirmRecord(ctx context.Context, record wire.FirstRunRecord) error {
 	_, err := call[struct{}](ctx, c, post(apiPath("setup/confirm"), wire.ConfirmFirstRun{Node: record.Node, Cluster: record.Cluster}))
 	return err

@@ -6,14 +6,14 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// Rewrap encrypts a frame's plaintext again, under the context's active key version. The plaintext stays on the server.
+// Rewrap re-encrypts a ciphertext under the context's active key version. The plaintext does not leave the server.
 func (c *Client) Rewrap(ctx context.Context, req wire.RewrapRequest) (wire.EncryptResponse, error) {
 	req.Ciphertext = nonNil(req.Ciphertext)
 	return compute[wire.EncryptResponse](ctx, c, "rewrap", req)
 }
 
-// EncryptBatch encrypts each item in one context, all under one key version. A nil error does not mean that each item went
-// well: look at Failed and at the Error of each result. Results are in the order of the items.
+// EncryptBatch encrypts all items under one key version of a context and returns the results in order. Items can fail
+// even if the error is nil: check Failed and each result's Error.
 func (c *Client) EncryptBatch(ctx context.Context, req wire.BatchEncryptRequest) (wire.BatchEncryptResponse, error) {
 	items := make([]wire.BatchEncryptItem, len(req.Items))
 	for i, item := range req.Items {
@@ -25,15 +25,14 @@ func (c *Client) EncryptBatch(ctx context.Context, req wire.BatchEncryptRequest)
 	return answer, checkBatch(err, len(items), len(answer.Results))
 }
 
-// DecryptBatch opens each frame in one context. Look at Failed and at the Error of each result. Results are in the order of
-// the items.
+// DecryptBatch decrypts all items in one context and returns the results in order. Check Failed and each result's Error.
 func (c *Client) DecryptBatch(ctx context.Context, req wire.BatchDecryptRequest) (wire.BatchDecryptResponse, error) {
 	req.Items = nonNilFrames(req.Items)
 	answer, err := compute[wire.BatchDecryptResponse](ctx, c, "batch/decrypt", req)
 	return answer, checkBatch(err, len(req.Items), len(answer.Results))
 }
 
-// RewrapBatch does for each frame what Rewrap does. Look at Failed and at the Error of each result.
+// RewrapBatch is the batch form of Rewrap. Check Failed and each result's Error.
 func (c *Client) RewrapBatch(ctx context.Context, req wire.BatchDecryptRequest) (wire.BatchEncryptResponse, error) {
 	req.Items = nonNilFrames(req.Items)
 	answer, err := compute[wire.BatchEncryptResponse](ctx, c, "batch/rewrap", req)
@@ -57,7 +56,7 @@ func checkBatch(err error, items, results int) error {
 	return err
 }
 
-// nonNil makes sure that an empty byte string is sent as "" and not as null.
+// nonNil ensures that an empty byte string is encoded as "" rather than null.
 func nonNil(b []byte) []byte {
 	if b == nil {
 		return []byte{}

@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// CSV writes rows for a spreadsheet (RFC 4180). It takes no text in them for a formula, whatever people called their applications.
+// CSV writes RFC 4180 rows and escapes cells that a spreadsheet would evaluate as formulas.
 type CSV struct {
 	to  *csv.Writer
 	row []string
@@ -20,7 +20,7 @@ func NewCSV(w io.Writer) *CSV {
 	return &CSV{to: to}
 }
 
-// Write writes a row. Flush tells of errors.
+// Write writes a row. Errors are reported by Flush.
 func (c *CSV) Write(cells ...string) {
 	c.row = c.row[:0]
 	for _, text := range cells {
@@ -29,14 +29,15 @@ func (c *CSV) Write(cells ...string) {
 	_ = c.to.Write(c.row)
 }
 
-// Flush writes what is still in memory, and returns the first error.
+// Flush writes any buffered rows and returns the first error.
 func (c *CSV) Flush() error {
 	c.to.Flush()
 	return c.to.Error()
 }
 
-// neutralizeCell puts an apostrophe before what begins a formula, also where a spreadsheet may take a character of the text for the end of a cell,
-// and spaces in the place of what is not seen, such as line ends and characters that change the direction of text.
+// neutralizeCell prevents formula injection. It inserts an apostrophe before a formula character at the start of the
+// text or after any character that a spreadsheet might treat as a separator. It also replaces invisible characters,
+// such as newlines and bidirectional controls, with spaces.
 func neutralizeCell(text string) string {
 	if isPlainCell(text) {
 		return text
@@ -48,7 +49,7 @@ func neutralizeCell(text string) string {
 			r = ' '
 		}
 		switch r {
-		case '=', '+', '-', '@', '\uff1d', '\uff0b', '\uff0d', '\uff20', '\u2212': // the last ones are wide, or a minus
+		case '=', '+', '-', '@', '\uff1d', '\uff0b', '\uff0d', '\uff20', '\u2212': // includes fullwidth forms and the minus sign
 			if begins {
 				b.WriteByte('\'')
 			}
@@ -63,7 +64,7 @@ func neutralizeCell(text string) string {
 	return b.String()
 }
 
-// isPlainCell reports whether a text has only characters that are never changed, as most cells do.
+// isPlainCell reports whether text contains only characters that never need escaping.
 func isPlainCell(text string) bool {
 	for i := range len(text) {
 		c := text[i]

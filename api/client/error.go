@@ -15,39 +15,40 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// ProblemType is the media type of an error answer, RFC 9457 section 3.
+// ProblemType is the media type of an error response (RFC 9457 section 3).
 const ProblemType = "application/problem+json"
 
-// maxDetailBytes bounds what an Error keeps of a text that the server chose.
+// maxDetailBytes limits each server-supplied string in an Error.
 const maxDetailBytes = 1024
 
-// ErrAnswer marks an answer that is not what the API promises: a wrong media type, bad JSON, or more bytes than allowed.
+// ErrAnswer indicates an invalid response, such as a wrong media type, malformed JSON or an oversized body.
 var ErrAnswer = errors.New("the answer is not one of the CryptoServe API")
 
 var errBatchLength = fmt.Errorf("client: %w: it has not one result for each item", ErrAnswer)
 
-// Error is a request that the server refused or could not serve.
+// Error is an error response from the server.
 type Error struct {
 	Status    int    // HTTP status, never 200
-	Code      string // stable name of the kind of problem, such as "forbidden"; empty if the answer was no problem document
-	Title     string // the kind of problem in words
-	Detail    string // what was wrong with this request
-	State     string // life-cycle state of the node, such as "operational"
-	RequestID string // the id under which the server logged and audited the request
+	Code      string // stable code such as "forbidden"; empty without a problem document
+	Title     string // summary of the error code
+	Detail    string // explanation specific to this request
+	State     string // node state, such as "operational"
+	RequestID string // identifies the request in the server and audit logs
 	Retryable bool   // the same request may succeed later
 	Fields    []wire.ProblemField
-	// RetryAfter is how long the server asked to wait before the next try; 0 when it did not say.
+	// RetryAfter is the delay that the server requested before a retry, or 0.
 	RetryAfter time.Duration
-	// Plan is what an act about an incident would do by now, when it was refused because that is not what the caller had seen.
+	// Plan is the current incident plan. It is set if the request was rejected because the caller's plan was out of
+	// date.
 	Plan *wire.IncidentPlan
-	// ActPlan is the same for an act with the plan of WithPlan.
+	// ActPlan is the current plan. It is set if the plan passed to WithPlan was out of date.
 	ActPlan *wire.ActPlan
 
-	// credential is the SHA-256 of what a request authenticated with that was refused for it.
+	// credential is the SHA-256 of the Authorization header that a 401 response rejected.
 	credential [sha256.Size]byte
 }
 
-// withRejectedCredential notes in an error which credential was refused.
+// withRejectedCredential records in err which credential the server rejected.
 func withRejectedCredential(err error, req *http.Request) error {
 	if apiErr, ok := errors.AsType[*Error](err); ok && apiErr.Status == http.StatusUnauthorized {
 		apiErr.credential = credentialDigest(req.Header.Get("Authorization"))
@@ -59,7 +60,7 @@ func credentialDigest(authorization string) [sha256.Size]byte {
 	return sha256.Sum256([]byte(authorization))
 }
 
-// Error gives one line: title or status, code, detail, bad fields and request id.
+// Error returns one line with the detail or title, invalid fields, code, HTTP status and request ID.
 func (e *Error) Error() string {
 	var b strings.Builder
 	switch {
@@ -89,10 +90,10 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// ConnectError is a server that could not be reached, or a connection that broke before the answer was complete.
+// ConnectError reports an unreachable server or a connection that failed before the response was complete.
 type ConnectError struct {
 	Server string // base URL
-	// Sent means that the request may have reached the server: it may or may not have been carried out.
+	// Sent reports that the request may have reached the server, so its outcome is unknown.
 	Sent bool
 	Err  error
 }
@@ -106,8 +107,8 @@ func (e *ConnectError) Error() string {
 
 func (e *ConnectError) Unwrap() error { return e.Err }
 
-// parseProblem converts an error response to an Error. One that is not a problem document, such as that of a proxy,
-// yields an Error with only its status, which is retryable for 502, 503 and 504.
+// parseProblem converts an error response to an Error. A response that is not a problem document, such as a proxy's,
+// yields an Error without a code, which is retryable for status 502, 503 and 504.
 func parseProblem(status int, header http.Header, body []byte, now time.Time) *Error {
 	e := &Error{
 		Status:     status,
@@ -133,7 +134,7 @@ func parseProblem(status int, header http.Header, body []byte, now time.Time) *E
 	return e
 }
 
-// sanitize truncates a text from the server and removes control characters.
+// sanitize truncates a server-supplied string and removes control characters.
 func sanitize(s string) string {
 	if len(s) > maxDetailBytes {
 		s = s[:maxDetailBytes]
@@ -146,7 +147,7 @@ func sanitize(s string) string {
 	}, s)
 }
 
-// retryAfter reads both forms of Retry-After: seconds or an HTTP date. Anything else counts as absent.
+// retryAfter parses a Retry-After value in seconds or as an HTTP date. It returns 0 for anything else.
 func retryAfter(value string, now time.Time) time.Duration {
 	if value == "" {
 		return 0

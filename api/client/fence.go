@@ -9,14 +9,14 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// codeStaleReplica is the code of a problem of a node that has lost the others: it did nothing.
+// codeStaleReplica is the error code of a node that has lost contact with the cluster and did not execute the request.
 const codeStaleReplica = "stale-replica"
 
 type fenceKey struct{}
 
-// WithFence returns a context under which each change that takes a right away adds to took how long it waited until no node of the
-// cluster honoured the right any more. It stays 0 for other calls and for a cluster of one, where nobody is waited for. Calls
-// under one such context must not run at the same time.
+// WithFence returns a context that measures revocation latency. Each revocation made with it adds to *took the time
+// until the revocation was effective on all nodes. Other calls and single-node clusters add nothing. Calls that share
+// the context must not run concurrently.
 func WithFence(ctx context.Context, took *time.Duration) context.Context {
 	return context.WithValue(ctx, fenceKey{}, took)
 }

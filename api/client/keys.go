@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// PublicKey gives the public half of a version of a key object; version 0 means the one that protects.
+// PublicKey returns the public key of a named key's version. Version 0 selects the active version.
 func (c *Client) PublicKey(ctx context.Context, name string, version uint32) (wire.PublicKeyResponse, error) {
 	from := apiPath("keys", name, "public")
 	if version != 0 {
@@ -32,8 +32,8 @@ func (c *Client) DestroyLegacyImport(ctx context.Context, master uint32, reason 
 	return callApprovable[struct{}](ctx, c, post(to, wire.CompromiseRequest{Reason: reason}))
 }
 
-// KeyUsage says who still uses old keys: the versions that another one replaced and that processed something since. An empty
-// name means those of all contexts.
+// KeyUsage returns the superseded key versions that have been used since they were replaced. An empty contextName
+// selects all contexts.
 func (c *Client) KeyUsage(ctx context.Context, contextName string) ([]wire.Version, error) {
 	from := apiPath("key-usage")
 	if contextName != "" {
@@ -43,7 +43,7 @@ func (c *Client) KeyUsage(ctx context.Context, contextName string) ([]wire.Versi
 	return answer.Versions, err
 }
 
-// AllKeyUsage is KeyUsage of all contexts, page by page.
+// AllKeyUsage is like KeyUsage for all contexts, but paginates.
 func (c *Client) AllKeyUsage(ctx context.Context, p *Page) iter.Seq2[wire.Version, error] {
 	return paginate(ctx, c, apiPath("key-usage"), p, func(r *wire.VersionsResponse) ([]wire.Version, string) {
 		return r.Versions, r.Next

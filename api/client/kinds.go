@@ -1,21 +1,21 @@
 package client
 
-// Kind is a kind of problem that a server answers with. Test for one with errors.Is:
+// Kind is a class of server error. Test for it with errors.Is:
 //
 //	if errors.Is(err, client.ErrForbidden) { ... }
 //
-// Its text says what to do.
+// Its message includes a suggested fix.
 type Kind struct{ code, advice string }
 
 func (k *Kind) Error() string { return k.code + ": " + k.advice }
 
-// Code is the code of the problem document.
+// Code returns the error code used in problem documents.
 func (k *Kind) Code() string { return k.code }
 
-// Advice says what to do about it.
+// Advice returns the suggested fix.
 func (k *Kind) Advice() string { return k.advice }
 
-// The kinds of problems.
+// The kinds of server error.
 var (
 	ErrMalformed            = &Kind{"malformed-request", "correct what the error names"}
 	ErrUnauthenticated      = &Kind{"unauthenticated", "the token has ended or was revoked: get another with 'cryptoserve app register NAME --save', or 'cryptoserve login' for a session"}
@@ -44,7 +44,7 @@ var (
 	ErrRangeNotSatisfiable = &Kind{"range-not-satisfiable", "begin the range before the end of the plaintext"}
 )
 
-// Kinds returns all kinds of problems.
+// Kinds returns all error kinds.
 func Kinds() []*Kind {
 	return []*Kind{
 		ErrMalformed, ErrUnauthenticated, ErrForbidden, ErrNotFound, ErrConflict, ErrKeyState, ErrAlgorithmDisallowed, ErrAlgorithmNotApproved,
@@ -60,7 +60,7 @@ func (e *Error) Is(target error) bool {
 	return ok && k.code == e.Code
 }
 
-// Kind returns what kind of problem the error is, nil for one without a known code, such as the answer of a proxy.
+// Kind returns the error's kind, or nil if its code is unknown, as in a response from a proxy.
 func (e *Error) Kind() *Kind {
 	for _, k := range Kinds() {
 		if k.code == e.Code {

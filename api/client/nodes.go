@@ -18,19 +18,19 @@ const (
 	probeInterval = time.Minute
 )
 
-// nodePool holds the nodes of one cluster. The nearest healthy one is preferred.
+// nodePool holds the nodes of one cluster and prefers the healthy node with the lowest latency.
 type nodePool struct {
 	all []*clusterNode
 
 	initialProbe sync.Once
-	ready        chan struct{} // closed when a node was found to be well, or all have been asked
-	lastProbe    atomic.Int64  // when all were asked last, in Unix nanoseconds
+	ready        chan struct{} // closed once a node is healthy or all were probed
+	lastProbe    atomic.Int64  // Unix nanoseconds
 }
 
 type clusterNode struct {
 	server        string
-	latency       atomic.Int64 // of its answer, in nanoseconds; 0 while it has given none
-	cooldownUntil atomic.Int64 // until when it is left alone, in Unix nanoseconds
+	latency       atomic.Int64 // probe latency in nanoseconds; 0 if unknown
+	cooldownUntil atomic.Int64 // Unix nanoseconds
 }
 
 // newNodePool parses comma-separated base URLs. The pool is nil for a single one.
@@ -73,7 +73,7 @@ func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 	return &on, best
 }
 
-// best returns the node with the shortest latency that does not rest, else the one that rests no longer first.
+// best returns the lowest-latency node that is not on cooldown, or else the node whose cooldown expires first.
 func (n *nodePool) best(now time.Time) *clusterNode {
 	best := n.all[0]
 	for _, node := range n.all[1:] {
@@ -93,7 +93,7 @@ func (n *clusterNode) betterThan(o *clusterNode, now int64) bool {
 	return latency != 0 && (other == 0 || latency < other)
 }
 
-// probe asks all nodes at once whether they are well. It returns when all have answered, or had the time to.
+// probe checks the readiness of all nodes concurrently. It returns when all have responded or timed out.
 func (n *nodePool) probe(c *Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
@@ -128,7 +128,7 @@ func (n *clusterNode) probe(ctx context.Context, c *Client) bool {
 	resp, err := c.http.Do(req)
 	if err == nil {
 		_, err = c.readBody(resp)
-		_ = resp.Body.Close() // it was read
+		_ = resp.Body.Close() // already read
 	}
 	if err != nil || resp.StatusCode != http.StatusOK {
 		n.cooldownUntil.Store(c.now().Add(nodeCooldown).UnixNano())
@@ -139,7 +139,7 @@ func (n *clusterNode) probe(ctx context.Context, c *Client) bool {
 	return true
 }
 
-// failOver puts a node on cooldown if the failure was its own, and reports whether another can be tried immediately.
+// failOver puts a node on cooldown after a node failure, and reports whether another node can be tried immediately.
 func (c *Client) failOver(node *clusterNode, failed error) bool {
 	if node == nil || !isNodeFailure(failed) {
 		return false

@@ -12,14 +12,14 @@ import (
 // pageSize is how many items the All methods request at a time.
 const pageSize = 500
 
-// Page is the part of a list that an All function reads; nil and the zero Page are the whole list.
+// Page selects the part of a list that an All method reads. A nil or zero Page selects the whole list.
 type Page struct {
-	// After is where to begin: empty, or what it was when another Page had been read. Reading moves it to where the list goes on,
-	// and empties it at the end. It stays good when things are added or removed in between.
+	// After is the cursor to start from; empty means the beginning. Iteration advances it and clears it at the end of
+	// the list. A cursor remains valid when items are added or removed.
 	After string
-	// Limit is the highest number of items; 0 means all.
+	// Limit is the maximum number of items; 0 means no limit.
 	Limit int
-	// Prefix begins the names of what is wanted. Lists of what has no name refuse it.
+	// Prefix filters items by name prefix. Lists of unnamed items reject it.
 	Prefix string
 }
 
@@ -58,7 +58,7 @@ func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, 
 	}
 }
 
-// query asks for a page of a size.
+// query returns the query string for a page of size items.
 func (p *Page) query(size int) string {
 	values := url.Values{"limit": {strconv.Itoa(size)}}
 	if p.After != "" {

@@ -8,29 +8,29 @@ import (
 	"sync/atomic"
 )
 
-// source is what a stream is read from, over all tries.
+// source is the input of a stream, shared by all attempts.
 type source struct {
 	r      io.Reader
-	seeker io.Seeker // nil when r cannot go back
+	seeker io.Seeker // nil if r is not seekable
 	start  int64
-	length int64 // bytes to send; -1 when it is not known before the end
+	length int64 // bytes to send; -1 if unknown
 
-	started atomic.Bool // somebody has begun to read
+	started atomic.Bool // set by the first read
 
 	mu   sync.Mutex // held while r is read
 	sent int64
 	eof  bool
-	err  error // of r, or its early end
+	err  error // read error or unexpected end of r
 }
 
-// newSource finds out whether r can go back to where it stands now, and how much follows.
+// newSource determines whether r is seekable and how many bytes remain.
 func newSource(r io.Reader) (*source, error) {
 	if r == nil {
 		return nil, errors.New("client: a stream needs a source")
 	}
 	s := &source{r: r, length: -1}
 	if seeker, ok := r.(io.Seeker); ok {
-		if start, err := seeker.Seek(0, io.SeekCurrent); err == nil { // a pipe is an *os.File too, and refuses
+		if start, err := seeker.Seek(0, io.SeekCurrent); err == nil { // fails for an *os.File that is a pipe
 			end, err := seeker.Seek(0, io.SeekEnd)
 			if err == nil {
 				_, err = seeker.Seek(start, io.SeekStart)
@@ -39,7 +39,7 @@ func newSource(r io.Reader) (*source, error) {
 				return nil, &SourceError{Err: err}
 			}
 			s.seeker, s.start = seeker, start
-			if end > start { // devices and files of /proc say 0 and have more
+			if end > start { // devices and /proc files report size 0
 				s.length = end - start
 			}
 		}
@@ -49,7 +49,7 @@ func newSource(r io.Reader) (*source, error) {
 	return s, nil
 }
 
-// rewind prepares for another try, if that is possible. No upload of an earlier try may be open.
+// rewind resets the source for a retry and reports whether it succeeded. All earlier uploads must be closed.
 func (s *source) rewind() bool {
 	if s.seeker == nil {
 		return !s.started.Load()
@@ -67,9 +67,9 @@ func (s *source) rewind() bool {
 	return true
 }
 
-// failure returns why the source could not be read to its end; nil if it was not the source's fault.
+// failure returns the error that occurred while reading the source, if any.
 func (s *source) failure() error {
-	if !s.mu.TryLock() { // it is being read: it has not failed
+	if !s.mu.TryLock() { // a read is in progress, so it has not failed
 		return nil
 	}
 	defer s.mu.Unlock()
@@ -85,13 +85,13 @@ func (s *source) fullySent() bool {
 	return s.eof || s.sent == s.length
 }
 
-// SourceError is a source that could not be read to its end.
+// SourceError reports a failure to read the input of a stream.
 type SourceError struct{ Err error }
 
 func (e *SourceError) Error() string { return fmt.Sprintf("read the source of the stream: %v", e.Err) }
 func (e *SourceError) Unwrap() error { return e.Err }
 
-// upload is the source as the body of one try.
+// upload is the request body of one attempt.
 type upload struct {
 	*source
 	watchdog *watchdog
@@ -133,7 +133,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, u.err
 }
 
-// Close does not wait for a Read under way, which may be one of a pipe on which nothing comes.
+// Close does not wait for a Read in progress, which could block forever on an idle pipe.
 func (u *upload) Close() error {
 	u.closed.Store(true)
 	return nil

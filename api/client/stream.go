@@ -14,31 +14,30 @@ import (
 	"sync/atomic"
 )
 
-// ErrCut marks a stream that ended before the server said that it is complete. What was read of it until then must not be
-// taken for the whole.
+// ErrCut indicates that a stream ended before the server reported it complete. The data read so far is incomplete.
 var ErrCut = errors.New("the stream was cut off before its end")
 
-// StreamInfo is what the server tells about a stream before its first byte.
+// StreamInfo holds the response headers of a stream.
 type StreamInfo struct {
 	KeyID     string
 	Algorithm string
 	Format    int
-	Rewrap    bool // the key version is no longer the one that protects
+	Rewrap    bool // the key version is no longer active
 	Warnings  []string
 	RequestID string
 	// Length is the number of bytes that can be read, -1 if it is not known.
 	Length int64
-	// First is the place of the first byte in the whole plaintext: 0 but for a range.
+	// First is the offset of the first byte in the plaintext. It is 0 except for a range.
 	First int64
-	// Total is the length of the whole plaintext of which this is a range, -1 if it is not known or this is no range.
+	// Total is the length of the complete plaintext for a range. It is -1 if unknown or if the stream is not a range.
 	Total int64
 }
 
-// Stream is the answer of EncryptStream, DecryptStream or DecryptRange. Each byte of a decrypted stream is authentic and at
-// its place when Read gives it; that nothing is missing is known at io.EOF only. So whatever is done with the bytes before
-// must be undone when Read gives another error: write to a temporary file, and rename it after io.EOF.
+// Stream is the output of EncryptStream, DecryptStream or DecryptRange. Read returns only plaintext whose content and
+// position are authenticated, but only io.EOF rules out truncation. After any other error the caller must discard the
+// output. For example, write to a temporary file and rename it after io.EOF.
 //
-// A Stream is for one goroutine. Close must be called.
+// A Stream is not safe for concurrent use. The caller must call Close.
 type Stream struct {
 	StreamInfo
 
@@ -49,29 +48,28 @@ type Stream struct {
 	ctx       context.Context //nolint:containedctx // reports why the stream was interrupted
 	ranged    bool
 	bytesRead int64
-	err       error // of all further reads
+	err       error // returned by all further reads
 }
 
-// EncryptStream encrypts what src gives, of any size, in constant memory. What is read from the Stream is a ciphertext that
-// DecryptStream opens with the same context and associated data. Contexts whose key is a pair refuse streams with the Code
-// "algorithm-disallowed".
+// EncryptStream encrypts src, of any size, in constant memory. DecryptStream decrypts the result given the same context
+// and associated data. Contexts that use a key pair reject streams with the code "algorithm-disallowed".
 //
-// src is read in another goroutine until the Stream ends; a Read of src that is under way at Close is not waited for. If src
-// is an io.Seeker its length now is what is encrypted, and a try that the server refused or did not answer is repeated from
-// where src stands now. Otherwise only a try that has read nothing is repeated. Once the server has answered, none is.
+// Another goroutine reads src until the Stream ends; Close does not wait for a read in progress. If src is an
+// io.Seeker, its length is fixed at the time of the call, and a failed attempt is retried from the initial offset.
+// Otherwise an attempt is retried only if it read nothing. There are no retries once the response has begun.
 func (c *Client) EncryptStream(ctx context.Context, contextName string, associatedData []byte, src io.Reader) (*Stream, error) {
 	return c.stream(ctx, "encrypt", contextName, associatedData, src, "")
 }
 
-// DecryptStream opens what EncryptStream made, or a frame of Encrypt of at most 17 MiB. See EncryptStream for src and Stream
-// for what may be done with the plaintext before io.EOF.
+// DecryptStream decrypts the output of EncryptStream, or an Encrypt ciphertext of at most 17 MiB. See EncryptStream for
+// how src is read, and Stream for handling plaintext before io.EOF.
 func (c *Client) DecryptStream(ctx context.Context, contextName string, associatedData []byte, src io.Reader) (*Stream, error) {
 	return c.stream(ctx, "decrypt", contextName, associatedData, src, "")
 }
 
-// DecryptRange opens the bytes first to last of a plaintext, counted from 0 and both included as in RFC 9110 section 14.1.2;
-// last may lie behind the end, and -1 means to the end. All of src may be sent, and its length must be known: it is an
-// io.Seeker or has the method Len() int. A range that does not reach the end says nothing about what follows it.
+// DecryptRange decrypts plaintext bytes first through last, zero-based and inclusive (RFC 9110 section 14.1.2). last
+// may exceed the length, and -1 means the end. All of src may be uploaded, and it must implement io.Seeker or Len()
+// int. Data after the range is not authenticated.
 func (c *Client) DecryptRange(
 	ctx context.Context, contextName string, associatedData []byte, src io.Reader, first, last int64,
 ) (*Stream, error) {
@@ -87,22 +85,22 @@ func (c *Client) DecryptRange(
 		return nil, err
 	}
 	if s.First != first || last != -1 && s.Length > last-first+1 {
-		_ = s.Close() // it is of no use
+		_ = s.Close() // the stream is discarded
 		return nil, fmt.Errorf("client: %w: it is another range than the one asked for", ErrAnswer)
 	}
 	return s, nil
 }
 
-// EncryptTo is EncryptStream with a writer for the ciphertext. It returns the number of bytes written. When it fails, dst may
-// have got the beginning of a ciphertext, which cannot be decrypted as a whole.
+// EncryptTo is like EncryptStream, but writes the ciphertext to dst and returns the number of bytes written. On error,
+// dst may contain a truncated ciphertext.
 func (c *Client) EncryptTo(
 	ctx context.Context, dst io.Writer, contextName string, associatedData []byte, src io.Reader,
 ) (StreamInfo, int64, error) {
 	return copyStream(dst, func() (*Stream, error) { return c.EncryptStream(ctx, contextName, associatedData, src) })
 }
 
-// DecryptTo is DecryptStream with a writer for the plaintext. It returns the number of bytes written. When it fails, dst may
-// have got the beginning of the plaintext: authentic, but not the whole, so the caller must throw it away.
+// DecryptTo is like DecryptStream, but writes the plaintext to dst and returns the number of bytes written. On error,
+// dst may contain authentic but truncated plaintext, which the caller must discard.
 func (c *Client) DecryptTo(
 	ctx context.Context, dst io.Writer, contextName string, associatedData []byte, src io.Reader,
 ) (StreamInfo, int64, error) {
@@ -114,12 +112,12 @@ func copyStream(dst io.Writer, open func() (*Stream, error)) (StreamInfo, int64,
 	if err != nil {
 		return StreamInfo{}, 0, err
 	}
-	defer func() { _ = s.Close() }() // the copy tells
+	defer func() { _ = s.Close() }() // io.Copy reports errors
 	n, err := io.Copy(dst, s)
 	return s.StreamInfo, n, err
 }
 
-// stream carries out a streaming operation with retries until the server's answer begins.
+// stream starts a streaming operation, retrying until the response begins.
 func (c *Client) stream(
 	ctx context.Context, act, contextName string, associatedData []byte, src io.Reader, spec string,
 ) (*Stream, error) {
@@ -131,8 +129,8 @@ func (c *Client) stream(
 		return nil, err
 	}
 	op := operation{method: http.MethodPost, endpoint: apiPath("crypto/" + act + "?context=" + url.QueryEscape(contextName)), authenticated: true}
-	// The request is not announced with Expect: 100-continue. A server of net/http that refuses such a request in its middle
-	// closes the connection at once, and the answer may be lost. Otherwise it leaves time to read it.
+	// Do not send Expect: 100-continue. A net/http server that rejects such a request mid-body closes the connection
+	// immediately, and the error response may be lost.
 	header := http.Header{"Content-Type": {streamType}, "Accept": {streamType + ", " + ProblemType}}
 	if len(associatedData) > 0 {
 		header.Set("X-Associated-Data", base64.StdEncoding.EncodeToString(associatedData))
@@ -169,7 +167,7 @@ func (c *Client) stream(
 	}
 }
 
-// attemptStream sends the request once and returns as soon as the server's answer begins.
+// attemptStream sends the request once and returns when the response headers arrive.
 func (c *Client) attemptStream(parent context.Context, op operation, header http.Header, from *source) (_ *Stream, err error) {
 	ctx, cancel := context.WithCancelCause(parent)
 	w := newWatchdog(c.timeout, func() { cancel(errStalled) })
@@ -206,14 +204,14 @@ func (c *Client) attemptStream(parent context.Context, op operation, header http
 		ranged: header.Get("Range") != "",
 	}
 	if err := c.checkStream(s, resp); err != nil {
-		_ = resp.Body.Close() // what it says is known
+		_ = resp.Body.Close() // the error is already known
 		return nil, withRejectedCredential(err, req)
 	}
 	w.setAwaitingServer(false)
 	return s, nil
 }
 
-// checkStream refuses an answer that is no stream.
+// checkStream returns an error unless the response is a stream.
 func (c *Client) checkStream(s *Stream, resp *http.Response) error {
 	want := http.StatusOK
 	if s.ranged {
@@ -240,7 +238,7 @@ func parseStreamInfo(resp *http.Response) StreamInfo {
 		KeyID: sanitize(h.Get("X-Key-Id")), Algorithm: sanitize(h.Get("X-Algorithm")), RequestID: sanitize(h.Get(requestIDHeader)),
 		Rewrap: h.Get("X-Rewrap") == "true", Length: resp.ContentLength, Total: -1,
 	}
-	info.Format, _ = strconv.Atoi(h.Get("X-Format")) // 0 when it is not told
+	info.Format, _ = strconv.Atoi(h.Get("X-Format")) // 0 if absent
 	for _, warning := range h.Values("X-Warning") {
 		info.Warnings = append(info.Warnings, sanitize(warning))
 	}
@@ -250,7 +248,7 @@ func parseStreamInfo(resp *http.Response) StreamInfo {
 	return info
 }
 
-// parseContentRange reads RFC 9110 section 14.4; total is -1 for "*".
+// parseContentRange parses a Content-Range value (RFC 9110 section 14.4). total is -1 for "*".
 func parseContentRange(value string) (first, last, total int64, ok bool) {
 	spec, found := strings.CutPrefix(value, "bytes ")
 	part, whole, slash := strings.Cut(spec, "/")
@@ -273,8 +271,8 @@ func parseContentRange(value string) (first, last, total int64, ok bool) {
 	return int64(a), int64(b), total, true
 }
 
-// Read gives the next bytes. io.EOF means that the server has said that the stream is complete. Any other error means that
-// what was read is not the whole: it is ErrCut, a *SourceError or the end of the context, and stays.
+// Read implements io.Reader. io.EOF means that the server reported the stream complete. Any other error (ErrCut, a
+// *SourceError or the context's error) means that the data is incomplete, and is returned by all later reads.
 func (s *Stream) Read(p []byte) (int, error) {
 	if s.err != nil || len(p) == 0 {
 		return 0, s.err
@@ -298,7 +296,7 @@ func (s *Stream) Read(p []byte) (int, error) {
 	return n, s.err
 }
 
-// checkComplete returns what is missing at the end of the body, or nil.
+// checkComplete returns an error if the body ended before the stream was complete.
 func (s *Stream) checkComplete() error {
 	status := s.resp.Trailer.Get("X-Stream-Status")
 	switch {
@@ -333,7 +331,7 @@ func (s *Stream) truncationError(err error) error {
 	return fmt.Errorf("client: %w: %w", ErrCut, err)
 }
 
-// Receipt is the place of the operation's record in the node's audit log. It is known after io.EOF.
+// Receipt identifies the operation's record in the node's audit log. It is available after io.EOF.
 func (s *Stream) Receipt() string {
 	if receipt := s.resp.Trailer.Get("Audit-Receipt"); receipt != "" {
 		return sanitize(receipt)
@@ -341,7 +339,7 @@ func (s *Stream) Receipt() string {
 	return sanitize(s.resp.Header.Get("Audit-Receipt"))
 }
 
-// Close ends the stream; before io.EOF it tells the server to stop.
+// Close releases the stream. Before io.EOF, it cancels the request.
 func (s *Stream) Close() error {
 	if s.err == nil {
 		s.err = errors.New("client: the stream is closed")
@@ -352,7 +350,7 @@ func (s *Stream) Close() error {
 
 func (s *Stream) release() {
 	_ = s.upload.Close()
-	_ = s.resp.Body.Close() // its end has been judged, or nobody wants it
+	_ = s.resp.Body.Close() // the outcome is already determined
 	s.cancel(nil)
 	s.watchdog.setAwaitingServer(false)
 }

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// ErrNoToken is returned by an authenticated call when there is no access token, or one with bytes that no token has.
+// ErrNoToken is returned by an authenticated call if the access token is missing or contains invalid characters.
 var ErrNoToken = errors.New("client: no usable access token")
 
 // refreshMargin is how long before its expiry an access token is refreshed.
@@ -24,12 +24,12 @@ const refreshMargin = 5 * time.Minute
 // refreshBackoff delays the next refresh while the current access token is still valid.
 const refreshBackoff = 10 * time.Second
 
-// TokenSource supplies the access token of each authenticated try. Token must be safe for concurrent use.
+// TokenSource supplies the access token for each authenticated attempt. Token must be safe for concurrent use.
 type TokenSource interface {
 	Token(ctx context.Context) (string, error)
 }
 
-// StaticToken is a TokenSource that always gives the same token. It prints as its length only.
+// StaticToken is a TokenSource that always returns the same token. Formatting it prints only its length.
 type StaticToken string
 
 // Token returns the token.
@@ -54,8 +54,9 @@ func isValidBearerToken(token string) bool {
 	return token != ""
 }
 
-// Refresh trades a refresh token for a new access token and a new refresh token. The one shown is used up: showing it
-// again revokes its whole family, so Refresh is never repeated when the outcome of a try is unknown.
+// Refresh exchanges a refresh token for a new access token and refresh token. The old refresh token is superseded once
+// the new one is used, and reusing it after that revokes the whole token family. Refresh is not retried after an
+// unknown outcome.
 func (c *Client) Refresh(ctx context.Context, refreshToken string) (wire.RefreshResponse, error) {
 	if refreshToken == "" {
 		return wire.RefreshResponse{}, errors.New("client: refresh needs a refresh token")
@@ -65,21 +66,21 @@ func (c *Client) Refresh(ctx context.Context, refreshToken string) (wire.Refresh
 	})
 }
 
-// RefresherConfig says from which tokens a Refresher starts.
+// RefresherConfig configures a Refresher.
 type RefresherConfig struct {
-	// Client carries the refresh calls; its own TokenSource is not used.
+	// Client sends the refresh requests. Its TokenSource is not used.
 	Client *Client
-	// RefreshToken is the newest one of its family. Showing an older one revokes the family.
+	// RefreshToken is the latest token of its family. Using a superseded token revokes the family.
 	RefreshToken string
-	// AccessToken is used until 5 minutes before its end. If empty, the first call fetches one.
+	// AccessToken is used until 5 minutes before it expires. If it is empty, the first call fetches one.
 	AccessToken string
-	// Rotated is called with each new pair of tokens before the access token is used, never twice at once. The refresh
-	// token in it must be saved: after a restart only the newest one works. If nil, the tokens live in memory only.
+	// Rotated is called with each new token pair before the access token is used, and never concurrently. It must
+	// persist the refresh token for use after a restart. If it is nil, the tokens are kept only in memory.
 	Rotated func(wire.RefreshResponse)
 }
 
-// Refresher is a TokenSource that keeps an access token fresh with a refresh token. Goroutines may share it: however many
-// ask, one refresh is under way at a time. A program must have only one Refresher for a family of refresh tokens.
+// Refresher is a TokenSource that refreshes its access token automatically. It is safe for concurrent use and runs one
+// refresh at a time. Use only one Refresher per refresh token family.
 type Refresher struct {
 	client  *Client
 	rotated func(wire.RefreshResponse)
@@ -89,10 +90,10 @@ type Refresher struct {
 	access      string
 	expiry      time.Time
 	refresh     string
-	nextRefresh time.Time     // no refresh before this moment while the access token holds
+	nextRefresh time.Time     // earliest next refresh while the access token is valid
 	lastErr     error         // of the last refresh
-	revoked     bool          // the server knows the refresh token no more: asking again is in vain
-	inFlight    chan struct{} // closed when the refresh under way is done; nil if there is none
+	revoked     bool          // the server rejected the refresh token; do not retry
+	inFlight    chan struct{} // closed when the current refresh finishes; nil if idle
 }
 
 // NewRefresher returns a Refresher. It does not connect.
@@ -107,8 +108,8 @@ func NewRefresher(cfg RefresherConfig) (*Refresher, error) {
 	return r, nil
 }
 
-// Token returns an access token that holds for some time yet, and fetches one if need be. When a refresh fails while the
-// present token still holds, that one is returned and the refresh is tried again later.
+// Token returns a valid access token, refreshing it if it is about to expire. If the refresh fails while the current
+// token is still valid, Token returns that token and retries later.
 func (r *Refresher) Token(ctx context.Context) (string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,7 +125,7 @@ func (r *Refresher) Token(ctx context.Context) (string, error) {
 	}
 	if r.inFlight == nil {
 		r.inFlight = make(chan struct{})
-		// The refresh outlives the call that began it: its answer holds the only refresh token that works from then on.
+		// Do not cancel the refresh with the call that started it: its response contains the next refresh token.
 		go r.renew(context.WithoutCancel(ctx), r.refresh, r.inFlight)
 	}
 	done := r.inFlight
@@ -144,7 +145,7 @@ func (r *Refresher) Token(ctx context.Context) (string, error) {
 	}
 }
 
-// failure says why there is no access token. The caller holds the lock.
+// failure returns the reason that no access token is available. The caller must hold r.mu.
 func (r *Refresher) failure() error {
 	if r.lastErr != nil {
 		return fmt.Errorf("client: get a new access token: %w", r.lastErr)
@@ -152,7 +153,7 @@ func (r *Refresher) failure() error {
 	return fmt.Errorf("client: the new access token has already ended, compare the clocks of both sides: %w", ErrNoToken)
 }
 
-// renew does one refresh. The client's own time-out bounds it.
+// renew performs one refresh, limited by the client's timeout.
 func (r *Refresher) renew(ctx context.Context, refresh string, done chan struct{}) {
 	answer, err := r.client.Refresh(ctx, refresh)
 	if err == nil && (answer.AccessToken == "" || answer.RefreshToken == "") {
@@ -170,7 +171,7 @@ func (r *Refresher) renew(ctx context.Context, refresh string, done chan struct{
 	if r.lastErr = err; err == nil {
 		r.access, r.expiry, r.refresh = answer.AccessToken, ends, answer.RefreshToken
 	}
-	// Also after a success: a token whose whole life is shorter than refreshMargin must not be renewed at every call.
+	// Back off after a success too, or a token with a lifetime below refreshMargin would be refreshed on every call.
 	r.nextRefresh = r.now().Add(refreshBackoff)
 	var apiErr *Error
 	r.revoked = errors.As(err, &apiErr) && apiErr.Status == http.StatusUnauthorized

@@ -12,14 +12,15 @@ import (
 	"cryptoserve/api/credentials"
 )
 
-// maxTokenFileBytes is the longest file that a TokenFile reads.
+// maxTokenFileBytes limits the size of a token file.
 const maxTokenFileBytes = 64 << 10
 
-// TokenFile is a TokenSource over the file that `cryptoserve app create --save` writes. It keeps the tokens in it fresh, and any number of
-// programs on a machine may share the file: one of them fetches new tokens, and the others read them. Goroutines may share it too.
+// TokenFile is a TokenSource backed by the file that `cryptoserve app create --save` writes. It refreshes the tokens
+// automatically and is safe for concurrent use. Processes on one host can share the file: one refreshes the tokens and
+// the others read them.
 //
-// New tokens replace the file in one step. When they cannot be written they are used all the same, and the refresh token in the file stays
-// good, since the server ends it only when its successor is shown.
+// The file is replaced atomically. If it cannot be written, the new access token is still used, and the stored refresh
+// token remains valid because the server supersedes it only when its successor is used.
 type TokenFile struct {
 	// Warn receives the warning of ScrubCredentials, which runs before the file is first used. The default logs it with
 	// slog. Set it before the first call of Token.
@@ -33,11 +34,12 @@ type TokenFile struct {
 	scrubbed    bool
 	access      string
 	expiry      time.Time
-	nextRefresh time.Time // no refresh before this moment while the access token holds
-	rejected    string    // an access token that the server did not take, although it should still hold
+	nextRefresh time.Time // earliest next refresh while the access token is valid
+	rejected    string    // an unexpired access token that the server rejected
 }
 
-// NewTokenFile returns a TokenSource over a file. The client carries the refresh calls; its own TokenSource is not used. It reads nothing yet.
+// NewTokenFile returns a TokenFile for path without reading it. c sends the refresh requests; its TokenSource is not
+// used.
 func NewTokenFile(c *Client, path string) (*TokenFile, error) {
 	if c == nil || path == "" {
 		return nil, errors.New("client: a TokenFile needs a Client and a path")
@@ -46,7 +48,7 @@ func NewTokenFile(c *Client, path string) (*TokenFile, error) {
 	return &TokenFile{Warn: warn, client: c, path: path, now: time.Now}, nil
 }
 
-// Token returns an access token that holds for some time yet.
+// Token returns a valid access token, refreshing it if it is about to expire.
 func (f *TokenFile) Token(ctx context.Context) (string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,7 +74,8 @@ func (f *TokenFile) invalidate(credential [32]byte) bool {
 	return true
 }
 
-// renew takes the tokens of the file, and replaces them when they are about to end and nobody else has done so.
+// renew loads the tokens from the file and refreshes them if they are about to expire, unless another process already
+// has.
 func (f *TokenFile) renew(ctx context.Context) error {
 	if !f.scrubbed {
 		f.scrubbed = true
@@ -110,7 +113,7 @@ func (f *TokenFile) renew(ctx context.Context) error {
 	return nil
 }
 
-// read takes the access token of the file, and reports whether it remains valid for some time.
+// read loads the access token from the file and reports whether it is valid for longer than refreshMargin.
 func (f *TokenFile) read() (doc credentials.Document, fresh bool, err error) {
 	doc, err = credentials.LoadDocument(f.path, maxTokenFileBytes)
 	if _, malformed := errors.AsType[*credentials.FormatError](err); err != nil && !malformed {
@@ -124,7 +127,7 @@ func (f *TokenFile) read() (doc credentials.Document, fresh bool, err error) {
 	if access == f.rejected {
 		ends = time.Time{}
 	}
-	if f.access == "" || ends.After(f.expiry) { // a file that cannot be written has an older one
+	if f.access == "" || ends.After(f.expiry) { // a read-only file holds an older token
 		f.access, f.expiry = access, ends
 	}
 	return doc, f.now().Before(f.expiry.Add(-refreshMargin)), nil

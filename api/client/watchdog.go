@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// errStalled is why a stream was ended on which nothing moved.
+// errStalled is the cause of a stream that hit the idle timeout.
 var errStalled = errors.New("nothing moved for too long")
 
-// watchdog ends a stream on which the server does nothing for some time. Time that passes in the source, or while the caller
-// does something else with what was read, does not count.
+// watchdog cancels a stream when the server is idle for too long. Time spent reading the source or between the caller's
+// reads does not count.
 type watchdog struct {
 	timeout time.Duration
 
 	mu             sync.Mutex
 	timer          *time.Timer
-	awaitingServer bool // somebody waits for the server
+	awaitingServer bool // the caller is blocked on the server
 	readingSource  bool // the source is being read
 }
 

@@ -17,11 +17,10 @@ func Lock(ctx context.Context, path string) (*filelock.Lock, error) {
 	return filelock.Wait(ctx, path+lockSuffix)
 }
 
-// Document is a credential file by its JSON members, so that an update preserves those that other writers added.
+// Document holds a credential file as raw JSON members, so that an update preserves members added by other writers.
 type Document map[string]json.RawMessage
 
-// LoadDocument reads a credential file of at most limit bytes. Besides the errors of the file system it returns a
-// *FormatError.
+// LoadDocument reads a credential file of at most limit bytes. It returns a *FormatError for invalid content.
 func LoadDocument(path string, limit int64) (Document, error) {
 	var doc Document
 	err := load(path, func(path string) ([]byte, error) {

@@ -15,7 +15,7 @@ import (
 // maxFileBytes bounds a credential file: a CA bundle and tokens.
 const maxFileBytes = 2 << 20
 
-// Session is what a login leaves for later commands and for the SDKs.
+// Session is the login state saved for later CLI commands and the SDKs.
 type Session struct {
 	Server    string `json:"server"`
 	CA        string `json:"ca,omitempty"` // PEM; empty means the system roots
@@ -29,8 +29,8 @@ type Session struct {
 	SessionCookie string `json:"session_cookie,omitempty"`
 }
 
-// applyUpstreamLogin prefers the upstream fields where they differ. They are newer then, because the CLI writes both
-// sets alike and an upstream login changes only its own.
+// applyUpstreamLogin prefers the upstream fields if they differ. The CLI writes the same values to both sets of fields,
+// so a difference means that an upstream login happened later.
 func (s *Session) applyUpstreamLogin() {
 	if s.ServerURL != "" && !SameCluster(s.ServerURL, s.Server) {
 		s.Server, s.CA = s.ServerURL, ""
@@ -72,7 +72,7 @@ func (a *App) FileName() string {
 	return a.AppID + ".json"
 }
 
-// UpstreamFileName returns the name under which the upstream SDK looks for the tokens, or "" if there can be none.
+// UpstreamFileName returns the name of the token file that the upstream SDK reads, or "" if no valid name can be formed.
 func (a *App) UpstreamFileName() string {
 	if a.AppName == "" || a.Environment == "" || strings.ContainsAny(a.Environment, `/\`) {
 		return ""
@@ -80,7 +80,7 @@ func (a *App) UpstreamFileName() string {
 	return strings.NewReplacer("/", "_", `\`, "_", ":", "_").Replace(a.AppName) + "_" + a.Environment + ".json"
 }
 
-// LoadApp reads a token file. Besides the errors of the file system it returns a *FormatError.
+// LoadApp reads a token file. It returns a *FormatError for invalid content.
 func LoadApp(path string) (*App, error) {
 	var file struct {
 		App
@@ -108,7 +108,7 @@ type FormatError struct{ Path string }
 
 func (e *FormatError) Error() string { return e.Path + " is not as CryptoServe writes it" }
 
-// ReadFile reads at most as many bytes as a credential file can have.
+// ReadFile reads a file up to the size limit for credential files.
 func ReadFile(path string) ([]byte, error) { return readPrefix(path, maxFileBytes) }
 
 func readPrefix(path string, limit int64) ([]byte, error) {
@@ -116,7 +116,7 @@ func readPrefix(path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = file.Close() }() // only read
+	defer func() { _ = file.Close() }() // read-only
 	return io.ReadAll(io.LimitReader(file, limit))
 }
 

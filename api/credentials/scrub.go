@@ -21,9 +21,9 @@ const scrubLockWait = 30 * time.Second
 // setupRecordText matches the secrets of a setup record: its title, a password, a share or an invitation.
 var setupRecordText = regexp.MustCompile(`RECORD OF A FIRST RUN|first password|recovery share|(\d{7} ){3}\d{7}|csj1_`)
 
-// Certificates returns the X.509 certificates in a PEM text and nothing else of it. Use it before storing or
-// forwarding a CA file, which may also hold a private key or a setup record. The result is never nil, so a text
-// without certificates does not select the system roots when it is used as a CA.
+// Certificates extracts the X.509 certificates from PEM text. Use it before storing or forwarding a CA file, which may
+// also contain a private key or a setup record. The result is never nil, so input without certificates does not select
+// the system roots when used as a CA.
 func Certificates(text []byte) []byte {
 	certificates := []byte{}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -37,9 +37,9 @@ func Certificates(text []byte) []byte {
 	return certificates
 }
 
-// Scrub removes everything but certificates from the "ca" member of a credential file: credentials.json or
-// the token file of an application. If that member held secrets, it returns a warning for the user that says what to
-// rotate, even if the file cannot be rewritten. It ignores a path that is not a readable credential file.
+// Scrub removes everything except certificates from the "ca" member of credentials.json or an application's token file.
+// If the member contained secrets, it returns a warning that lists the secrets to rotate, even if the file cannot be
+// rewritten. It ignores a path that is not a readable credential file.
 func Scrub(ctx context.Context, path string) (warning string) {
 	_, ca := loadStripped(path)
 	if ca == "" {
@@ -67,7 +67,7 @@ func Scrub(ctx context.Context, path string) (warning string) {
 		path, strings.Join(leaked, " and "), outcome, strings.Join(rotate, "; "))
 }
 
-// loadStripped returns a credential file after stripCA, and the result of that.
+// loadStripped loads a credential file and applies stripCA to it.
 func loadStripped(path string) (doc Document, formerCA string) {
 	// Reading a pipe would consume it.
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxFileBytes {
@@ -80,7 +80,7 @@ func loadStripped(path string) (doc Document, formerCA string) {
 	return doc, doc.stripCA()
 }
 
-// stripCA reduces the "ca" member to its certificates. It returns the former text if that held more.
+// stripCA reduces the "ca" member to its certificates. If it removed anything, it returns the original text.
 func (d Document) stripCA() (former string) {
 	ca, _ := d.text("ca")
 	clean := string(Certificates([]byte(ca)))
@@ -117,7 +117,7 @@ func rewrite(ctx context.Context, path string) error {
 	}
 	doc, ca := loadStripped(path)
 	if ca == "" {
-		return nil // another process was faster
+		return nil // another process already rewrote it
 	}
 	return save(path, doc, info)
 }

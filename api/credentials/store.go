@@ -62,8 +62,9 @@ func (s Store) Files() []string {
 	return paths
 }
 
-// LoadSession reads the session file with read, such as ReadFile, and returns nil if there is none. Besides the errors
-// of the file system it returns a *ModeError or a *FormatError. The session may be incomplete: see Session.Complete.
+// LoadSession reads the session file with read, such as ReadFile, and returns nil if the file does not exist. It
+// returns a *ModeError for unsafe permissions and a *FormatError for invalid content. The session may be incomplete;
+// see Session.Complete.
 func (s Store) LoadSession(read func(path string) ([]byte, error)) (*Session, error) {
 	path := s.SessionPath()
 	info, err := os.Stat(path)

@@ -10,24 +10,24 @@ import (
 	"cryptoserve/api/client"
 )
 
-// sheetRows is how many rows a file of CSV has at most, with their names: a spreadsheet shows 1,048,576 and leaves out the others.
+// sheetRows is the maximum number of rows per CSV file, including the header. Spreadsheets drop rows beyond 1,048,576.
 const sheetRows = 1_000_000
 
-// csvTable is a table in CSV, in as many files as it takes for a spreadsheet to show all rows.
+// csvTable is a CSV table, split into files of at most maxRows rows.
 type csvTable struct {
 	dir     exportDir
 	name    string
 	columns []string
-	maxRows int // rows of a file
+	maxRows int // per file
 
 	files  []string
-	rows   int // of the last one
-	total  int // rows of all, without their names
+	rows   int // in the current file
+	total  int // in all files, excluding headers
 	file   *os.File
 	writer *client.CSV
 }
 
-// createCSV begins a table, in the place of one of the same name that was interrupted.
+// createCSV starts a table, replacing any files left by an interrupted export.
 func (x *exporter) createCSV(name string, columns ...string) (*csvTable, error) {
 	t := &csvTable{dir: x.dir, name: name, columns: columns, maxRows: cmp.Or(x.sheetRows, sheetRows)}
 	if err := t.remove(); err != nil {
@@ -36,7 +36,7 @@ func (x *exporter) createCSV(name string, columns ...string) (*csvTable, error) 
 	return t, t.nextFile()
 }
 
-// fileName returns the name of the file with a number from 1 on.
+// fileName returns the name of the table's nth file, counting from 1.
 func (t *csvTable) fileName(number int) string {
 	if number == 1 {
 		return t.name + ".csv"

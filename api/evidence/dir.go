@@ -25,34 +25,34 @@ const (
 	checkpointName = "checkpoint"
 	proofName      = "first.tlog-proof"
 	linesSuffix    = ".ndjson"
-	tempSuffix     = ".new" // of a file that is being written
+	tempSuffix     = ".new" // marks a file being written
 
 	manifestFormat = "cryptoserve-audit"
-	// hashMember stands before the hash of all that is before it in the manifest.
+	// hashMember introduces the manifest's last member, the hash of all preceding bytes.
 	hashMember = ",\n  \"hash\": \""
-	// maxFileBytes bounds what is read at once of a file that has no lines.
+	// maxFileBytes limits the size of files that are read into memory. Log files are streamed instead.
 	maxFileBytes = 64 << 20
 )
 
-// Manifest says what an export has.
+// Manifest describes the contents of an export.
 type Manifest struct {
 	Version int       `json:"v"`
 	Format  string    `json:"export"`
-	From    time.Time `json:"from,omitzero"` // the records from this time on; zero is the beginning
-	To      time.Time `json:"to,omitzero"`   // to before this one; zero is the checkpoints of the logs
-	// Logs are those of the nodes that answered, and Missing are the others.
+	From    time.Time `json:"from,omitzero"` // inclusive; zero means the start of the logs
+	To      time.Time `json:"to,omitzero"`   // exclusive; zero means the latest checkpoints
+	// Logs lists the nodes that responded, and Missing lists the others.
 	Logs    []Part              `json:"logs"`
 	Missing []wire.AuditMissing `json:"missing,omitempty"`
-	// Complete says that there is nothing to go on with.
+	// Complete reports that the export finished.
 	Complete bool `json:"complete"`
-	// Files has the SHA-256 of each file but those with lines, which have their own.
+	// Files maps file names to SHA-256 digests. Log files are omitted because each line has its own hash.
 	Files map[string]string `json:"files"`
 
-	// Kept says that the folder had all of it before, and stays as it is.
+	// Kept reports that the directory already held the complete export and was not modified.
 	Kept bool `json:"-"`
 }
 
-// exports reports whether a file is one that an export has, and not one that somebody put beside it.
+// exports reports whether the named file belongs to the export.
 func (m *Manifest) exports(name string) bool {
 	if node, _, inside := strings.Cut(name, "/"); inside {
 		return slices.ContainsFunc(m.Logs, func(p Part) bool { return p.Node == node })
@@ -60,24 +60,25 @@ func (m *Manifest) exports(name string) bool {
 	return name == policyName || strings.HasPrefix(name, tableName)
 }
 
-// hasLines reports whether a file has lines of a log that the export has.
+// hasLines reports whether the named file is part of an exported log.
 func (m *Manifest) hasLines(name string) bool {
 	return isPart(name) && slices.ContainsFunc(m.Logs, func(p Part) bool { return p.Node == path.Dir(name) && p.First > 0 })
 }
 
-// Part is what an export has of one node's log.
+// Part describes the exported range of one node's log.
 type Part struct {
 	Node string `json:"node"`
-	// First and Last are sequence numbers: until it is complete of the records that the time covers, and then of those that are there. 0 is none.
+	// First and Last are sequence numbers, or 0 if there are no records. They give the requested range until Complete
+	// is set, and the exported range afterward.
 	First    uint64 `json:"first"`
 	Last     uint64 `json:"last"`
 	Complete bool   `json:"complete"`
 }
 
-// file returns the name of a file of the log.
+// file returns the path of a file in the node's directory.
 func (p Part) file(name string) string { return p.Node + "/" + name }
 
-// exportDir is an export on the disk. Nothing outside of it is read, whatever an export that came from elsewhere has in it.
+// exportDir is an export directory. Exports are untrusted, so all file access is confined to the directory.
 type exportDir struct{ *os.Root }
 
 func openExportDir(dir string) (exportDir, error) {
@@ -85,7 +86,7 @@ func openExportDir(dir string) (exportDir, error) {
 	return exportDir{root}, err
 }
 
-// Open opens a file for reading. A pipe, which a folder from elsewhere can have, would wait for its other end.
+// Open opens a regular file for reading. It rejects other types, because opening a named pipe would block.
 func (f exportDir) Open(name string) (*os.File, error) {
 	if is, err := f.Stat(name); err == nil && !is.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is no regular file", name)
@@ -143,7 +144,7 @@ func (f exportDir) read(name string) ([]byte, error) {
 	return text, errors.Join(err, file.Close())
 }
 
-// write puts a file in its place as a whole.
+// write atomically replaces a file.
 func (f exportDir) write(name string, text []byte) error {
 	if err := f.MkdirAll(path.Dir(name), 0o700); err != nil {
 		return err
@@ -157,12 +158,12 @@ func (f exportDir) replaceOptions(name string) atomicfile.Options {
 	return atomicfile.Options{Root: f.Root, TempPath: name + tempSuffix, NoSync: true}
 }
 
-// create makes a file, empty and for its owner only, as a folder that was there before may be open to others.
+// create creates an empty file with mode 0600, because an existing directory may be readable by other users.
 func (f exportDir) create(name string) (*os.File, error) {
 	return f.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 }
 
-// files returns the names of all files, with slashes.
+// files returns the slash-separated paths of all files.
 func (f exportDir) files() (list []string, err error) {
 	return list, fs.WalkDir(f.FS(), ".", func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
@@ -172,7 +173,7 @@ func (f exportDir) files() (list []string, err error) {
 	})
 }
 
-// sums returns the SHA-256 of those of some files that a manifest lists.
+// sums returns the SHA-256 digests of the named files, except the manifest and log files.
 func (f exportDir) sums(names []string) (all map[string]string, err error) {
 	all = map[string]string{}
 	for _, name := range names {

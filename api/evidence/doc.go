@@ -1,23 +1,26 @@
-// Package evidence takes the audit logs out of an appliance into a folder that anybody can verify without it: no node, no token, only the keys.
+// Package evidence exports audit logs to a directory that can be verified offline, using only the nodes' public keys.
 //
-// # Folder
+// # Layout
 //
-//	export.json                 what was asked for, the logs, and the SHA-256 of all files but the lines; it ends with its own
-//	policy                      whose signatures count (c2sp.org/tlog-policy)
-//	NODE/NUMBER.ndjson          the lines of a node's log as they were written, in parts that begin with the record NUMBER, 20 digits
-//	NODE/checkpoint             the signed head of the tree over the log (c2sp.org/tlog-checkpoint)
-//	NODE/tile/L/N               the parts of the tree that lead from the lines to it (c2sp.org/tlog-tiles)
-//	NODE/hashes                 the hashes of the lines, 32 bytes each: they tell which line was written anew, where tiles tell it of 256
-//	NODE/first.tlog-proof       leads from the first line to a checkpoint, where tiles cannot: when records just before it were removed
-//	records.csv, records.json   the same records for a spreadsheet, or in one JSON array, if they were wanted
+//	export.json            manifest: period, logs, SHA-256 of all non-log files, and its own hash
+//	policy                 trusted signing keys (c2sp.org/tlog-policy)
+//	NODE/NUMBER.ndjson     raw log lines, starting at record NUMBER (20 digits)
+//	NODE/checkpoint        signed Merkle tree head (c2sp.org/tlog-checkpoint)
+//	NODE/tile/L/N          tiles that connect the lines to the checkpoint (c2sp.org/tlog-tiles)
+//	NODE/hashes            32-byte line hashes, which locate a rewritten line within a 256-line tile
+//	NODE/first.tlog-proof  inclusion proof for the first line, if earlier records in its tile were removed
+//	records.csv            optional copy of the records as CSV
+//	records.json           optional copy of the records as a JSON array
 //
-// An evidence pack has report.html and the tables that it leads to beside them.
+// An evidence pack adds report.html and the tables that it links to.
 //
-// A record that whoever made the export may not see has only its number and hash. The lines go one record beyond the time on both sides, where
-// there is one: with the tree they show that none is missing at the ends.
+// Records that the exporting user may not read are reduced to their sequence number and hash. Where possible, the
+// export includes one extra record on each side of the period, which proves that no records are missing at the
+// boundaries.
 //
-// # What it proves
+// # Guarantees
 //
-// Each line matches its hash and goes on from the one before. Its hash is a leaf of the tree, at the record's number, and the checkpoint signs the
-// root. So no record was changed, removed, added or moved since the nodes cosigned the checkpoint, also by nobody who had all their disks.
+// Each line matches its hash and is chained to the previous line. The hash is a Merkle tree leaf at the record's
+// position, and the checkpoint signs the root. No record can therefore be modified, removed, inserted or reordered
+// undetected after the nodes cosigned the checkpoint, even by an attacker who controls all their disks.
 package evidence

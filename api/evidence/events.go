@@ -12,12 +12,12 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// eventTable is a table of an evidence pack that has some of the records.
+// eventTable describes an evidence pack table that holds a subset of the records.
 type eventTable struct {
 	name, title, description string
 
-	actionPrefixes []string // how the names of the actions begin
-	mutatingOnly   bool     // only those that change something
+	actionPrefixes []string // selects actions by name
+	mutatingOnly   bool     // selects writes only
 }
 
 var eventTables = []eventTable{
@@ -39,7 +39,7 @@ var eventTables = []eventTable{
 
 const (
 	failuresTable = "refused"
-	// approvalRequested stands for the request for an approval, which is recorded as the act that is asked for.
+	// approvalRequested is a pseudo-action for approval requests, which are logged under the requested action.
 	approvalRequested = "approval.asked"
 )
 
@@ -55,7 +55,8 @@ func (k *eventTable) includes(act string) bool {
 	return (!k.mutatingOnly || mutatingActions[act]) && slices.ContainsFunc(k.actionPrefixes, func(begin string) bool { return strings.HasPrefix(act, begin) })
 }
 
-// recordActions returns what a record is about. A request for an approval and a decision are also about the act, of which there is no other record.
+// recordActions returns the actions that classify a record. Approval requests and decisions also count as the requested
+// action, which has no record of its own.
 func recordActions(r *wire.AuditRecord) []string {
 	switch {
 	case r.Cause == "approval-asked":
@@ -63,14 +64,14 @@ func recordActions(r *wire.AuditRecord) []string {
 	case r.Action == string(rbac.DecideApproval):
 		act, _, _ := strings.Cut(r.Cause, ",")
 		return []string{r.Action, act}
-	case r.Cause == "plan": // only what would be done
+	case r.Cause == "plan": // a preview changes nothing
 		return nil
 	default:
 		return []string{r.Action}
 	}
 }
 
-// writeEvents writes the tables of what happened, in one pass over the logs.
+// writeEvents writes the event tables in one pass over the logs.
 func (p *packer) writeEvents() error {
 	w := eventWriter{packer: p, byTable: map[string]*csvTable{}, unfinished: map[operationKey]*wire.AuditRecord{}}
 	err := w.open()
@@ -86,8 +87,8 @@ func (p *packer) writeEvents() error {
 type eventWriter struct {
 	*packer
 	all        *csvTable
-	byTable    map[string]*csvTable               // by the names of the kinds
-	unfinished map[operationKey]*wire.AuditRecord // of which there is no end yet
+	byTable    map[string]*csvTable               // by table name
+	unfinished map[operationKey]*wire.AuditRecord // started, with no outcome yet
 }
 
 // operationKey matches the record of an operation's start with that of its end.

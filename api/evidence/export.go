@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
-// Source is where logs come from: a client.Client.
+// Source provides the audit logs. *client.Client implements it.
 type Source interface {
 	AuditLogs(ctx context.Context, from, to time.Time) (wire.AuditLogsResponse, error)
 	AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte, error)
@@ -31,28 +31,29 @@ type Source interface {
 
 var _ Source = (*client.Client)(nil)
 
-// Export says what is wanted.
+// Export configures an export.
 type Export struct {
-	From, To time.Time // the records from the one time to before the other; zero is no limit
-	Tables   []Table   // forms in which the records are wanted, too
-	// Progress is called now and then with how many records of all that are wanted of a node are there. Nil is not.
+	From, To time.Time // From is inclusive, To exclusive; zero is unbounded
+	Tables   []Table   // additional output formats
+	// Progress, if not nil, is called periodically with a node's exported and total record counts.
 	Progress func(node string, have, of uint64)
 
-	partBytes int64 // zero means the usual, as with sheetRows
+	partBytes int64 // zero selects the default, as for sheetRows
 	sheetRows int
 }
 
 const (
-	// checkpointTimeout bounds the wait for a checkpoint that has the last record; there is one a second.
+	// checkpointTimeout limits the wait for a checkpoint that covers the last record. Nodes sign a checkpoint every
+	// second.
 	checkpointTimeout = 10 * time.Second
 	checkpointPoll    = 300 * time.Millisecond
 )
 
-// ErrFolder is a folder that has something else than the export that is to go on in it. A second try does not help.
+// ErrFolder indicates that the directory contains something other than a resumable export. Retrying does not help.
 var ErrFolder = errors.New("the folder cannot be used")
 
-// Write writes an export to a folder, which is made if it is not there. One that was interrupted goes on where it ended, and one that lacks the logs
-// of some nodes asks them again.
+// Write exports the audit logs to dir, creating it if necessary. It resumes an interrupted export and retries nodes
+// whose logs are missing.
 func Write(ctx context.Context, from Source, dir string, e Export) (*Manifest, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -117,7 +118,7 @@ func (x *exporter) fetchLogs(ctx context.Context) (failed []error, err error) {
 	if err == nil {
 		err = x.dir.write(policyName, policy)
 	}
-	if err != nil && !hasStatus(err, http.StatusServiceUnavailable, http.StatusNotFound) { // no node signs its log
+	if err != nil && !hasStatus(err, http.StatusServiceUnavailable, http.StatusNotFound) { // the logs are not signed
 		return nil, err
 	}
 	for i := range x.manifest.Logs {
@@ -136,7 +137,7 @@ func hasStatus(err error, statuses ...int) bool {
 	return ok && slices.Contains(statuses, apiErr.Status)
 }
 
-// loadManifest reads the manifest of an earlier export into the directory, if there is one.
+// loadManifest reads the manifest of an earlier export in the directory, if any.
 func (x *exporter) loadManifest() (err error) {
 	x.manifest, err = x.dir.readManifest()
 	switch {
@@ -172,14 +173,14 @@ func (x *exporter) fetchRanges(ctx context.Context) error {
 			x.manifest.Logs = append(x.manifest.Logs, Part{Node: l.Node, First: l.First, Last: l.Last, Complete: l.First == 0})
 		}
 	}
-	x.manifest.Missing, x.manifest.Complete, x.manifest.Files = logs.Missing, false, nil // the tables lack what comes now
+	x.manifest.Missing, x.manifest.Complete, x.manifest.Files = logs.Missing, false, nil // the tables must be rebuilt
 	return x.dir.writeManifest(x.manifest)
 }
 
-// fetchLog downloads the log of one node, keeping what is already there.
+// fetchLog downloads one node's log, resuming any earlier download.
 func (x *exporter) fetchLog(ctx context.Context, l *Part, signed bool) error {
 	var tree *signedTree
-	end := l.Last // of what the log can give
+	end := l.Last // last available record
 	from := &tileStore{dir: x.dir, node: l.Node, fetch: func(path string) ([]byte, error) { return x.AuditFile(ctx, l.Node, path) }}
 	if signed {
 		head, err := x.fetchCheckpoint(ctx, l)
@@ -191,11 +192,11 @@ func (x *exporter) fetchLog(ctx context.Context, l *Part, signed bool) error {
 		}
 		end = max(l.Last, tree.lastSequence())
 	}
-	if x.To.IsZero() { // all that the checkpoint has
+	if x.To.IsZero() { // export up to the checkpoint
 		l.Last = end
 	}
 	first, have, err := x.fetchLines(ctx, l, min(l.Last+1, end))
-	if err == nil && have < end && !x.reachedEndTime(l.Node) { // the log has grown since it said where the time ends
+	if err == nil && have < end && !x.reachedEndTime(l.Node) { // the log grew after the range was determined
 		_, have, err = x.fetchLines(ctx, l, end)
 	}
 	if err == nil && have < l.Last {
@@ -211,10 +212,10 @@ func (x *exporter) fetchLog(ctx context.Context, l *Part, signed bool) error {
 	return x.dir.writeManifest(x.manifest)
 }
 
-// fetchCheckpoint returns a signed head that has the last record that is wanted, if there is one in time.
+// fetchCheckpoint returns a checkpoint that covers the last requested record, or the latest one after checkpointTimeout.
 func (x *exporter) fetchCheckpoint(ctx context.Context, l *Part) ([]byte, error) {
 	name := l.file(checkpointName)
-	if signed, err := x.dir.read(name); err == nil { // of the interrupted export
+	if signed, err := x.dir.read(name); err == nil { // saved by an interrupted export
 		return signed, nil
 	}
 	for until := time.Now().Add(checkpointTimeout); ; {
@@ -237,7 +238,7 @@ func (x *exporter) fetchCheckpoint(ctx context.Context, l *Part) ([]byte, error)
 	}
 }
 
-// fetchLines downloads the lines up to a record. It starts one record before the period, which shows that none is
+// fetchLines downloads the lines up to record last. It starts one record before the period to prove that no record is
 // missing.
 func (x *exporter) fetchLines(ctx context.Context, l *Part, last uint64) (first, have uint64, err error) {
 	w, err := x.resume(l.Node)
@@ -285,7 +286,7 @@ func (x *exporter) reachedEndTime(node string) bool {
 	}
 }
 
-// fetchTiles downloads the parts of the tree that connect the lines to the checkpoint.
+// fetchTiles downloads the tiles that connect the lines to the checkpoint.
 func (x *exporter) fetchTiles(ctx context.Context, node string, tree *signedTree, first, last uint64) error {
 	first, last = max(first, tree.first), min(last, tree.lastSequence())
 	if first > last {
@@ -336,17 +337,17 @@ func (x *exporter) fetchFirstProof(ctx context.Context, node string) (err error)
 	return x.dir.write(node+"/"+proofName, proof)
 }
 
-// lineWriter writes lines into parts.
+// lineWriter writes log lines to size-limited part files.
 type lineWriter struct {
 	dir         exportDir
 	partBytes   int64
 	node        string
 	file        *os.File
 	size        int64
-	first, last uint64 // records that are there
+	first, last uint64 // range of records written
 }
 
-// resume goes on behind the last whole line that is there.
+// resume returns a writer positioned after the last complete line.
 func (x *exporter) resume(node string) (*lineWriter, error) {
 	w := &lineWriter{dir: x.dir, partBytes: x.partBytes, node: node}
 	parts, err := x.dir.parts(node)
@@ -371,11 +372,11 @@ func (x *exporter) resume(node string) (*lineWriter, error) {
 		}
 		line, err := chain.Next(text)
 		if err != nil {
-			break // what was written when it was interrupted
+			break // partial write from the interrupted export
 		}
 		w.last, w.size = line.Sequence, r.position.end
 	}
-	if w.last == 0 { // nothing in it is whole
+	if w.last == 0 { // no complete line
 		if err := x.dir.Remove(newest); err != nil {
 			return nil, err
 		}

@@ -11,11 +11,11 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// hashesName is the file with the hashes of a node's lines. The tiles in an export prove 256 lines at once: they tell that one of them was written
-// anew, and these tell which.
+// hashesName is the file that holds the hash of each line. An exported tile verifies 256 lines at a time; these hashes
+// identify which of them was rewritten.
 const hashesName = "hashes"
 
-// writeHashes writes the hashes of the lines that are there.
+// writeHashes writes the hashes file for a node's exported lines.
 func (f exportDir) writeHashes(node string) (err error) {
 	r, err := f.lines(node)
 	if err != nil {
@@ -41,7 +41,7 @@ func (f exportDir) writeHashes(node string) (err error) {
 		if err != nil {
 			return err
 		}
-		_, _ = w.Write(hash[:]) // Flush has its error
+		_, _ = w.Write(hash[:]) // Flush reports errors
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -49,7 +49,8 @@ func (f exportDir) writeHashes(node string) (err error) {
 	return file.Commit()
 }
 
-// readLeaves returns some leaves as they were when the export was made. Nobody vouches for them but the tree. The first of all is that of the first line.
+// readLeaves returns count leaves from the hashes file, starting at index first (0 is the first exported line). They
+// are untrusted until verified against the tree.
 func (f exportDir) readLeaves(node string, first, count int64) (leaves []tlog.Hash, err error) {
 	file, err := f.Open(node + "/" + hashesName)
 	if err != nil {

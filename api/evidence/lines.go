@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// partBytes is the size from which on lines go into another file: a size that every file system and editor takes.
+	// partBytes is the size at which a new part file starts. It keeps files manageable for file systems and editors.
 	partBytes = 128 << 20
-	// lineBufferBytes is more than any line has.
+	// lineBufferBytes exceeds the maximum line length.
 	lineBufferBytes = 1 << 20
 )
 
@@ -24,15 +24,15 @@ func partName(node string, first uint64) string {
 	return fmt.Sprintf("%s/%020d%s", node, first, linesSuffix)
 }
 
-// firstSequence returns the number of the record that a part begins with, by its name.
+// firstSequence parses the sequence number of a part's first record from its file name.
 func firstSequence(part string) uint64 {
-	n, _ := strconv.ParseUint(strings.TrimSuffix(path.Base(part), linesSuffix), 10, 62) // 0 is none
+	n, _ := strconv.ParseUint(strings.TrimSuffix(path.Base(part), linesSuffix), 10, 62) // 0 if invalid
 	return n
 }
 
 func isPart(name string) bool { return partName(path.Dir(name), firstSequence(name)) == name }
 
-// parts returns the files with the lines of a node, in order.
+// parts returns a node's log files in order.
 func (f exportDir) parts(node string) ([]string, error) {
 	entries, err := fs.ReadDir(f.FS(), node)
 	var list []string
@@ -47,7 +47,7 @@ func (f exportDir) parts(node string) ([]string, error) {
 // linePosition is the location of a line.
 type linePosition struct {
 	file string
-	line int // from 1 on
+	line int // 1-based
 	end  int64
 }
 
@@ -55,13 +55,13 @@ func (p linePosition) String() string {
 	return fmt.Sprintf("%s, line %d", filepath.FromSlash(p.file), p.line)
 }
 
-// lineReader reads the lines of some parts one after the other.
+// lineReader reads lines from a sequence of part files.
 type lineReader struct {
 	dir      exportDir
-	parts    []string // that follow
+	parts    []string // not yet opened
 	file     *os.File
 	buffer   *bufio.Reader
-	position linePosition // of the line that was read last
+	position linePosition // of the last line read
 }
 
 func (f exportDir) lines(node string) (*lineReader, error) {
@@ -69,7 +69,7 @@ func (f exportDir) lines(node string) (*lineReader, error) {
 	return &lineReader{dir: f, parts: parts}, err
 }
 
-// next returns the next line with its newline, valid until the next call; io.EOF behind the last one.
+// next returns the next line with its newline, or io.EOF. The line is valid until the next call.
 func (r *lineReader) next() ([]byte, error) {
 	for {
 		if r.file == nil {
@@ -90,7 +90,7 @@ func (r *lineReader) next() ([]byte, error) {
 		if len(line) > 0 {
 			r.position.line++
 			r.position.end += int64(len(line))
-			if errors.Is(err, io.EOF) || errors.Is(err, bufio.ErrBufferFull) { // it is no whole line, which the chain says
+			if errors.Is(err, io.EOF) || errors.Is(err, bufio.ErrBufferFull) { // chain verification reports the partial line
 				err = nil
 			}
 			return line, err

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// Records has what a tenant has besides its logs: a client.Client.
+// Records provides a tenant's audit logs and inventory. *client.Client implements it.
 type Records interface {
 	Source
 	WhoAmI(ctx context.Context) (wire.WhoAmIResponse, error)
@@ -28,13 +28,13 @@ type Records interface {
 
 var _ Records = (*client.Client)(nil)
 
-// ErrChanged says that logs are not as they were written. Verify tells where.
+// ErrChanged indicates that the exported logs failed verification. Verify reports the details.
 var ErrChanged = errors.New("there is no evidence pack, since the logs are not as they were written")
 
-// Pack makes an evidence pack: an export, tables of who may do what and of what happened, and a page that says which part answers what an auditor
-// asks. It goes on like an export, and a pack that was finished stays as it is.
+// Pack creates an evidence pack: an export, tables of permissions and events, and a report that maps compliance
+// requirements to them. Like Write, it resumes after an interruption. It does not modify a finished pack.
 func Pack(ctx context.Context, from Records, dir string, e Export) (*Manifest, error) {
-	e.Tables = nil // the pack has its own
+	e.Tables = nil // the pack writes its own tables
 	m, err := Write(ctx, from, dir, e)
 	if err != nil || m.Files[pageName] != "" {
 		return m, err
@@ -59,15 +59,15 @@ func Pack(ctx context.Context, from Records, dir string, e Export) (*Manifest, e
 type packTable struct {
 	Name  string
 	Title string
-	What  string   // one sentence about it
-	Files []string // of CSV; none when whoever made the pack may not see what is in it
+	What  string   // short description
+	Files []string // CSV files; empty if the caller lacks permission
 	Rows  int
 }
 
 type packer struct {
 	Records
 	exporter
-	names  map[string]string // of people and applications, by their ids
+	names  map[string]string // user and application names by ID
 	tables []packTable
 }
 
@@ -114,7 +114,7 @@ func (p *packer) writeInventory(of packTable, columns []string, rows func(write 
 	return err
 }
 
-// forEach calls a function with each item of a list.
+// forEach calls do for each item and stops at the first error.
 func forEach[T any](list iter.Seq2[T, error], do func(*T) error) error {
 	for item, err := range list {
 		if err == nil {
@@ -166,7 +166,7 @@ func (p *packer) writeApplications(ctx context.Context) error {
 		})
 }
 
-// atLeastOne returns a list, or an empty item when there is none, so that there is a row.
+// atLeastOne returns list, or a single zero item if it is empty, so that the parent object still gets a row.
 func atLeastOne[T any](list []T) []T {
 	if len(list) == 0 {
 		return make([]T, 1)
@@ -220,7 +220,7 @@ func (p *packer) writeApprovals(ctx context.Context) error {
 
 func decisionOf(d *wire.ApprovalDecision) string {
 	switch {
-	case d.User == "": // nobody has decided
+	case d.User == "": // no decision yet
 		return ""
 	case d.Approve:
 		return "approved"

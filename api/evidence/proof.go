@@ -10,15 +10,15 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
-// Proven is what a proof that an application kept shows.
+// Proven is the result of verifying an inclusion proof.
 type Proven struct {
-	Receipt string `json:"receipt"` // of the record that is in the log
-	Log     string `json:"log"`     // name of the log, as it signs
-	Records int64  `json:"records"` // that the log had when the nodes signed it
+	Receipt string `json:"receipt"` // identifies the included record
+	Log     string `json:"log"`     // checkpoint origin
+	Records int64  `json:"records"` // tree size at the checkpoint
 }
 
-// VerifyProof checks the proof of a record (c2sp.org/tlog-proof). Its policy says whose signatures count. The receipt is that of the answer, and may be
-// empty for a proof that has one.
+// VerifyProof verifies a record's inclusion proof (c2sp.org/tlog-proof) against want.Policy. want.Receipt may be empty
+// if the proof embeds a receipt.
 func VerifyProof(file []byte, want Check) (*Proven, error) {
 	p, err := checkpoint.ParseProof(file)
 	if err != nil {
@@ -49,7 +49,7 @@ func VerifyProof(file []byte, want Check) (*Proven, error) {
 	return &Proven{Receipt: receipt.String(), Log: signed.Origin, Records: signed.N}, nil
 }
 
-// String returns the result as text, some lines long.
+// String returns the result as multiline text.
 func (p *Proven) String() string {
 	node, number, _ := strings.Cut(p.Receipt, "/")
 	number, hash, _ := strings.Cut(number, "/")

@@ -11,11 +11,11 @@ import (
 
 const pageName = "report.html"
 
-// requirement is what a standard asks for, and the parts of a pack that answer it.
+// requirement maps a compliance requirement to the parts of a pack that address it.
 type requirement struct {
 	Standard, Where, What string
-	Parts                 []string // names of sheets; "logs" are the lines themselves
-	Beyond                string   // what the pack does not show
+	Parts                 []string // table names, or "logs" for the signed logs
+	Beyond                string   // limits of the evidence
 }
 
 const (
@@ -58,7 +58,7 @@ var pageTemplate = template.Must(template.New(pageName).Funcs(template.FuncMap{
 	"time": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") },
 }).Parse(pageText))
 
-// writePage writes the page that leads through the pack.
+// writePage writes report.html, the index page of the pack.
 func (p *packer) writePage(verified *Report, who *wire.WhoAmIResponse) error {
 	titles := map[string]string{signedLogsPart: "The signed logs"}
 	for _, s := range p.tables {

@@ -14,10 +14,10 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// Table is a form in which an export has its records once more.
+// Table is an additional output format for the exported records.
 type Table string
 
-// The tables.
+// Table formats.
 const (
 	CSV  Table = "csv"  // for a spreadsheet
 	JSON Table = "json" // one array
@@ -32,7 +32,7 @@ type recordCursor struct {
 	at    time.Time
 }
 
-// next goes on to the next line that is not withheld; io.EOF behind the last one.
+// next advances to the next line that is not withheld. It returns io.EOF at the end.
 func (r *recordCursor) next() error {
 	for {
 		text, err := r.lines.next()
@@ -97,7 +97,7 @@ func (x *exporter) mergeRecords(do func(line []byte) error) (err error) {
 	return nil
 }
 
-// writeTable writes the records once more, in another form.
+// writeTable writes the records in the given format.
 func (x *exporter) writeTable(form Table) error {
 	if form == JSON {
 		return x.writeJSONTable()
@@ -118,7 +118,7 @@ func (x *exporter) writeJSONTable() error {
 		return err
 	})
 	if between == "[\n" {
-		_, _ = w.WriteString("[") // Flush tells
+		_, _ = w.WriteString("[") // Flush reports errors
 	}
 	_, _ = w.WriteString("\n]\n")
 	return errors.Join(err, w.Flush(), file.Close())

@@ -15,12 +15,13 @@ const (
 	tileWidth  = checkpoint.TileWidth
 )
 
-// tileStore holds the tiles of one log's tree in an export. Missing ones come from fetch, which is nil offline.
+// tileStore holds the exported tiles of one log. It downloads missing tiles with fetch, which is nil during offline
+// verification.
 type tileStore struct {
 	dir   exportDir
 	node  string
 	fetch func(path string) ([]byte, error)
-	err   error // of the last write
+	err   error // accumulated write errors
 }
 
 func (t *tileStore) Height() int { return tileHeight }
@@ -29,7 +30,7 @@ func (t *tileStore) name(tile tlog.Tile) string {
 	return t.node + "/" + tilePath(tile)
 }
 
-// tilePath returns the path that C2SP has for a tile: that of the module without the height.
+// tilePath returns a tile's C2SP path, which is its tlog path without the height.
 func tilePath(tile tlog.Tile) string {
 	return strings.Replace(tile.Path(), fmt.Sprintf("tile/%d/", tileHeight), "tile/", 1)
 }
@@ -48,7 +49,7 @@ func (t *tileStore) ReadTiles(list []tlog.Tile) ([][]byte, error) {
 	return data, nil
 }
 
-// SaveTiles gets what was found to be right.
+// SaveTiles stores downloaded tiles after tlog has verified them.
 func (t *tileStore) SaveTiles(list []tlog.Tile, data [][]byte) {
 	if t.fetch == nil {
 		return
@@ -60,16 +61,16 @@ func (t *tileStore) SaveTiles(list []tlog.Tile, data [][]byte) {
 	}
 }
 
-// signedTree is the tree over a log as a checkpoint signs it.
+// signedTree is a log's Merkle tree at a checkpoint.
 type signedTree struct {
 	checkpoint.Checkpoint
-	first      uint64 // the record of the first leaf
+	first      uint64 // sequence number of the first leaf
 	hashes     tlog.HashReader
-	cached     []tlog.Hash // of whole tiles, from the index at on
+	cached     []tlog.Hash // hashes of full tiles, starting at cachedFrom
 	cachedFrom int64
 }
 
-// openTree returns the tree of a checkpoint, whose signatures are for the caller to check.
+// openTree returns the tree of a checkpoint. The caller must verify the signatures.
 func openTree(signed []byte, node string, from *tileStore) (*signedTree, error) {
 	c, err := checkpoint.Parse(signed)
 	if err != nil {
@@ -85,10 +86,10 @@ func openTree(signed []byte, node string, from *tileStore) (*signedTree, error) 
 // lastSequence returns the number of the last record in the tree.
 func (t *signedTree) lastSequence() uint64 { return t.first + uint64(t.N) - 1 } // #nosec G115 -- a size
 
-// tile returns the hash over all leaves of a whole tile.
+// tile returns the root hash of the nth full tile.
 func (t *signedTree) tile(n int64) (tlog.Hash, error) {
 	if n < t.cachedFrom || n >= t.cachedFrom+int64(len(t.cached)) {
-		// All that share the tile above are read at once.
+		// Read all hashes in the same parent tile together.
 		from := n &^ (tileWidth - 1)
 		to := min(from+tileWidth, t.N>>tileHeight)
 		var indexes []int64
@@ -104,7 +105,7 @@ func (t *signedTree) tile(n int64) (tlog.Hash, error) {
 	return t.cached[n-t.cachedFrom], nil
 }
 
-// leaves returns the hashes of leaves of one tile.
+// leaves returns the leaf hashes in [from, to), which must be within one tile.
 func (t *signedTree) leaves(from, to int64) ([]tlog.Hash, error) {
 	var indexes []int64
 	for i := from; i < to; i++ {
@@ -113,7 +114,7 @@ func (t *signedTree) leaves(from, to int64) ([]tlog.Hash, error) {
 	return t.hashes.ReadHashes(indexes)
 }
 
-// subtreeHash returns the hash over the leaves of a whole subtree.
+// subtreeHash returns the root hash of a complete subtree.
 func subtreeHash(leaves []tlog.Hash) tlog.Hash {
 	if len(leaves) == 1 {
 		return leaves[0]

@@ -15,15 +15,16 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
-// Finding is the first place where something is not as it was written.
+// Finding is the first verification failure in a log or file.
 type Finding struct {
-	// Node and Record name the first bad record. Record is 0 when a file that has no records is meant.
+	// Node and Record identify the first invalid record. Record is 0 if the finding concerns a whole file.
 	Node   string `json:"node,omitempty"`
 	Record uint64 `json:"record,omitempty"`
-	// Last is set when it is one of several records: that much the tree tells when somebody made all that follows anew.
+	// Last is set if the failure can only be narrowed to the range Record through Last, as when an attacker recomputed
+	// the hash chain.
 	Last    uint64 `json:"last,omitempty"`
 	File    string `json:"file"`
-	Line    int    `json:"line,omitempty"` // from 1 on; where the record stands, or has to
+	Line    int    `json:"line,omitempty"` // 1-based; the record's actual or expected line
 	Problem string `json:"problem"`
 }
 
@@ -47,43 +48,45 @@ func (f Finding) String() string {
 	return b.String() + ": " + f.Problem
 }
 
-// Report is what Verify found.
+// Report is the result of Verify.
 type Report struct {
 	Manifest *Manifest `json:"export"`
-	// PolicySum is the SHA-256 of the policy, which says whose signatures count. Own says that it came with the export.
+	// PolicySum is the SHA-256 of the trust policy. Own reports that the policy came from the export itself.
 	PolicySum string `json:"policy_sha256,omitempty"`
 	Own       bool   `json:"policy_of_export"`
 	Logs      []Log  `json:"logs"`
-	// Record is that of the receipt, as its line has it; absent when it is withheld.
+	// Record is the raw record that the receipt identifies. It is absent if the record is withheld.
 	Record json.RawMessage `json:"record,omitempty"`
-	// Findings has one for each log and file that is not as it was written.
+	// Findings lists the logs and files that failed verification.
 	Findings []Finding `json:"findings"`
-	// Unproven says in words what cannot be shown by what is here.
+	// Unproven describes the properties that the export cannot prove.
 	Unproven []string `json:"unproven"`
 
-	receiptFound bool // the record of the receipt
+	receiptFound bool // the receipt's record is in the export
 }
 
-// Log is what an export has of one node.
+// Log summarizes the exported records of one node.
 type Log struct {
 	Node     string `json:"node"`
-	First    uint64 `json:"first"` // record
+	First    uint64 `json:"first"` // sequence number
 	Last     uint64 `json:"last"`
-	Withheld uint64 `json:"withheld"` // how many of them, of which only the hash is here
-	Signed   uint64 `json:"signed"`   // the last record that a checkpoint vouches for; 0 when there is none
+	Withheld uint64 `json:"withheld"` // number of records reduced to their hash
+	Signed   uint64 `json:"signed"`   // last record covered by a checkpoint, or 0
 }
 
-// Check says what an export is compared with.
+// Check holds the trusted inputs of a verification.
 type Check struct {
-	// Policy says whose signatures count (c2sp.org/tlog-policy). Nil is the one that came with the export, which proves less.
+	// Policy lists the trusted signing keys (c2sp.org/tlog-policy). If it is nil, the export's own policy is used,
+	// which does not establish the export's origin.
 	Policy []byte
-	// Receipt is the Audit-Receipt of an answer, whose record has to be there. Empty is none.
+	// Receipt, if set, is an Audit-Receipt value whose record must be in the export.
 	Receipt string
 
-	unfinished bool // files that the manifest does not list are those of a pack that was interrupted
+	unfinished bool // ignore unlisted files from an interrupted pack
 }
 
-// Verify checks an export. The error says that it could not be read.
+// Verify verifies an export. It returns an error if the export cannot be read; verification failures are listed in the
+// Report.
 func Verify(dir string, want Check) (*Report, error) {
 	var receipt audit.Receipt
 	if want.Receipt != "" {
@@ -96,7 +99,7 @@ func Verify(dir string, want Check) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // nothing was written
+	defer func() { _ = f.Close() }() // read-only
 	m, err := f.readManifest()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s is no export of audit logs: it has no %s", dir, manifestName)
@@ -156,12 +159,12 @@ func (r *Report) checkReceipt(c *logVerifier) {
 	r.receiptFound = true
 }
 
-// OK reports whether nothing was found.
+// OK reports whether there are no findings.
 func (r *Report) OK() bool { return len(r.Findings) == 0 }
 
 func (r *Report) addFinding(f Finding) { r.Findings = append(r.Findings, f) }
 
-// checkFiles compares the files that have no lines with the manifest.
+// checkFiles verifies all non-log files against the manifest.
 func (r *Report) checkFiles(f exportDir, unfinished bool) error {
 	names, err := f.files()
 	if err != nil {
@@ -188,7 +191,7 @@ func (r *Report) checkFiles(f exportDir, unfinished bool) error {
 	return nil
 }
 
-// readPolicy returns who signs. It is nil when nobody does.
+// readPolicy returns the trust policy, or nil if the logs are unsigned.
 func (r *Report) readPolicy(f exportDir, text []byte) (*checkpoint.Policy, error) {
 	if text == nil {
 		var err error
@@ -234,7 +237,7 @@ func (r *Report) addUnproven(format string, args ...any) {
 	r.Unproven = append(r.Unproven, fmt.Sprintf(format, args...))
 }
 
-// String returns the report as text, some lines long.
+// String returns the report as multiline text.
 func (r *Report) String() string {
 	var b strings.Builder
 	from, to := "the beginning", "the end"

@@ -15,29 +15,30 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
-// logVerifier verifies the lines of one node, up to the first that was changed.
+// logVerifier verifies one node's lines, stopping at the first failure.
 type logVerifier struct {
 	dir      exportDir
 	report   *Report
-	declared Part // as the manifest has it
-	actual   Log  // what is there
+	declared Part // according to the manifest
+	actual   Log  // found in the files
 
 	lines *lineReader
 	chain audit.Chain
-	tree  *signedTree       // nil when there is none
-	proof *checkpoint.Proof // of the first line, where tiles cannot prove it
+	tree  *signedTree       // nil without a valid checkpoint
+	proof *checkpoint.Proof // for the first line, if its tile is unavailable
 
-	receipt audit.Receipt // of the record that somebody looks for; zero is none
+	receipt audit.Receipt // record to look for; zero if none
 	hash    [audit.HashBytes]byte
 	text    []byte // its line, without the newline
 
-	leaves    []tlog.Hash // of the tile that is read, as far as it is in the export
+	leaves    []tlog.Hash // exported leaves of the current tile
 	positions []linePosition
-	firstLeaf int64 // index of the first of them
+	firstLeaf int64 // tree index of leaves[0]
 
-	// A record of another time stands before the first one and behind the last one that are wanted. hidden says that its time is withheld.
+	// coversStart and coversEnd report that the export includes a record before and after the period. startWithheld and
+	// endWithheld report that the time of that boundary record is withheld.
 	coversStart, coversEnd, startWithheld, endWithheld bool
-	// removedByRetention says that a rule removed what stood before the first record.
+	// removedByRetention reports that a retention rule removed the records before the first exported record.
 	removedByRetention bool
 }
 
@@ -84,7 +85,7 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 	return nil
 }
 
-// openTree reads what the nodes signed.
+// openTree loads and verifies the checkpoint and the proof of the first line.
 func (c *logVerifier) openTree(policy *checkpoint.Policy) error {
 	if policy == nil {
 		return nil
@@ -133,7 +134,7 @@ func (c *logVerifier) addFinding(first, last uint64, at linePosition, problem st
 	c.report.addFinding(Finding{Node: c.declared.Node, Record: first, Last: last, File: at.file, Line: at.line, Problem: problem})
 }
 
-// addRecord adds a record to the tile that it is in. It returns false when something was found before it.
+// addRecord adds a record to the current tile. It returns false if the previous tile failed verification.
 func (c *logVerifier) addRecord(line *audit.Line) bool {
 	if c.actual.First == 0 {
 		c.actual.First = line.Sequence
@@ -206,10 +207,11 @@ func (c *logVerifier) verifyTile() bool {
 
 const problemRewritten = "the line was written anew: the nodes signed another"
 
-// errRemoved says that a part of the tree went with the records of its tile that were removed.
+// errRemoved indicates that a tile was removed together with some of its records.
 var errRemoved = errors.New("removed")
 
-// findMismatch returns which of the leaves that were read are not those of the tree: one, or several of which one is not; none when end is 0.
+// findMismatch returns the smallest known range [bad, end) of c.leaves that contains a mismatch with the tree. end is 0
+// if all leaves match.
 func (c *logVerifier) findMismatch() (bad, end int, err error) {
 	if ok, err := c.proven(c.leaves); ok || err != nil {
 		return 0, 0, err
@@ -236,7 +238,7 @@ func (c *logVerifier) findMismatch() (bad, end int, err error) {
 	return 0, 0, err
 }
 
-// signedLeaves returns the leaves from the first one on that was read of this tile, as the nodes signed them.
+// signedLeaves returns the signed leaves of the current tile, starting at c.firstLeaf.
 func (c *logVerifier) signedLeaves() ([]tlog.Hash, error) {
 	leaves, err := c.tree.leaves(c.firstLeaf, c.firstLeaf+int64(len(c.leaves)))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -251,8 +253,8 @@ func (c *logVerifier) signedLeaves() ([]tlog.Hash, error) {
 	return nil, err
 }
 
-// proven reports whether the tree, or the proof of the first line, shows that some leaves from the same one on are those that the nodes signed. They
-// have to go to the end of the tile.
+// proven reports whether the tree or the proof of the first line verifies leaves, which must extend from c.firstLeaf to
+// the end of the tile.
 func (c *logVerifier) proven(leaves []tlog.Hash) (bool, error) {
 	if len(leaves) == tileWidth {
 		want, err := c.tree.tile(c.firstLeaf >> tileHeight)
@@ -261,7 +263,7 @@ func (c *logVerifier) proven(leaves []tlog.Hash) (bool, error) {
 	return c.provable(leaves) && provesLeaves(c.proof, leaves), nil
 }
 
-// provable reports whether the proof of the first line is about these leaves.
+// provable reports whether the proof of the first line applies to leaves.
 func (c *logVerifier) provable(leaves []tlog.Hash) bool {
 	return c.proof != nil && c.proof.Index == c.firstLeaf && (c.firstLeaf+int64(len(leaves)))%tileWidth == 0
 }
@@ -271,14 +273,14 @@ func provesFirst(p *checkpoint.Proof, leaf tlog.Hash) bool {
 	return err == nil && tlog.CheckRecord(p.Hashes, signed.N, signed.Hash, p.Index, leaf) == nil
 }
 
-// provesLeaves reports whether the proof of the first of some leaves, up to the end of their tile, also proves the others: the hashes on its way to the
-// root are those of the subtrees beside it.
+// provesLeaves reports whether p, an inclusion proof for leaves[0], also verifies the other leaves up to the end of the
+// tile. It compares the sibling hashes in the proof with the subtrees that those leaves form.
 func provesLeaves(p *checkpoint.Proof, leaves []tlog.Hash) bool {
 	if signed, err := checkpoint.Parse(p.Checkpoint); err != nil || p.Index+int64(len(leaves)) > signed.N || !provesFirst(p, leaves[0]) {
 		return false
 	}
 	for height := range tileHeight {
-		if n := p.Index >> height; n&1 == 0 { // the neighbour follows
+		if n := p.Index >> height; n&1 == 0 { // right sibling
 			from := (n+1)<<height - p.Index
 			if subtreeHash(leaves[from:from+1<<height]) != p.Hashes[height] {
 				return false
@@ -288,8 +290,8 @@ func provesLeaves(p *checkpoint.Proof, leaves []tlog.Hash) bool {
 	return true
 }
 
-// reportBrokenChain names the first bad record when a line does not follow. A line that was written anew, with its right hash, shows only by the next one: the
-// tree tells which of both it is.
+// reportBrokenChain reports the first invalid record after a chain error. A line rewritten with a recomputed hash
+// breaks the chain only at the next line, so the tree decides which of the two was modified.
 func (c *logVerifier) reportBrokenChain(problem error) {
 	at, due := c.lines.position, c.chain.NextSequence()
 	if errors.Is(problem, audit.ErrBrokenChain) && len(c.leaves) > 0 {
@@ -304,7 +306,7 @@ func (c *logVerifier) reportBrokenChain(problem error) {
 	c.addFinding(due, 0, at, problem.Error())
 }
 
-// checkTruncation checks that nothing was cut off.
+// checkTruncation checks for missing records at both ends of the log.
 func (c *logVerifier) checkTruncation() {
 	at := c.lines.position
 	oldest := uint64(1)

@@ -1,4 +1,4 @@
-// Package interview has the questions of a first run, which the command line asks one after the other and the browser on one page.
+// Package interview defines the initial setup questions, shared by the CLI and the browser setup page.
 package interview
 
 import (
@@ -9,22 +9,22 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// Question is one answer of a first run, as people give it.
+// Question is one initial setup prompt.
 type Question struct {
-	Field       string // how a refusal names it
+	Field       string // field name used in validation errors
 	Name        string
-	Consequence string // of the choice
-	Default     string // what no answer means; empty for a question that needs one
-	// Choices are all answers that there are, or the usual ones; nil for any text.
+	Consequence string // help text
+	Default     string // empty if an answer is required
+	// Choices lists the allowed or suggested answers. It is nil for free text.
 	Choices    []string
-	configKeys []string // settings of the configuration file with which nobody needs to ask
+	configKeys []string // the question is skipped if any of these is configured
 	set        func(in *wire.FirstRun, text string)
 }
 
-// Custodians is the question whose answer can also be the text of a ceremony.pem.
+// Custodians is the field of the custodian question, which also accepts the contents of a ceremony.pem file.
 const Custodians = "custodians"
 
-// Questions returns what is to be asked about a node that makes a cluster.
+// Questions returns the questions for the first node of a new cluster.
 func Questions(p wire.SetupPlace) []Question {
 	return append([]Question{
 		{
@@ -45,7 +45,7 @@ func Questions(p wire.SetupPlace) []Question {
 	}, Settings(p)...)
 }
 
-// Settings returns what is to be asked about any new node: the settings that its configuration file does not have.
+// Settings returns the questions for any new node, omitting settings that are already in its configuration file.
 func Settings(p wire.SetupPlace) []Question {
 	return slices.DeleteFunc([]Question{
 		{
@@ -95,13 +95,14 @@ func Settings(p wire.SetupPlace) []Question {
 	})
 }
 
-// New returns a first run without answers.
+// New returns an empty setup request.
 func New() wire.FirstRun { return wire.FirstRun{Version: 1, Config: map[string]any{}} }
 
-// Apply puts an answer into in.
+// Apply stores the answer text in the setup request.
 func (q *Question) Apply(in *wire.FirstRun, text string) { q.set(in, text) }
 
-// configSetter returns what keeps an answer as a setting of the node, such as "hsm.pin_file". An empty one is left out.
+// configSetter returns a function that stores an answer under a configuration key such as "hsm.pin_file". An empty
+// answer removes the key.
 func configSetter(name string) func(*wire.FirstRun, string) {
 	return func(in *wire.FirstRun, text string) {
 		place, path := in.Config, strings.Split(name, ".")
@@ -117,7 +118,7 @@ func configSetter(name string) func(*wire.FirstRun, string) {
 	}
 }
 
-// QuestionFor returns the question that a refused answer belongs to, the narrowest, or nil.
+// QuestionFor returns the most specific question for a rejected field, or nil.
 func QuestionFor(questions []Question, field string) *Question {
 	var best *Question
 	for i := range questions {
@@ -128,7 +129,7 @@ func QuestionFor(questions []Question, field string) *Question {
 	return best
 }
 
-// RejectedQuestions returns the questions whose answers are among the fields of a refusal.
+// RejectedQuestions returns the questions that correspond to the rejected fields.
 func RejectedQuestions(questions []Question, fields []wire.ProblemField) (again []Question) {
 	wanted := map[*Question]bool{}
 	for _, f := range fields {

@@ -48,7 +48,7 @@ func Dial(ctx context.Context, access *wire.SetupAccess) (net.Conn, error) {
 	if address == "" { // written by a previous version
 		address = strings.TrimPrefix(access.Server, "https://")
 	}
-	// The handshake has no timeout of its own: a node that is opening accepts connections only when it is ready.
+	// The handshake has no timeout, because a starting node accepts connections only once it is ready.
 	plain, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err

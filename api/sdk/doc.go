@@ -1,19 +1,20 @@
-// Package sdk encrypts, signs and hashes for a program that has nothing to set up:
+// Package sdk is the high-level Go SDK for encryption, signing and hashing:
 //
 //	app, err := sdk.Open(ctx, sdk.Config{Name: "shop", Contexts: []string{"user-pii"}})
-//	sealed, err := app.Encrypt(ctx, "user-pii", []byte("hello"))
-//	opened, err := app.Decrypt(ctx, "user-pii", sealed)
+//	ciphertext, err := app.Encrypt(ctx, "user-pii", []byte("hello"))
+//	plaintext, err := app.Decrypt(ctx, "user-pii", ciphertext)
 //
-// Open finds the tokens that were saved for the program. On the machine of a developer who has run 'cryptoserve login' once, it registers
-// a program that is new. The tokens renew themselves, and any number of processes may share them. When a node dies, another one is asked.
+// Open loads the application's saved tokens. If there are none and the developer has run 'cryptoserve login', it
+// registers the application. Tokens are refreshed automatically and can be shared between processes. Requests fail over
+// to another node when a node is unavailable.
 //
 // # Errors
 //
-// An error says what to do. Test for its kind with errors.Is, as in errors.Is(err, sdk.ErrForbidden).
+// Error messages include a suggested fix. Test for an error kind with errors.Is, as in errors.Is(err, sdk.ErrForbidden).
 //
-// # Without a call
+// # Local operations
 //
-// Hash, MAC and their hash.Hash shapes compute here. Seal and Open work as Encrypt and Decrypt, and where an administrator allows it for the
-// context they do so here, with a key that a node gives out for some minutes: hundreds of thousands of messages a second instead of
-// thousands.
+// Hash, MAC, NewHash and NewMAC run locally. App.Seal and App.Open are equivalent to Encrypt and Decrypt, but if an
+// administrator allows it for the context, they run locally with a short-lived key issued by a node. This raises
+// throughput from thousands to hundreds of thousands of messages per second.
 package sdk

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// An Option says more about one encryption or decryption.
+// An Option configures one encryption or decryption.
 type Option func(*options)
 
 type options struct {
@@ -20,14 +20,15 @@ type options struct {
 	usage, algorithm string
 }
 
-// Bind ties a ciphertext to data that is stored elsewhere, such as the id of its row: it opens only with the same. Cryptographers call it associated
-// data. It is not secret.
+// Bind sets the associated data, such as a row ID. Decryption requires the same value. Associated data is authenticated
+// but not secret, and is not stored in the ciphertext.
 func Bind(data []byte) Option { return func(o *options) { o.associatedData = data } }
 
-// Usage has the appliance choose the algorithm: "at_rest", "in_transit", "in_use" or "streaming". It is for encrypting.
+// Usage lets the appliance choose the encryption algorithm for a usage: "at_rest", "in_transit", "in_use" or
+// "streaming".
 func Usage(usage string) Option { return func(o *options) { o.usage = usage } }
 
-// Algorithm names one that the context allows besides its own. It is for encrypting.
+// Algorithm overrides the context's default encryption algorithm with another that the context allows.
 func Algorithm(name string) Option { return func(o *options) { o.algorithm = name } }
 
 func applyOptions(with []Option) options {
@@ -38,7 +39,7 @@ func applyOptions(with []Option) options {
 	return o
 }
 
-// Encrypt returns the ciphertext of bytes, which holds all that Decrypt needs besides the context.
+// Encrypt encrypts plaintext in the named context. The ciphertext identifies its key version and algorithm.
 func (a *App) Encrypt(ctx context.Context, contextName string, plaintext []byte, with ...Option) ([]byte, error) {
 	return a.encrypt(ctx, contextName, plaintext, applyOptions(with))
 }
@@ -50,7 +51,7 @@ func (a *App) encrypt(ctx context.Context, contextName string, plaintext []byte,
 	return resp.Ciphertext, withHint(err)
 }
 
-// Decrypt opens what Encrypt, Seal, the command line or another SDK made.
+// Decrypt decrypts a ciphertext from Encrypt, Seal, the CLI or another SDK.
 func (a *App) Decrypt(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
 	return a.decrypt(ctx, contextName, ciphertext, applyOptions(with))
 }
@@ -60,7 +61,7 @@ func (a *App) decrypt(ctx context.Context, contextName string, ciphertext []byte
 	return resp.Plaintext, withHint(err)
 }
 
-// EncryptText returns the ciphertext of a text in base64, for a column or a file of text.
+// EncryptText encrypts a string and returns the ciphertext in base64.
 func (a *App) EncryptText(ctx context.Context, contextName, text string, with ...Option) (string, error) {
 	sealed, err := a.Encrypt(ctx, contextName, []byte(text), with...)
 	return base64.StdEncoding.EncodeToString(sealed), err
@@ -68,7 +69,7 @@ func (a *App) EncryptText(ctx context.Context, contextName, text string, with ..
 
 var errNotBase64 = errors.New("sdk: the ciphertext is not base64: EncryptText makes such texts, and Decrypt takes bytes")
 
-// DecryptText opens what EncryptText made.
+// DecryptText decrypts the output of EncryptText.
 func (a *App) DecryptText(ctx context.Context, contextName, ciphertext string, with ...Option) (string, error) {
 	frame, err := base64.StdEncoding.DecodeString(ciphertext)
 	if err != nil {
@@ -88,7 +89,7 @@ func (a *App) EncryptJSON(ctx context.Context, contextName string, value any, wi
 	return a.Encrypt(ctx, contextName, text, with...)
 }
 
-// DecryptJSON opens what EncryptJSON made into the value that a pointer points to.
+// DecryptJSON decrypts the output of EncryptJSON and unmarshals it into the pointer into.
 func (a *App) DecryptJSON(ctx context.Context, contextName string, ciphertext []byte, into any, with ...Option) error {
 	text, err := a.Decrypt(ctx, contextName, ciphertext, with...)
 	if err != nil {
@@ -99,7 +100,7 @@ func (a *App) DecryptJSON(ctx context.Context, contextName string, ciphertext []
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			return fmt.Errorf("sdk: the plaintext does not fit into %T: its field %q has another type", into, wrong.Field)
 		}
-		return fmt.Errorf("sdk: the plaintext is no JSON that fits into %T", into) // without the text of the error, which may quote it
+		return fmt.Errorf("sdk: the plaintext is no JSON that fits into %T", into) // err may quote the plaintext
 	}
 	return nil
 }
@@ -110,7 +111,8 @@ func (a *App) EncryptStream(ctx context.Context, contextName string, dst io.Writ
 	return withStreamHint(err)
 }
 
-// DecryptStream opens what EncryptStream made. When it fails, dst may have got the beginning of the plaintext: throw it away.
+// DecryptStream decrypts the output of EncryptStream. On error, dst may contain truncated plaintext, which the caller
+// must discard.
 func (a *App) DecryptStream(ctx context.Context, contextName string, dst io.Writer, src io.Reader, with ...Option) error {
 	_, _, err := a.client.DecryptTo(ctx, dst, contextName, applyOptions(with).associatedData, src)
 	return withStreamHint(err)

@@ -10,13 +10,13 @@ import (
 
 // The error types of package client, for errors.As.
 type (
-	// Error is a request that the server rejected or could not serve.
+	// Error is an error response from the server.
 	Error = client.Error
-	// ConnectError is a server that could not be reached, or a connection that broke.
+	// ConnectError reports an unreachable server or a failed connection.
 	ConnectError = client.ConnectError
-	// SourceError is the source of a stream that could not be read to its end.
+	// SourceError reports a failure to read the input of a stream.
 	SourceError = client.SourceError
-	// Kind is a kind of Error.
+	// Kind is a class of Error.
 	Kind = client.Kind
 )
 
@@ -50,7 +50,7 @@ var (
 
 // The errors of package client that do not come from the server, for errors.Is.
 var (
-	// ErrAnswer marks a response that is not what the API promises.
+	// ErrAnswer indicates an invalid response.
 	ErrAnswer = client.ErrAnswer
 	// ErrCut marks a stream that ended before the server reported it complete.
 	ErrCut = client.ErrCut
@@ -58,7 +58,7 @@ var (
 	ErrNoToken = client.ErrNoToken
 )
 
-// hintError is an error with its fix.
+// hintError appends a suggested fix to an error.
 type hintError struct {
 	error
 

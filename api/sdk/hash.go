@@ -25,8 +25,8 @@ var hashes = map[algs.Name]func() hash.Hash{
 	algs.SHA3_512:   func() hash.Hash { return sha3.New512() },
 }
 
-// linkedHashes are not in the standard library. They are available if the program imports golang.org/x/crypto/blake2b,
-// so that the SDK needs no other module.
+// linkedHashes are not in the standard library. To keep the SDK free of dependencies, they are available only if the
+// application imports golang.org/x/crypto/blake2b.
 var linkedHashes = map[algs.Name]crypto.Hash{algs.BLAKE2b256: crypto.BLAKE2b_256, algs.BLAKE2b512: crypto.BLAKE2b_512}
 
 var errNotLinked = errors.New(`sdk: Go's standard library has no BLAKE2b: add import _ "golang.org/x/crypto/blake2b" to the program`)
@@ -35,8 +35,8 @@ var macs = map[algs.Name]algs.Name{
 	algs.HMACSHA256: algs.SHA256, algs.HMACSHA384: algs.SHA384, algs.HMACSHA512: algs.SHA512, algs.HMACSHA3_256: algs.SHA3_256,
 }
 
-// NewHash returns a hash function that is computed here, without a call: data does not leave the program. Its name is "sha256", "sha384",
-// "sha512", "sha3-256", "blake2b" (512 bits) or another of the appliance's table, in any case. BLAKE2b is there for programs that import
+// NewHash returns a hash that is computed locally. The algorithm is case-insensitive: "sha256", "sha384", "sha512",
+// "sha3-256", "blake2b" (512 bits) or another hash that the appliance lists. BLAKE2b requires importing
 // golang.org/x/crypto/blake2b.
 func NewHash(algorithm string) (hash.Hash, error) {
 	name := algs.Canonical(algorithm)
@@ -52,8 +52,8 @@ func NewHash(algorithm string) (hash.Hash, error) {
 	return nil, fmt.Errorf("sdk: there is no hash function %q here: use sha256, sha384, sha512, sha3-256 or blake2b", algorithm)
 }
 
-// NewMAC returns a MAC under a key of the program's own: "hmac-sha256", "hmac-sha512" or another HMAC of the appliance's table. For a key that stays in
-// the appliance there is Client().MAC.
+// NewMAC returns an HMAC that is computed locally with the caller's key. The algorithm is "hmac-sha256", "hmac-sha512"
+// or another HMAC that the appliance lists. To use a key stored in the appliance, call Client().MAC.
 func NewMAC(algorithm string, key []byte) (hash.Hash, error) {
 	of, known := macs[algs.Canonical(algorithm)]
 	switch {
@@ -71,7 +71,7 @@ func Hash(data []byte, algorithm string) (string, error) {
 	return finish(h, data, err)
 }
 
-// MAC returns the authentication code of data in hex, computed by NewMAC. Compare it with VerifyMAC.
+// MAC returns the MAC of data in hex, computed by NewMAC. Check it with VerifyMAC.
 func MAC(data, key []byte, algorithm string) (string, error) {
 	h, err := NewMAC(algorithm, key)
 	return finish(h, data, err)
@@ -81,11 +81,11 @@ func finish(h hash.Hash, data []byte, err error) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	_, _ = h.Write(data) // never fails: package hash says so
+	_, _ = h.Write(data) // hash.Hash.Write never fails
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// VerifyMAC reports whether code is what MAC returns, in a time that does not depend on where they differ.
+// VerifyMAC reports whether code is the MAC of data. The comparison runs in constant time.
 func VerifyMAC(data, key []byte, code, algorithm string) (bool, error) {
 	want, err := MAC(data, key, algorithm)
 	return err == nil && hmac.Equal([]byte(want), []byte(code)), err

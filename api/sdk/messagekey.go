@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// What a frame of format 4 is made of (package envelope has the whole format), in bytes:
+// Layout of a format 4 frame, in bytes (package envelope documents the full format):
 //
 //	head  = header length (2) || header (JSON) || KEM ciphertext, if the header has "kem_ct_len"
 //	frame = head || nonce (12) || ciphertext || tag (16)
@@ -24,10 +24,10 @@ const (
 
 var errInvalidFrame = errors.New("sdk: the bytes are no ciphertext of CryptoServe")
 
-// messageKey seals and opens the messages whose frames begin with its head. Goroutines may share it.
+// messageKey encrypts and decrypts the frames that start with its head. It is safe for concurrent use.
 type messageKey struct {
 	head      []byte
-	prefixLen int // bytes of the head that are authenticated: length and header
+	prefixLen int // authenticated part of head: length and header
 	aead      cipher.AEAD
 	expires   time.Time
 	remaining atomic.Int64 // messages
@@ -51,7 +51,7 @@ func newMessageKey(head, key []byte, messages int, expires time.Time) (*messageK
 	return k, nil
 }
 
-// tryUse consumes one of the key's messages, unless none is left or the key has expired.
+// tryUse counts one message against the key's quota. It returns false if the key is exhausted or expired.
 func (k *messageKey) tryUse(now time.Time) bool {
 	return k != nil && now.Before(k.expires) && k.remaining.Add(-1) >= 0
 }
@@ -62,7 +62,7 @@ func (k *messageKey) seal(plaintext, associated []byte) []byte {
 	return k.aead.Seal(frame, nil, plaintext, k.additionalData(associated)) //nolint:gosec // the AEAD generates a random nonce
 }
 
-// open takes what follows the head.
+// open decrypts body, the part of a frame after the head.
 func (k *messageKey) open(body, associated []byte) ([]byte, error) {
 	return k.aead.Open(nil, nil, body, k.additionalData(associated))
 }
@@ -83,7 +83,8 @@ func framePrefixLen(frame []byte) (int, bool) {
 	return n, n <= lengthBytes+maxHeaderBytes && n <= len(frame)
 }
 
-// splitFrame returns the head of a frame and what follows it. It reports false for frames that have no message key: streams, and formats before 4.
+// splitFrame splits a frame into head and body. It returns false for frames without a message key: streams and formats
+// before 4.
 func splitFrame(frame []byte) (head, body []byte, ok bool) {
 	n, ok := framePrefixLen(frame)
 	if !ok {

@@ -15,30 +15,33 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// Config says which program this is. Only the name is needed.
+// Config identifies an application. Only Name is required.
 type Config struct {
-	// Name and Environment are what the program is registered under; Environment is "development" if empty.
+	// Name and Environment identify the registration. The default Environment is "development".
 	Name, Environment string
-	// Contexts are what a new program may use: "default" if empty. One that exists gets no more by naming more.
+	// Contexts are granted to a newly registered application; the default is "default". Adding contexts later does not
+	// change an existing application's grants.
 	Contexts []string
-	// Team and Description are for people.
+	// Team and Description are informational.
 	Team, Description string
-	// TokenFile has the program's tokens, as 'cryptoserve app create NAME --out-dir .' writes them. If empty it is CRYPTOSERVE_TOKEN_FILE, else found
-	// by the name in ~/.cryptoserve/apps, or apps in the folder of CRYPTOSERVE_HOME.
+	// TokenFile is the path of a token file, as written by 'cryptoserve app create NAME --out-dir .'. If it is empty,
+	// Open uses $CRYPTOSERVE_TOKEN_FILE, or else looks up Name in the apps directory of $CRYPTOSERVE_HOME (default
+	// ~/.cryptoserve).
 	TokenFile string
-	// Client has what package client takes. Server and CA may be empty: they are then those of CRYPTOSERVE_SERVER and CRYPTOSERVE_CA (a file), else those that
-	// were saved with the tokens or by 'cryptoserve login'. Its Token, if set, takes the place of the file.
+	// Client configures the underlying client. Server and CA default to $CRYPTOSERVE_SERVER and the file
+	// $CRYPTOSERVE_CA, and then to the values saved with the tokens or by 'cryptoserve login'. If Token is set, no
+	// token file is used.
 	Client client.Config
 }
 
-// App is a program with its tokens. Goroutines may share it.
+// App is an authenticated application. It is safe for concurrent use.
 type App struct {
 	client *client.Client
 	keys   keyCache
 	now    func() time.Time
 }
 
-// Open finds the tokens of a program, or registers it. The context bounds this only.
+// Open loads an application's tokens, or registers the application if it has none. ctx applies only to this call.
 func Open(ctx context.Context, cfg Config) (*App, error) {
 	cfg.Environment = cmp.Or(cfg.Environment, "development")
 	if cfg.Client.Token == nil {
@@ -53,7 +56,7 @@ func Open(ctx context.Context, cfg Config) (*App, error) {
 	return &App{client: c, now: time.Now, keys: keyCache{seal: map[string]*keySlot{}, open: map[string]*keySlot{}}}, nil
 }
 
-// Client has every call of the API, with the tokens of the program.
+// Client returns the low-level client, authenticated as the application.
 func (a *App) Client() *client.Client { return a.client }
 
 // resolveCredentials fills in the client's server, CA and tokens.
@@ -89,20 +92,20 @@ func (c *Config) resolveCredentials(ctx context.Context) error {
 		if named || login == nil || !errors.Is(err, client.ErrUnauthenticated) {
 			return err
 		}
-		// The saved tokens have ended: the program is registered anew.
+		// The saved tokens have expired or were revoked, so register again.
 		c.Client.CA = ca
 	}
 	return c.register(ctx, store, login)
 }
 
-// useTokenFile takes the tokens from a file, and refreshes them if they are about to expire.
+// useTokenFile loads the tokens from a file and refreshes them if they are about to expire.
 func (c *Config) useTokenFile(ctx context.Context, path string, login *credentials.Session) error {
 	s, err := credentials.LoadApp(path)
 	if err != nil {
 		return fmt.Errorf("the file of tokens: %w", withFileHint(err))
 	}
 	if login != nil && login.CA != s.CA && sameCluster(cmp.Or(c.Client.Server, s.Server), login.Server) {
-		s.CA += "\n" + login.CA // the appliance may have been set up anew since
+		s.CA += "\n" + login.CA // the appliance may have been set up again
 	}
 	c.applySavedServer(s.Server, strings.TrimSpace(s.CA))
 	if login != nil {
@@ -136,7 +139,7 @@ func (c *Config) applySavedServer(server, ca string) {
 	}
 }
 
-// register finds or makes the application with the developer's session, unless another process has just done so.
+// register uses the developer's session to find or create the application, unless another process has just done so.
 func (c *Config) register(ctx context.Context, store credentials.Store, login *credentials.Session) error {
 	switch {
 	case login == nil:
@@ -183,7 +186,7 @@ func (c *Config) register(ctx context.Context, store credentials.Store, login *c
 	return c.useTokenFile(ctx, path, login)
 }
 
-// withNodes adds the nodes that are not in a list of servers yet.
+// withNodes appends the nodes that are missing from a comma-separated server list.
 func withNodes(servers string, nodes []string) string {
 	for _, node := range nodes {
 		if !sameCluster(servers, node) {

@@ -18,7 +18,7 @@ const (
 	maxMessages     = 1 << 20
 	// deniedBackoff is how long no key is requested after a node denied one.
 	deniedBackoff = time.Minute
-	// maxCachedKeys bounds the keys that are kept.
+	// maxCachedKeys limits the size of each key cache.
 	maxCachedKeys = 1000
 )
 
@@ -26,20 +26,19 @@ const (
 type keyCache struct {
 	mu   sync.RWMutex
 	seal map[string]*keySlot // by context
-	open map[string]*keySlot // by context and the beginning of the frames
+	open map[string]*keySlot // by context and frame prefix
 }
 
-// keySlot holds the current key for one use.
+// keySlot holds the current key of one cache entry.
 type keySlot struct {
 	key atomic.Pointer[messageKey]
 
-	mu          sync.Mutex // held while a node is asked
-	messages    int        // for how many messages
-	deniedUntil time.Time  // until when there is none
+	mu          sync.Mutex // held while requesting a key
+	messages    int        // quota to request
+	deniedUntil time.Time  // no key is requested before this time
 }
 
-// acquire returns the key for one more message, and calls ask for a new one if necessary. It returns nil if nodes
-// issue none.
+// acquire returns a key for one message, calling ask for a new key if necessary. It returns nil if no key is available.
 func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.MessageKeyResponse, error)) (*messageKey, error) {
 	if key := l.key.Load(); key.tryUse(clock()) {
 		return key, nil
@@ -48,18 +47,18 @@ func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.M
 	defer l.mu.Unlock()
 	before, now := l.key.Load(), clock()
 	switch {
-	case before.tryUse(now): // another goroutine has asked
+	case before.tryUse(now): // another goroutine fetched a key
 		return before, nil
 	case now.Before(l.deniedUntil):
-		return nil, nil // the node does the work
+		return nil, nil // fall back to the server
 	case before != nil && now.Before(before.expires):
 		l.messages = min(2*l.messages, maxMessages)
 	}
 	resp, err := ask(l.messages)
 	if errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrAlgorithmDisallowed) || errors.Is(err, client.ErrNotFound) {
-		// If it is the right that is missing, the node says so when it is asked to do the work.
+		// If the application lacks permission for the context, the server-side fallback reports that.
 		l.deniedUntil = now.Add(deniedBackoff)
-		return nil, nil // likewise
+		return nil, nil // fall back to the server
 	}
 	if err != nil {
 		return nil, withHint(err)
@@ -71,15 +70,15 @@ func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.M
 		return nil, err
 	}
 	if !key.tryUse(clock()) {
-		return nil, nil // it came too late
+		return nil, nil // expired in transit
 	}
 	l.key.Store(key)
-	time.AfterFunc(life, func() { l.key.CompareAndSwap(key, nil) }) // also when the program seals no more
+	time.AfterFunc(life, func() { l.key.CompareAndSwap(key, nil) }) // drop the key even when idle
 	return key, nil
 }
 
-// Seal is Encrypt for many small messages. Where the context allows it, they are sealed here, with a key that a node gives out for some
-// minutes; else the node encrypts each. Everybody opens them as always.
+// Seal is like Encrypt, but optimized for many small messages. If the context allows it, Seal encrypts locally with a
+// short-lived key issued by a node; otherwise it calls Encrypt. Decrypt accepts the ciphertext in both cases.
 func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, with ...Option) ([]byte, error) {
 	o := applyOptions(with)
 	if o.usage != "" || o.algorithm != "" {
@@ -99,8 +98,8 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 	}
 }
 
-// Open is Decrypt for many small messages that Seal made. Where the context allows it, they are opened here. The first with a key is decrypted by the node,
-// since most keys that nodes encrypt with are for one message.
+// Open is like Decrypt, but optimized for many small messages from Seal. If the context allows it, Open decrypts
+// locally. The first message under each key is sent to a node, because most keys encrypt only one message.
 func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
 	o := applyOptions(with)
 	prefix, ok := framePrefixLen(ciphertext)
@@ -114,7 +113,7 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 	key, err := l.acquire(a.now, func(messages int) (wire.MessageKeyResponse, error) {
 		head, _, ok := splitFrame(ciphertext)
 		if !ok {
-			return wire.MessageKeyResponse{}, client.ErrForbidden // no message key opens it
+			return wire.MessageKeyResponse{}, client.ErrForbidden // the frame has no message key
 		}
 		resp, err := a.client.OpenMessageKey(ctx, wire.OpenMessageKeyRequest{Context: contextName, Head: head, Messages: messages})
 		resp.Head = bytes.Clone(head)
@@ -123,7 +122,7 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 	switch {
 	case err != nil:
 		return nil, err
-	case key == nil || !bytes.HasPrefix(ciphertext, key.head): // the head of a hybrid is longer than its prefix
+	case key == nil || !bytes.HasPrefix(ciphertext, key.head): // a hybrid head extends past the prefix
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
 	plaintext, err := key.open(ciphertext[len(key.head):], o.associatedData)

@@ -18,10 +18,10 @@ import (
 // keyCallTimeout bounds a signature or decryption, since the interfaces of package crypto have no context.
 const keyCallTimeout = 30 * time.Second
 
-// errRotated is about a key whose certificates and peers know an older version.
+// errRotated reports that the key was rotated, so that new signatures no longer match the Signer's public key.
 var errRotated = errors.New("sdk: the key was rotated since: make another Signer, and tell those who have its public key")
 
-// namedKey is a key of the appliance with the public key of one version.
+// namedKey is a named key in the appliance, with the public key of one version.
 type namedKey struct {
 	app     *App
 	name    string
@@ -49,8 +49,8 @@ func (a *App) loadKey(ctx context.Context, name string) (*namedKey, error) {
 
 type signer struct{ *namedKey }
 
-// Signer returns a key of purpose sign as package crypto has keys, for x509, tls and JWT libraries: Ed25519, ECDSA or RSA. The private half stays in the
-// appliance. Its algorithm decides the padding of RSA.
+// Signer returns a crypto.Signer for a named Ed25519, ECDSA or RSA key with purpose "sign", for use with x509, tls and
+// JWT libraries. The private key stays in the appliance. For RSA, the key's algorithm determines the padding.
 func (a *App) Signer(ctx context.Context, key string) (crypto.Signer, error) {
 	k, err := a.loadKey(ctx, key)
 	if err != nil {
@@ -59,10 +59,10 @@ func (a *App) Signer(ctx context.Context, key string) (crypto.Signer, error) {
 	return signer{k}, nil
 }
 
-// hashNames are the names of the appliance.
+// hashNames maps hashes to their API names.
 var hashNames = map[crypto.Hash]string{crypto.SHA256: "SHA-256", crypto.SHA384: "SHA-384", crypto.SHA512: "SHA-512"}
 
-// Sign signs a digest, or with Ed25519 a message.
+// Sign signs a digest, or a whole message for Ed25519.
 func (s signer) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 	req := wire.SignRequest{Key: s.name, Message: digest}
 	if hash := opts.HashFunc(); hash != 0 {
@@ -87,7 +87,8 @@ func (s signer) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte
 
 type decrypter struct{ *namedKey }
 
-// Decrypter returns a key of purpose encrypt as package crypto has keys: RSA-OAEP with SHA-256. The private half stays in the appliance.
+// Decrypter returns a crypto.Decrypter for a named key with purpose "encrypt" (RSA-OAEP with SHA-256). The private key
+// stays in the appliance.
 func (a *App) Decrypter(ctx context.Context, key string) (crypto.Decrypter, error) {
 	k, err := a.loadKey(ctx, key)
 	if err != nil {
@@ -99,7 +100,7 @@ func (a *App) Decrypter(ctx context.Context, key string) (crypto.Decrypter, erro
 	return decrypter{k}, nil
 }
 
-// Decrypt opens what was encrypted to this key or an older version of it.
+// Decrypt decrypts a ciphertext for the current or an older version of the key.
 func (d decrypter) Decrypt(_ io.Reader, ciphertext []byte, opts crypto.DecrypterOpts) ([]byte, error) {
 	if o, ok := opts.(*rsa.OAEPOptions); opts != nil && (!ok || o.Hash != crypto.SHA256 || o.MGFHash != 0 && o.MGFHash != crypto.SHA256 || len(o.Label) > 0) {
 		return nil, errors.New("sdk: the key opens RSA-OAEP with SHA-256 and no label only")

@@ -1,28 +1,30 @@
 package wire
 
-// FenceHeader gives, in the answer to a revocation, how many microseconds it took until no node of the cluster
-// honoured the right any more. Answers to other changes, and those of a cluster of one, do not have it.
+// FenceHeader is the response header that reports how many microseconds a revocation took to become effective on all
+// nodes. It is absent for other writes and on single-node clusters.
 const FenceHeader = "Fence-Microseconds"
 
-// The states of a node.
+// Node states.
 const (
-	StateUnprovisioned = "unprovisioned" // waits for its first run
-	StateSealed        = "sealed"        // waits for the PIN of its token
+	StateUnprovisioned = "unprovisioned" // waiting for initial setup
+	StateSealed        = "sealed"        // waiting for the HSM PIN
 	StateOperational   = "operational"
-	StateDegraded      = "degraded" // serves, and something needs a person
-	StateFailed        = "failed"   // serves nothing
+	StateDegraded      = "degraded" // serving, but requires operator action
+	StateFailed        = "failed"   // not serving
 )
 
-// PlanHeader can bring the digest of the plan that whoever wants an act has seen. The act is refused with the new plan if that has changed.
+// PlanHeader is the optional request header with the digest of the plan that the caller reviewed. If the plan has
+// changed, the server rejects the operation and returns the new plan.
 const PlanHeader = "Act-Plan"
 
-// NoCustodians is the answer that there is no recovery key: a cluster whose tokens are all lost then is lost.
+// NoCustodians is the setup answer that declines a recovery key. Without one, losing all HSMs makes the cluster
+// unrecoverable.
 const NoCustodians = "none, I accept the loss"
 
-// The states of a join.
+// Join states.
 const (
 	JoinAsking  = "asking"
-	JoinWaiting = "waiting" // for an operator
+	JoinWaiting = "waiting" // for operator approval
 	JoinJoined  = "joined"
 )
 

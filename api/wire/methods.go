@@ -12,15 +12,15 @@ var masterKeyNeedLabels = map[string]string{
 	"node-ca-key": "CA of the nodes", "refresh-token": "refresh tokens", "log": "logs of nodes", "disk": "disks of nodes",
 }
 
-// Words says what needs the master key, for people.
+// Words returns a display label for the objects that depend on the master key.
 func (n *MasterKeyNeed) Words() string { return cmp.Or(masterKeyNeedLabels[n.What], n.What) }
 
-// Receipt is the record's place in the log, as the header Audit-Receipt of the answer had it.
+// Receipt returns the record's identifier in the format of the Audit-Receipt header.
 func (r *AuditRecord) Receipt() string {
 	return r.Node + "/" + strconv.FormatUint(r.Sequence, 10) + "/" + r.Hash
 }
 
-// About is what the record's action was about: its context, key version or resource.
+// About returns the target of the recorded action: its resource, context or key version.
 func (r *AuditRecord) About() string {
 	switch {
 	case r.Resource != "":
@@ -32,7 +32,7 @@ func (r *AuditRecord) About() string {
 	}
 }
 
-// Add adds the answer that goes on where this one ended.
+// Add merges the next page of a replay into r.
 func (r *PolicyReplayResponse) Add(more *PolicyReplayResponse) {
 	r.Judged, r.RefusedAlready, r.Unjudged = r.Judged+more.Judged, r.RefusedAlready+more.RefusedAlready, r.Unjudged+more.Unjudged
 	r.SearchedTo, r.Next, r.Missing = more.SearchedTo, more.Next, append(r.Missing, more.Missing...)

@@ -4,19 +4,19 @@ package wire
 
 // More contains the cursor of the next page.
 type More struct {
-	// Next is what the query's after must be for the following page. It is absent at the end of the list.
+	// Next is the value of the after parameter for the next page. It is absent on the last page.
 	Next string `json:"next,omitempty"`
 }
 
-// SetupAccess is what a node writes into setup.json of its data directory, for those who may read the files of its machine.
+// SetupAccess is the content of setup.json, which a node writes to its data directory for local administrators.
 type SetupAccess struct {
 	Server      string `json:"server"`
 	Address     string `json:"address,omitempty"` // host:port of the listener, as reached from the node's own host
 	Certificate string `json:"certificate"`       // PEM, of the node or its CA
 	Fingerprint string `json:"fingerprint,omitempty"`
-	Code        string `json:"code,omitempty"`  // the setup code; absent while the node is open
+	Code        string `json:"code,omitempty"`  // setup code; only while unprovisioned or sealed
 	State       string `json:"state,omitempty"` // StateUnprovisioned or StateSealed, with a code
-	PIN         bool   `json:"pin,omitempty"`   // a sealed node has the PIN of its token
+	PIN         bool   `json:"pin,omitempty"`   // the sealed node already has its HSM PIN
 }
 
 // ResumeRequest unblocks a quorum that cannot rule out a rollback. It is accepted on the local socket only.
@@ -29,7 +29,7 @@ type ResumeResponse struct {
 	Nodes []string `json:"nodes"`
 }
 
-// IssuedTokens are a first access token and refresh token.
+// IssuedTokens holds an initial access token and refresh token.
 type IssuedTokens struct {
 	AccessToken      string `json:"access_token,omitempty"`
 	TokenType        string `json:"token_type,omitempty"` // "bearer"
@@ -38,42 +38,42 @@ type IssuedTokens struct {
 	RefreshExpiresAt string `json:"refresh_expires_at,omitempty"`
 }
 
-// RewrapRequest asks to encrypt the content of a frame again under the context's active key version. The plaintext stays in the
-// appliance. The answer is an EncryptResponse.
+// RewrapRequest re-encrypts a ciphertext under the context's active key version. The plaintext does not leave the
+// appliance. The response is an EncryptResponse.
 type RewrapRequest struct {
 	Ciphertext     []byte `json:"ciphertext"`
 	Context        string `json:"context"`
 	AssociatedData []byte `json:"associated_data,omitempty"`
 }
 
-// AuditQuery says which audit records are wanted. An empty field matches all.
+// AuditQuery filters audit records. An empty field matches all records.
 type AuditQuery struct {
-	From, To  string // RFC 3339; the records from the one time to before the other
+	From, To  string // RFC 3339; From is inclusive, To exclusive
 	RequestID string
-	Receipt   string // of an answer: one record
-	Subject   string // id of an application or user
+	Receipt   string // selects one record
+	Subject   string // application or user ID
 	Action    string
 	Context   string
 	KeyID     string
 	Result    string // success, denied, failed or started
 	Code      string
-	Changes   bool   // acts that changed something; with a Result, those that could have
-	Missed    bool   // changes by others since the last session of whoever asks began, before the present one
-	Limit     int    // 1 to 1000; 0 is 50
-	After     string // Next of the answer before
+	Changes   bool   // successful writes; with Result, attempted writes
+	Missed    bool   // other users' changes between the caller's last two logins
+	Limit     int    // 1 to 1000; 0 means 50
+	After     string // Next from the previous response
 }
 
-// AuditUsageQuery says which sums are wanted.
+// AuditUsageQuery selects usage totals.
 type AuditUsageQuery struct {
-	Month   string // such as 2026-12; empty is all
-	Tenants bool   // each tenant as a whole, for operators
-	Limit   int    // how many rows at most; 0 is all
-	After   string // Next of the answer before
+	Month   string // such as 2026-12; empty means all
+	Tenants bool   // totals per tenant; operators only
+	Limit   int    // maximum rows; 0 means all
+	After   string // Next from the previous response
 }
 
-// AuditLinesQuery says which lines of one node's log are wanted.
+// AuditLinesQuery selects lines from one node's audit log.
 type AuditLinesQuery struct {
 	Node  string
-	After uint64 // the record before the first one
-	Last  uint64 // 0 is the newest
+	After uint64 // exclusive lower bound
+	Last  uint64 // inclusive; 0 means the newest record
 }
