@@ -41,7 +41,7 @@ func (r Retry) withDefaults() (Retry, error) {
 	r.MinWait = orDefault(r.MinWait, 100*time.Millisecond)
 	r.MaxWait = orDefault(r.MaxWait, max(5*time.Second, r.MinWait))
 	if r.Attempts < 0 || r.MinWait < 0 || r.MaxWait < r.MinWait {
-		return Retry{}, errors.New("client: Retry needs Attempts >= 0 and 0 <= MinWait <= MaxWait")
+		return Retry{}, errors.New("client: Retry requires Attempts >= 0 and 0 <= MinWait <= MaxWait")
 	}
 	return r, nil
 }
@@ -85,10 +85,10 @@ type endpoint struct {
 
 // missingNameErrors has the message for a missing name or ID, by collection.
 var missingNameErrors = map[string]string{
-	"approvals": "the request for approval has no id", "contexts": "the name of a context is required",
-	"device-requests": "an id is required", "invitations": "an id is required", "key-imports": "the id of an import is required",
-	"key-versions": "the id of a key version is required", "keys": "the name of a key is required",
-	"policies": "the name of a policy is required", "sessions": "an id is required", "users": "an id is required",
+	"approvals": "an approval request ID is required", "contexts": "a context name is required",
+	"device-requests": "a device request ID is required", "invitations": "an invitation ID is required", "key-imports": "a key import ID is required",
+	"key-versions": "a key version ID is required", "keys": "a key name is required",
+	"policies": "a policy name is required", "sessions": "a session ID is required", "users": "a user ID is required",
 }
 
 // apiPath returns the endpoint of a collection, of one of its items, or of a part of that item. Only the item's name
@@ -98,7 +98,7 @@ func apiPath(collection string, parts ...string) endpoint {
 	for i, part := range parts {
 		if i == 0 {
 			if part == "" || part == "." || part == ".." {
-				problem := orDefault(missingNameErrors[collection], "one of the "+collection+" must be named")
+				problem := orDefault(missingNameErrors[collection], "a name or ID is required for "+collection)
 				return endpoint{err: errors.New("client: " + problem)}
 			}
 			part = url.PathEscape(part)
@@ -135,7 +135,7 @@ func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
 	if op.body != nil {
 		var err error
 		if body, err = json.Marshal(op.body); err != nil {
-			return none, fmt.Errorf("client: encode the request: %w", err)
+			return none, fmt.Errorf("client: encode request: %w", err)
 		}
 	}
 	renewed := false
@@ -184,7 +184,7 @@ func (c *Client) waitForRetry(ctx context.Context, failed error, attempts int, r
 		return nil
 	case <-ctx.Done():
 		timer.Stop()
-		return fmt.Errorf("client: %w; the last try said: %w", context.Cause(ctx), failed)
+		return fmt.Errorf("client: %w; last attempt failed: %w", context.Cause(ctx), failed)
 	}
 }
 
@@ -252,7 +252,7 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 		return withRejectedCredential(parseProblem(resp.StatusCode, resp.Header, answer, c.now()), req)
 	}
 	if media != cmp.Or(op.mediaType, jsonType) {
-		return fmt.Errorf("client: %w: its media type is %q; check the server's address", ErrAnswer, sanitize(media))
+		return fmt.Errorf("client: %w: media type is %q; check the server address", ErrAnswer, sanitize(media))
 	}
 	recordFence(ctx, resp.Header)
 	if raw, ok := out.(*[]byte); ok && op.mediaType != "" {
@@ -281,7 +281,7 @@ func (c *Client) readBody(resp *http.Response) ([]byte, error) {
 		return nil, &ConnectError{Server: c.server, Sent: true, Err: err}
 	}
 	if int64(len(answer)) > c.maxResponseBytes {
-		return nil, fmt.Errorf("client: %w: more than %d bytes", ErrAnswer, c.maxResponseBytes)
+		return nil, fmt.Errorf("client: %w: body exceeds %d bytes", ErrAnswer, c.maxResponseBytes)
 	}
 	return answer, nil
 }
@@ -329,5 +329,5 @@ func describeJSONError(err error) string {
 	if errors.As(err, &wrongType) {
 		return fmt.Sprintf("field %q has the wrong type", wrongType.Field)
 	}
-	return "its body is not the expected JSON"
+	return "body is not the expected JSON"
 }

@@ -133,7 +133,7 @@ func baseURL(server string) (string, error) {
 	case u.Scheme != "https":
 		return "", fmt.Errorf("client: server %q must start with https://", server)
 	case u.User != nil, u.RawQuery != "", u.Fragment != "", u.Path != "" && u.Path != "/":
-		return "", fmt.Errorf("client: server URL must hold only a host and a port, such as https://%s", u.Host)
+		return "", fmt.Errorf("client: server URL must contain only a host and port, such as https://%s", u.Host)
 	}
 	return "https://" + u.Host, nil
 }
@@ -147,7 +147,7 @@ func rootPool(cfg Config) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(cfg.CA) {
-		return nil, errors.New("client: CA holds no PEM certificate")
+		return nil, errors.New("client: CA contains no PEM certificate")
 	}
 	return pool, nil
 }

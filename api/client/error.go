@@ -22,9 +22,9 @@ const ProblemType = "application/problem+json"
 const maxDetailBytes = 1024
 
 // ErrAnswer indicates an invalid response, such as a wrong media type, malformed JSON or an oversized body.
-var ErrAnswer = errors.New("the answer is not one of the CryptoServe API")
+var ErrAnswer = errors.New("invalid CryptoServe API response")
 
-var errBatchLength = fmt.Errorf("client: %w: it has not one result for each item", ErrAnswer)
+var errBatchLength = fmt.Errorf("client: %w: the number of results differs from the number of items", ErrAnswer)
 
 // Error is an error response from the server.
 type Error struct {
@@ -100,7 +100,7 @@ type ConnectError struct {
 
 func (e *ConnectError) Error() string {
 	if e.Sent {
-		return fmt.Sprintf("the connection to %s broke before the answer was complete: %v", e.Server, e.Err)
+		return fmt.Sprintf("connection to %s failed before the response was complete: %v", e.Server, e.Err)
 	}
 	return fmt.Sprintf("cannot reach %s: %v", e.Server, e.Err)
 }

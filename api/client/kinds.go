@@ -17,31 +17,42 @@ func (k *Kind) Advice() string { return k.advice }
 
 // The kinds of server error.
 var (
-	ErrMalformed            = &Kind{"malformed-request", "correct what the error names"}
-	ErrUnauthenticated      = &Kind{"unauthenticated", "the token has ended or was revoked: get another with 'cryptoserve app register NAME --save', or 'cryptoserve login' for a session"}
-	ErrForbidden            = &Kind{"forbidden", "check the name of the context, have an administrator grant it to the application, or read what the error says of a policy"}
-	ErrNotFound             = &Kind{"not-found", "compare the name with the list, or update the program of the node"}
-	ErrConflict             = &Kind{"conflict", "read the present state, and decide again"}
-	ErrKeyState             = &Kind{"key-state", "ask an administrator to resume or to rotate the key: 'cryptoserve context versions NAME' shows it"}
-	ErrAlgorithmDisallowed  = &Kind{"algorithm-disallowed", "leave the algorithm to the context, or choose one that its policy allows"}
+	ErrMalformed       = &Kind{"malformed-request", "correct the request and retry"}
+	ErrUnauthenticated = &Kind{"unauthenticated", "the token has expired or was revoked; get a new one with " +
+		"'cryptoserve app register NAME --save', or 'cryptoserve login' for a session"}
+	ErrForbidden = &Kind{"forbidden", "check the context name and any policy named in the error, or " +
+		"ask an administrator to grant the application access"}
+	ErrNotFound = &Kind{"not-found", "check the name, or upgrade the node if it does not support this " +
+		"operation"}
+	ErrConflict = &Kind{"conflict", "reload the current state before retrying"}
+	ErrKeyState = &Kind{"key-state", "check the key with 'cryptoserve key versions --context NAME', " +
+		"and ask an administrator to resume or rotate it"}
+	ErrAlgorithmDisallowed = &Kind{"algorithm-disallowed", "omit the algorithm to use the context's default, or " +
+		"choose one that its policy allows"}
 	ErrAlgorithmNotApproved = &Kind{"algorithm-not-approved", "choose a FIPS-approved algorithm: 'cryptoserve algorithms' lists them"}
-	ErrDecryptFailed        = &Kind{"decrypt-failed", "give the whole ciphertext, with the context and the associated data that it was encrypted with"}
-	ErrContextMismatch      = &Kind{"context-mismatch", "name the context that the ciphertext belongs to"}
-	ErrTooLarge             = &Kind{"too-large", "send less at once, or use a stream"}
-	ErrRateLimited          = &Kind{"rate-limited", "wait for RetryAfter, or ask an administrator for a higher limit"}
-	ErrNotLeader            = &Kind{"not-leader", "try again in some seconds"}
-	ErrHSMUnavailable       = &Kind{"hsm-unavailable", "try again; if it lasts, an operator has to look at the node's token"}
-	ErrAuditUnavailable     = &Kind{"audit-unavailable", "try again; if it lasts, an operator has to look at the node's disk"}
-	ErrLedgerUnavailable    = &Kind{"ledger-unavailable", "look whether the change was made before you repeat it: the nodes did not agree in time"}
-	ErrUnavailable          = &Kind{"unavailable", "try again, or ask another node: 'cryptoserve status' says what is wrong"}
-	ErrStaleReplica         = &Kind{"stale-replica", "try again, or ask another node: this one has lost the others"}
-	ErrInternal             = &Kind{"internal", "give an operator the request id: the node's log has the cause"}
+	ErrDecryptFailed        = &Kind{"decrypt-failed", "pass the complete ciphertext with the context and " +
+		"associated data used to encrypt it"}
+	ErrContextMismatch = &Kind{"context-mismatch", "use the context that the ciphertext was encrypted in"}
+	ErrTooLarge        = &Kind{"too-large", "send a smaller request, or use a stream"}
+	ErrRateLimited     = &Kind{"rate-limited", "retry after RetryAfter, or ask an administrator to raise the limit"}
+	ErrNotLeader       = &Kind{"not-leader", "retry in a few seconds"}
+	ErrHSMUnavailable  = &Kind{"hsm-unavailable", "retry; if the error persists, ask an operator to check " +
+		"the node's HSM"}
+	ErrAuditUnavailable = &Kind{"audit-unavailable", "retry; if the error persists, ask an operator to check " +
+		"the node's audit disk"}
+	ErrLedgerUnavailable = &Kind{"ledger-unavailable", "the write was not confirmed in time; check whether it " +
+		"took effect before retrying"}
+	ErrUnavailable  = &Kind{"unavailable", "retry, or use another node; 'cryptoserve status' shows the cause"}
+	ErrStaleReplica = &Kind{"stale-replica", "this node has lost contact with the cluster; retry, or use " +
+		"another node"}
+	ErrInternal = &Kind{"internal", "give the request ID to an operator, who can find the cause in " +
+		"the node's log"}
 
-	ErrMethodNotAllowed    = &Kind{"method-not-allowed", "update the program of the node, or this one"}
-	ErrUnsupportedMedia    = &Kind{"unsupported-media-type", "update the program of the node, or this one"}
-	ErrLengthRequired      = &Kind{"length-required", "give a range a source whose length is known"}
-	ErrHeadersTooLarge     = &Kind{"headers-too-large", "shorten the associated data of the stream"}
-	ErrRangeNotSatisfiable = &Kind{"range-not-satisfiable", "begin the range before the end of the plaintext"}
+	ErrMethodNotAllowed    = &Kind{"method-not-allowed", "upgrade the node or this client"}
+	ErrUnsupportedMedia    = &Kind{"unsupported-media-type", "upgrade the node or this client"}
+	ErrLengthRequired      = &Kind{"length-required", "use a source of known length for a range request"}
+	ErrHeadersTooLarge     = &Kind{"headers-too-large", "shorten the stream's associated data"}
+	ErrRangeNotSatisfiable = &Kind{"range-not-satisfiable", "start the range before the end of the plaintext"}
 )
 
 // Kinds returns all error kinds.

@@ -26,7 +26,7 @@ type source struct {
 // newSource determines whether r is seekable and how many bytes remain.
 func newSource(r io.Reader) (*source, error) {
 	if r == nil {
-		return nil, errors.New("client: a stream needs a source")
+		return nil, errors.New("client: stream source is nil")
 	}
 	s := &source{r: r, length: -1}
 	if seeker, ok := r.(io.Seeker); ok {
@@ -88,7 +88,7 @@ func (s *source) fullySent() bool {
 // SourceError reports a failure to read the input of a stream.
 type SourceError struct{ Err error }
 
-func (e *SourceError) Error() string { return fmt.Sprintf("read the source of the stream: %v", e.Err) }
+func (e *SourceError) Error() string { return fmt.Sprintf("read stream source: %v", e.Err) }
 func (e *SourceError) Unwrap() error { return e.Err }
 
 // upload is the request body of one attempt.
@@ -98,7 +98,7 @@ type upload struct {
 	closed   atomic.Bool
 }
 
-var errUploadClosed = errors.New("the request has ended")
+var errUploadClosed = errors.New("request is closed")
 
 func (u *upload) Read(p []byte) (int, error) {
 	u.mu.Lock()
@@ -125,7 +125,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	case !errors.Is(err, io.EOF):
 		u.err = &SourceError{Err: err}
 	case u.length >= 0 && u.sent < u.length:
-		u.err = &SourceError{Err: fmt.Errorf("it ended after %d of %d bytes", u.sent, u.length)}
+		u.err = &SourceError{Err: fmt.Errorf("input ended after %d of %d bytes", u.sent, u.length)}
 	default:
 		u.eof = true
 		return n, io.EOF

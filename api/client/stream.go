@@ -15,7 +15,7 @@ import (
 )
 
 // ErrCut indicates that a stream ended before the server reported it complete. The data read so far is incomplete.
-var ErrCut = errors.New("the stream was cut off before its end")
+var ErrCut = errors.New("stream was truncated")
 
 // StreamInfo holds the response headers of a stream.
 type StreamInfo struct {
@@ -74,7 +74,7 @@ func (c *Client) DecryptRange(
 	ctx context.Context, contextName string, associatedData []byte, src io.Reader, first, last int64,
 ) (*Stream, error) {
 	if first < 0 || last < -1 || last != -1 && last < first {
-		return nil, errors.New("client: a range needs 0 <= first <= last, or last -1")
+		return nil, errors.New("client: invalid range; use 0 <= first <= last, or last = -1")
 	}
 	spec := "bytes=" + strconv.FormatInt(first, 10) + "-"
 	if last != -1 {
@@ -86,7 +86,7 @@ func (c *Client) DecryptRange(
 	}
 	if s.First != first || last != -1 && s.Length > last-first+1 {
 		_ = s.Close() // the stream is discarded
-		return nil, fmt.Errorf("client: %w: it is another range than the one asked for", ErrAnswer)
+		return nil, fmt.Errorf("client: %w: the returned range differs from the requested range", ErrAnswer)
 	}
 	return s, nil
 }
@@ -122,7 +122,7 @@ func (c *Client) stream(
 	ctx context.Context, act, contextName string, associatedData []byte, src io.Reader, spec string,
 ) (*Stream, error) {
 	if contextName == "" {
-		return nil, errors.New("client: a stream needs the name of a context")
+		return nil, errors.New("client: a context name is required")
 	}
 	from, err := newSource(src)
 	if err != nil {
@@ -139,7 +139,7 @@ func (c *Client) stream(
 		header.Set("Range", spec)
 	}
 	if spec != "" && from.length < 0 {
-		return nil, errors.New("client: a range needs a source of known length: an io.Seeker, or one with Len() int")
+		return nil, errors.New("client: a range requires a source that implements io.Seeker or Len() int")
 	}
 	renewed := false
 	for attempts := 1; ; attempts++ {
@@ -225,9 +225,9 @@ func (c *Client) checkStream(s *Stream, resp *http.Response) error {
 		}
 		return parseProblem(resp.StatusCode, resp.Header, answer, c.now())
 	case media != streamType:
-		return fmt.Errorf("client: %w: its media type is %q; check the server's address", ErrAnswer, sanitize(media))
+		return fmt.Errorf("client: %w: media type is %q; check the server address", ErrAnswer, sanitize(media))
 	case resp.StatusCode != want:
-		return fmt.Errorf("client: %w: its status is %d and not %d", ErrAnswer, resp.StatusCode, want)
+		return fmt.Errorf("client: %w: got status %d, expected %d", ErrAnswer, resp.StatusCode, want)
 	}
 	return nil
 }
@@ -301,15 +301,15 @@ func (s *Stream) checkComplete() error {
 	status := s.resp.Trailer.Get("X-Stream-Status")
 	switch {
 	case s.Length >= 0 && s.bytesRead != s.Length:
-		return fmt.Errorf("%d of %d bytes came", s.bytesRead, s.Length)
+		return fmt.Errorf("received %d of %d bytes", s.bytesRead, s.Length)
 	case status == "complete":
 	case status != "":
-		return fmt.Errorf("the server says %q", sanitize(status))
+		return fmt.Errorf("the server reported status %q", sanitize(status))
 	case !s.ranged || s.Length < 0:
-		return errors.New("the server did not say that it is complete")
+		return errors.New("the server did not confirm completion")
 	}
 	if !s.ranged && !s.upload.fullySent() {
-		return errors.New("the server ended it before it had all of the source")
+		return errors.New("the server finished before the whole source was sent")
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func isValidBearerToken(token string) bool {
 // unknown outcome.
 func (c *Client) Refresh(ctx context.Context, refreshToken string) (wire.RefreshResponse, error) {
 	if refreshToken == "" {
-		return wire.RefreshResponse{}, errors.New("client: refresh needs a refresh token")
+		return wire.RefreshResponse{}, errors.New("client: a refresh token is required")
 	}
 	return call[wire.RefreshResponse](ctx, c, operation{
 		method: http.MethodPost, endpoint: apiPath("auth/refresh"), body: wire.RefreshRequest{RefreshToken: refreshToken},
@@ -99,7 +99,7 @@ type Refresher struct {
 // NewRefresher returns a Refresher. It does not connect.
 func NewRefresher(cfg RefresherConfig) (*Refresher, error) {
 	if cfg.Client == nil || cfg.RefreshToken == "" {
-		return nil, errors.New("client: a Refresher needs a Client and a refresh token")
+		return nil, errors.New("client: a Refresher requires a Client and a refresh token")
 	}
 	r := &Refresher{
 		client: cfg.Client, rotated: cfg.Rotated, now: time.Now,
@@ -148,9 +148,9 @@ func (r *Refresher) Token(ctx context.Context) (string, error) {
 // failure returns the reason that no access token is available. The caller must hold r.mu.
 func (r *Refresher) failure() error {
 	if r.lastErr != nil {
-		return fmt.Errorf("client: get a new access token: %w", r.lastErr)
+		return fmt.Errorf("client: refresh access token: %w", r.lastErr)
 	}
-	return fmt.Errorf("client: the new access token has already ended, compare the clocks of both sides: %w", ErrNoToken)
+	return fmt.Errorf("client: the new access token has already expired; check the client and server clocks: %w", ErrNoToken)
 }
 
 // renew performs one refresh, limited by the client's timeout.

@@ -42,9 +42,9 @@ type TokenFile struct {
 // used.
 func NewTokenFile(c *Client, path string) (*TokenFile, error) {
 	if c == nil || path == "" {
-		return nil, errors.New("client: a TokenFile needs a Client and a path")
+		return nil, errors.New("client: a TokenFile requires a Client and a path")
 	}
-	warn := func(warning string) { slog.Warn("a credential file held setup secrets", "detail", warning) }
+	warn := func(warning string) { slog.Warn("credential file contained setup secrets", "detail", warning) }
 	return &TokenFile{Warn: warn, client: c, path: path, now: time.Now}, nil
 }
 
@@ -88,7 +88,7 @@ func (f *TokenFile) renew(ctx context.Context) error {
 	}
 	path, err := filepath.EvalSymlinks(f.path)
 	if err != nil {
-		return fmt.Errorf("client: the file of tokens: %w", err)
+		return fmt.Errorf("client: token file: %w", err)
 	}
 	// The lock is unavailable in a read-only directory. The server tolerates concurrent refreshes.
 	lock, _ := credentials.Lock(ctx, path)
@@ -99,11 +99,11 @@ func (f *TokenFile) renew(ctx context.Context) error {
 	}
 	refresh := doc.RefreshToken()
 	if refresh == "" {
-		return fmt.Errorf("client: the access token has ended, and its file holds no refresh token: %w", ErrNoToken)
+		return fmt.Errorf("client: the access token has expired and the token file contains no refresh token: %w", ErrNoToken)
 	}
 	answer, err := f.client.Refresh(ctx, refresh)
 	if err != nil {
-		return fmt.Errorf("client: get a new access token: %w", err)
+		return fmt.Errorf("client: refresh access token: %w", err)
 	}
 	f.access, f.expiry = answer.AccessToken, tokenExpiry(answer.AccessToken)
 	doc.SetTokens(answer.AccessToken, answer.RefreshToken)
@@ -117,11 +117,12 @@ func (f *TokenFile) renew(ctx context.Context) error {
 func (f *TokenFile) read() (doc credentials.Document, fresh bool, err error) {
 	doc, err = credentials.LoadDocument(f.path, maxTokenFileBytes)
 	if _, malformed := errors.AsType[*credentials.FormatError](err); err != nil && !malformed {
-		return nil, false, fmt.Errorf("client: the file of tokens: %w", err)
+		return nil, false, fmt.Errorf("client: token file: %w", err)
 	}
 	access, ok := doc.AccessToken()
 	if !ok {
-		return nil, false, fmt.Errorf("client: the file is none that 'cryptoserve app create --save' writes: %w", ErrNoToken)
+		return nil, false, fmt.Errorf("client: invalid token file; create one with 'cryptoserve app create "+
+			"--save': %w", ErrNoToken)
 	}
 	ends := tokenExpiry(access)
 	if access == f.rejected {

@@ -7,7 +7,7 @@ import (
 )
 
 // errStalled is the cause of a stream that hit the idle timeout.
-var errStalled = errors.New("nothing moved for too long")
+var errStalled = errors.New("idle timeout exceeded")
 
 // watchdog cancels a stream when the server is idle for too long. Time spent reading the source or between the caller's
 // reads does not count.

@@ -100,13 +100,13 @@ type ModeError struct {
 }
 
 func (e *ModeError) Error() string {
-	return fmt.Sprintf("%s is open to others (mode %04o)", e.Path, e.Mode)
+	return fmt.Sprintf("%s is accessible by other users (mode %04o)", e.Path, e.Mode)
 }
 
 // FormatError reports a file that is not a credential file. It omits the JSON error, which could quote a token.
 type FormatError struct{ Path string }
 
-func (e *FormatError) Error() string { return e.Path + " is not as CryptoServe writes it" }
+func (e *FormatError) Error() string { return e.Path + " is not a valid CryptoServe credential file" }
 
 // ReadFile reads a file up to the size limit for credential files.
 func ReadFile(path string) ([]byte, error) { return readPrefix(path, maxFileBytes) }

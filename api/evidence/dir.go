@@ -89,12 +89,12 @@ func openExportDir(dir string) (exportDir, error) {
 // Open opens a regular file for reading. It rejects other types, because opening a named pipe would block.
 func (f exportDir) Open(name string) (*os.File, error) {
 	if is, err := f.Stat(name); err == nil && !is.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no regular file", name)
+		return nil, fmt.Errorf("%s is not a regular file", name)
 	}
 	return f.Root.Open(name)
 }
 
-var errInvalidManifest = errors.New("this is no export of audit logs, or it was changed: " + manifestName + " does not match its hash")
+var errInvalidManifest = errors.New("not an audit export, or the export was modified: " + manifestName + " does not match its hash")
 
 // readManifest returns the manifest, or fs.ErrNotExist if the directory is not an export.
 func (f exportDir) readManifest() (*Manifest, error) {
@@ -111,7 +111,7 @@ func (f exportDir) readManifest() (*Manifest, error) {
 		return nil, errInvalidManifest
 	}
 	if m.Version != 1 {
-		return nil, fmt.Errorf("a newer program made this export, in version %d: verify it with that", m.Version)
+		return nil, fmt.Errorf("unsupported export version %d; verify it with the newer release that created it", m.Version)
 	}
 	for _, l := range m.Logs {
 		if !isValidDirName(l.Node) {

@@ -21,20 +21,21 @@ type eventTable struct {
 }
 
 var eventTables = []eventTable{
-	{"changes-people", "Changes to people", "their roles, invitations and credentials", []string{"user.", "invitation.", "passkey.", "access."}, true},
-	{"changes-applications", "Changes to applications", "their grants, and tokens that were replaced or revoked", []string{"application.", "token."}, true},
-	{"changes-keys", "Changes to keys", "and to the contexts that they are for", []string{"context.", "key.", "legacy."}, true},
+	{"changes-people", "User changes", "roles, invitations and credentials", []string{"user.", "invitation.", "passkey.", "access."}, true},
+	{"changes-applications", "Application changes", "grants, token rotations and revocations", []string{"application.", "token."}, true},
+	{"changes-keys", "Key changes", "keys and contexts", []string{"context.", "key.", "legacy."}, true},
 	{
-		"changes-appliance", "Changes to the appliance", "nodes, tenants, policies, settings and backups; acts after an incident",
+		"changes-appliance", "Appliance changes", "nodes, tenants, policies, settings, backups and incident response",
 		[]string{"cluster.", "node.", "tenant.", "policy.", "settings.", "backup.", "incident."}, true,
 	},
 	{
-		"decisions", "Decisions", "requests for approval, and who approved, rejected or withdrew them",
+		"decisions", "Decisions", "approval requests, and who approved, rejected or withdrew them",
 		[]string{approvalRequested, "approval.decide", "approval.cancel"}, false,
 	},
-	{"sign-ins", "Sign-ins", "and sign-outs of people", append(rbac.SignInNames(), "session.logout", "session.end"), false},
-	{"log-access", "Access to the audit log", "who searched or exported it, and what was held or removed", []string{"audit."}, false},
-	{failuresTable, "Refused or failed", "calls of people and programs, also those that have no end in the logs", nil, false},
+	{"sign-ins", "Logins", "user logins and logouts", append(rbac.SignInNames(), "session.logout", "session.end"), false},
+	{"log-access", "Audit log access", "searches, exports, legal holds and removals", []string{"audit."}, false},
+	{failuresTable, "Denied or failed requests", "requests by users and applications, including those with no recorded " +
+		"outcome", nil, false},
 }
 
 const (
@@ -108,7 +109,7 @@ func (w *eventWriter) open() (err error) {
 
 func (w *eventWriter) close() error {
 	err := w.all.close()
-	w.tables = append(w.tables, packTable{Name: tableName, Title: "All records", What: "in the order of their times", Files: w.all.files, Rows: w.all.total})
+	w.tables = append(w.tables, packTable{Name: tableName, Title: "All records", What: "in chronological order", Files: w.all.files, Rows: w.all.total})
 	for _, k := range eventTables {
 		if s := w.byTable[k.name]; s != nil {
 			err = errors.Join(err, s.close())

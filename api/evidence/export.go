@@ -50,7 +50,7 @@ const (
 )
 
 // ErrFolder indicates that the directory contains something other than a resumable export. Retrying does not help.
-var ErrFolder = errors.New("the folder cannot be used")
+var ErrFolder = errors.New("cannot use the output directory")
 
 // Write exports the audit logs to dir, creating it if necessary. It resumes an interrupted export and retries nodes
 // whose logs are missing.
@@ -91,7 +91,7 @@ func (x *exporter) write(ctx context.Context) (*Manifest, error) {
 		if _, there := x.manifest.Files[tableName+"."+string(form)]; len(failed) == 0 && !there {
 			x.manifest.Kept = false
 			if err := x.writeTable(form); err != nil {
-				failed = append(failed, fmt.Errorf("the table %s: %w", form, err))
+				failed = append(failed, fmt.Errorf("write %s table: %w", form, err))
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func (x *exporter) fetchLogs(ctx context.Context) (failed []error, err error) {
 	for i := range x.manifest.Logs {
 		if l := &x.manifest.Logs[i]; !l.Complete {
 			if err := x.fetchLog(ctx, l, policy != nil); err != nil {
-				failed = append(failed, fmt.Errorf("the log of %s: %w", l.Node, err))
+				failed = append(failed, fmt.Errorf("export log of %s: %w", l.Node, err))
 			}
 		}
 	}
@@ -144,14 +144,15 @@ func (x *exporter) loadManifest() (err error) {
 	case errors.Is(err, fs.ErrNotExist):
 		files, err := x.dir.files()
 		if err == nil && len(files) > 0 {
-			err = fmt.Errorf("%w: it has other files; name an empty one, or one that is not there", ErrFolder)
+			err = fmt.Errorf("%w: it contains other files; use an empty or new directory", ErrFolder)
 		}
 		x.manifest = &Manifest{From: x.From, To: x.To}
 		return err
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrFolder, err)
 	case !x.manifest.From.Equal(x.From) || !x.manifest.To.Equal(x.To):
-		return fmt.Errorf("%w: it has an export of another time; name another folder, or the same time to go on", ErrFolder)
+		return fmt.Errorf("%w: it contains an export of a different period; use another directory, or the same "+
+			"period to resume", ErrFolder)
 	}
 	return nil
 }
@@ -167,7 +168,7 @@ func (x *exporter) fetchRanges(ctx context.Context) error {
 	}
 	for _, l := range logs.Logs {
 		if !isValidDirName(l.Node) {
-			return fmt.Errorf("the appliance has a node %q, which cannot be the name of a folder", l.Node)
+			return fmt.Errorf("node name %q is not a valid directory name", l.Node)
 		}
 		if !slices.ContainsFunc(x.manifest.Logs, func(had Part) bool { return had.Node == l.Node }) {
 			x.manifest.Logs = append(x.manifest.Logs, Part{Node: l.Node, First: l.First, Last: l.Last, Complete: l.First == 0})
@@ -200,7 +201,7 @@ func (x *exporter) fetchLog(ctx context.Context, l *Part, signed bool) error {
 		_, have, err = x.fetchLines(ctx, l, end)
 	}
 	if err == nil && have < l.Last {
-		err = fmt.Errorf("it gave no lines behind record %d, and has some up to %d", have, l.Last)
+		err = fmt.Errorf("the node returned no lines after record %d, but its log extends to record %d", have, l.Last)
 	}
 	if err == nil && tree != nil {
 		err = errors.Join(x.fetchTiles(ctx, l.Node, tree, first, have), from.err)

@@ -29,7 +29,7 @@ type Records interface {
 var _ Records = (*client.Client)(nil)
 
 // ErrChanged indicates that the exported logs failed verification. Verify reports the details.
-var ErrChanged = errors.New("there is no evidence pack, since the logs are not as they were written")
+var ErrChanged = errors.New("cannot create the evidence pack: the audit logs failed verification")
 
 // Pack creates an evidence pack: an export, tables of permissions and events, and a report that maps compliance
 // requirements to them. Like Write, it resumes after an interruption. It does not modify a finished pack.
@@ -128,7 +128,7 @@ func forEach[T any](list iter.Seq2[T, error], do func(*T) error) error {
 }
 
 func (p *packer) writeUsers(ctx context.Context) error {
-	return p.writeInventory(packTable{Name: "people", Title: "People and their roles", What: "with their state, and how they sign in"},
+	return p.writeInventory(packTable{Name: "people", Title: "Users and roles", What: "status and login methods"},
 		[]string{"id", "name", "display_name", "email", "roles", "status", "identity_provider", "password", "passkeys", "created_at"},
 		func(write func(...string) error) error {
 			return forEach(p.AllUsers(ctx, nil), func(u *wire.User) error {
@@ -147,7 +147,7 @@ func yesNo(b bool) string {
 }
 
 func (p *packer) writeApplications(ctx context.Context) error {
-	return p.writeInventory(packTable{Name: "applications", Title: "Applications and their grants", What: "a row for each context that one may use"},
+	return p.writeInventory(packTable{Name: "applications", Title: "Applications and grants", What: "one row per granted context"},
 		[]string{
 			"id", "name", "team", "environment", "status", "context", "encrypt", "decrypt", "decrypt_with_compromised_keys", "created_by", "created_at",
 			"tokens_revoked_at",
@@ -175,7 +175,7 @@ func atLeastOne[T any](list []T) []T {
 }
 
 func (p *packer) writeKeys(ctx context.Context) error {
-	return p.writeInventory(packTable{Name: "keys", Title: "Key versions", What: "with their states and dates"},
+	return p.writeInventory(packTable{Name: "keys", Title: "Key versions", What: "states and dates"},
 		[]string{
 			"context", "key", "version", "key_id", "algorithm", "imported", "state", "in_use", "created_at", "deactivated_at", "destroy_at", "destroyed_at",
 			"reason",
@@ -200,7 +200,8 @@ func (p *packer) writeKeys(ctx context.Context) error {
 }
 
 func (p *packer) writeApprovals(ctx context.Context) error {
-	return p.writeInventory(packTable{Name: "approvals", Title: "Approvals", What: "a row for each person who decided; what ended more than 90 days ago can be gone, and is under Decisions"},
+	return p.writeInventory(packTable{Name: "approvals", Title: "Approvals", What: "one row per approver; requests " +
+		"closed more than 90 days ago may appear only under Decisions"},
 		[]string{
 			"id", "act", "on", "state", "needs", "requester", "requester_id", "reason", "created_at", "decided_at", "person", "person_id", "decision", "at",
 			"their_reason",

@@ -25,7 +25,7 @@ func VerifyProof(file []byte, want Check) (*Proven, error) {
 		return nil, err
 	}
 	if want.Policy == nil {
-		return nil, errors.New("a proof convinces only with the keys that count: a policy is needed")
+		return nil, errors.New("a trust policy is required to verify a proof")
 	}
 	policy, err := checkpoint.ParsePolicy(want.Policy)
 	if err != nil {
@@ -44,7 +44,7 @@ func VerifyProof(file []byte, want Check) (*Proven, error) {
 		return nil, err
 	}
 	if at := tree.first + uint64(p.Index); at != receipt.Sequence { // #nosec G115 -- an index of the tree
-		return nil, fmt.Errorf("the proof is that of record %d, and the receipt of record %d", at, receipt.Sequence)
+		return nil, fmt.Errorf("the proof is for record %d, but the receipt is for record %d", at, receipt.Sequence)
 	}
 	return &Proven{Receipt: receipt.String(), Log: signed.Origin, Records: signed.N}, nil
 }
@@ -53,5 +53,6 @@ func VerifyProof(file []byte, want Check) (*Proven, error) {
 func (p *Proven) String() string {
 	node, number, _ := strings.Cut(p.Receipt, "/")
 	number, hash, _ := strings.Cut(number, "/")
-	return fmt.Sprintf("record %s of %s, with the hash %s, is in the log %s\nthe nodes signed it when the log had %d records\n", number, node, hash, p.Log, p.Records)
+	return fmt.Sprintf("record %s of %s, with hash %s, is included in log %s\nthe signed checkpoint covers %d "+
+		"records\n", number, node, hash, p.Log, p.Records)
 }

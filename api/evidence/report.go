@@ -25,30 +25,34 @@ const (
 )
 
 var requirements = []requirement{
-	{pci, "10.2.1.1", "who had access to card data", []string{tableName},
-		"It is programs that encrypt and decrypt. Which person used such a program is in its own log."},
-	{pci, "10.2.1.2", "all that administrators did", []string{"changes-people", "changes-applications", "changes-keys", "changes-appliance", "decisions", tableName}, ""},
-	{pci, "10.2.1.3", "who had access to audit logs", []string{"log-access"}, "Who read the files on a node's disk is in the log of that machine."},
-	{pci, "10.2.1.4", "attempts at access that were invalid", []string{failuresTable}, ""},
-	{pci, "10.2.1.5", "changes to accounts, rights and credentials", []string{"changes-people", "changes-applications"}, ""},
-	{pci, "10.2.1.6", "audit logs that were begun, started, stopped or paused", []string{signedLogsPart, "log-access"},
-		"No setting stops the audit log: a call whose record cannot be written is refused. When a node started and stopped is in the log of its machine."},
-	{pci, "10.2.1.7", "system-level objects that were made or deleted", []string{"changes-keys", "changes-applications", "changes-appliance"}, ""},
-	{pci, "10.2.2", "in each record who, what, when, from where, on what, and the result", []string{tableName}, ""},
-	{pci, "10.3.2, 10.3.4", "audit logs that nobody changes unnoticed", []string{signedLogsPart}, ""},
-	{pci, "10.5.1", "audit logs of twelve months", []string{signedLogsPart}, "This pack shows the time that it is of."},
-	{pci, "10.4, 10.6, 10.7", "reviews of the logs, clocks that agree, controls that fail and are noticed", nil, ""},
-	{"ISO/IEC 27001:2022", "A.8.15", "logs of activities, exceptions and faults, which are kept and protected", []string{signedLogsPart, tableName, failuresTable},
-		"How you analyse them is not here."},
-	{soc2, "CC6.1 to CC6.3", "who has access to what, and how it was given, changed and taken away: the population to draw samples from",
+	{pci, "10.2.1.1", "user access to cardholder data", []string{tableName},
+		"Records identify the calling application. End users are identified in that application's own logs."},
+	{pci, "10.2.1.2", "all administrator actions", []string{"changes-people", "changes-applications", "changes-keys", "changes-appliance", "decisions", tableName}, ""},
+	{pci, "10.2.1.3", "access to audit logs", []string{"log-access"}, "Direct access to files on a node must be audited by the host."},
+	{pci, "10.2.1.4", "invalid access attempts", []string{failuresTable}, ""},
+	{pci, "10.2.1.5", "changes to accounts, permissions and credentials", []string{"changes-people", "changes-applications"}, ""},
+	{pci, "10.2.1.6", "initializing, starting, stopping or pausing audit logs", []string{signedLogsPart, "log-access"},
+		"Audit logging cannot be disabled: requests fail if the log cannot be written. Node starts and stops are " +
+			"in the host's system log."},
+	{pci, "10.2.1.7", "creation and deletion of system-level objects", []string{"changes-keys", "changes-applications", "changes-appliance"}, ""},
+	{pci, "10.2.2", "user, event type, time, origin, resource and result in each record", []string{tableName}, ""},
+	{pci, "10.3.2, 10.3.4", "tamper detection for audit logs", []string{signedLogsPart}, ""},
+	{pci, "10.5.1", "twelve months of audit log history", []string{signedLogsPart}, "This pack covers only the period stated above."},
+	{pci, "10.4, 10.6, 10.7", "log reviews, time synchronization and detection of control failures", nil, ""},
+	{"ISO/IEC 27001:2022", "A.8.15", "retained and protected logs of activities, exceptions and faults", []string{signedLogsPart, tableName, failuresTable},
+		"Log analysis is not covered."},
+	{soc2, "CC6.1 to CC6.3", "current access, and how it was granted, changed and revoked (the population for " +
+		"sampling)",
 		[]string{"people", "applications", "approvals", "decisions", "changes-people", "changes-applications"}, ""},
-	{soc2, "CC7.2", "events that can be a sign of an attack or a fault", []string{failuresTable, "sign-ins", "changes-appliance", tableName}, "How you watch for them is not here."},
+	{soc2, "CC7.2", "events that may indicate an attack or a failure", []string{failuresTable, "sign-ins", "changes-appliance", tableName}, "Monitoring procedures are not covered."},
 	{"DORA", "Regulation (EU) 2024/1774, article 12", "logs of access, identities and changes, protected against tampering and deletion",
 		[]string{signedLogsPart, "sign-ins", failuresTable, "changes-people", "changes-applications", "changes-keys", "changes-appliance"},
-		"Capacity, network traffic, physical access, failures of logging and the reference clock are not here."},
-	{"NIS2", "Regulation (EU) 2024/2690, annex 3.2", "logs of accounts, rights, sign-ins, access, administration and critical settings",
+		"Capacity, network traffic, physical access, logging failures and the reference clock are not covered."},
+	{"NIS2", "Regulation (EU) 2024/2690, annex 3.2", "logs of accounts, permissions, logins, access, " +
+		"administration and critical settings",
 		[]string{signedLogsPart, "sign-ins", "changes-people", "changes-applications", "changes-appliance", tableName},
-		"Network traffic, use of resources, physical access, files on the machines, your reviews and the reference clock are not here."},
+		"Network traffic, resource usage, physical access, host files, log reviews and the reference clock are " +
+			"not covered."},
 }
 
 //go:embed report.html
@@ -60,7 +64,7 @@ var pageTemplate = template.Must(template.New(pageName).Funcs(template.FuncMap{
 
 // writePage writes report.html, the index page of the pack.
 func (p *packer) writePage(verified *Report, who *wire.WhoAmIResponse) error {
-	titles := map[string]string{signedLogsPart: "The signed logs"}
+	titles := map[string]string{signedLogsPart: "Signed logs"}
 	for _, s := range p.tables {
 		titles[s.Name] = s.Title
 	}

@@ -78,7 +78,7 @@ func openTree(signed []byte, node string, from *tileStore) (*signedTree, error) 
 	}
 	_, of, first, err := checkpoint.ParseOrigin(c.Origin)
 	if err != nil || of != node {
-		return nil, fmt.Errorf("the checkpoint is of the log %q, not of one of %s", c.Origin, node)
+		return nil, fmt.Errorf("the checkpoint belongs to log %q, not to node %s", c.Origin, node)
 	}
 	return &signedTree{Checkpoint: c, first: first, hashes: tlog.TileHashReader(c.Tree, from)}, nil
 }

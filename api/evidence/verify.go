@@ -32,7 +32,7 @@ func (f Finding) String() string {
 	var b strings.Builder
 	switch {
 	case f.Last > f.Record:
-		fmt.Fprintf(&b, "one of the records %d to %d of %s", f.Record, f.Last, f.Node)
+		fmt.Fprintf(&b, "one of records %d to %d of %s", f.Record, f.Last, f.Node)
 	case f.Record > 0:
 		fmt.Fprintf(&b, "record %d of %s", f.Record, f.Node)
 	}
@@ -102,7 +102,7 @@ func Verify(dir string, want Check) (*Report, error) {
 	defer func() { _ = f.Close() }() // read-only
 	m, err := f.readManifest()
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is no export of audit logs: it has no %s", dir, manifestName)
+		return nil, fmt.Errorf("%s is not an audit export: %s is missing", dir, manifestName)
 	}
 	if err != nil {
 		return nil, err
@@ -116,14 +116,14 @@ func Verify(dir string, want Check) (*Report, error) {
 		return nil, err
 	}
 	if !m.Complete {
-		r.addFinding(Finding{File: manifestName, Problem: "the export did not come to its end: run the command that makes it again"})
+		r.addFinding(Finding{File: manifestName, Problem: "the export is incomplete; rerun the export command to resume"})
 	}
 	for _, gone := range m.Missing {
-		r.addUnproven("%s: its log is not here: %s", gone.Node, gone.Reason)
+		r.addUnproven("%s: the log is not in the export: %s", gone.Node, gone.Reason)
 	}
 	for _, l := range m.Logs {
 		if l.First == 0 {
-			r.addUnproven("%s: its log had no record of this time, as the appliance said", l.Node)
+			r.addUnproven("%s: the appliance reported no records for this period", l.Node)
 			continue
 		}
 		c := logVerifier{dir: f, report: r, declared: l, actual: Log{Node: l.Node}}
@@ -139,12 +139,12 @@ func Verify(dir string, want Check) (*Report, error) {
 		}
 	}
 	if want.Receipt != "" && !r.receiptFound {
-		r.addFinding(Finding{Node: receipt.Node, Record: receipt.Sequence, Problem: "the export does not have the log or the time of the receipt"})
+		r.addFinding(Finding{Node: receipt.Node, Record: receipt.Sequence, Problem: "the export does not cover the receipt's node or time"})
 	}
 	return r, nil
 }
 
-var errReceipt = errors.New("a receipt has the form NODE/NUMBER/HASH")
+var errReceipt = errors.New("invalid receipt; expected NODE/NUMBER/HASH")
 
 // checkReceipt compares a receipt with the record that has its number.
 func (r *Report) checkReceipt(c *logVerifier) {
@@ -152,7 +152,8 @@ func (r *Report) checkReceipt(c *logVerifier) {
 	case c.hash == audit.Receipt{}.Hash:
 		return
 	case c.hash != at.Hash:
-		r.addFinding(Finding{Node: at.Node, Record: at.Sequence, Problem: "the receipt is that of another record than the one that stands here: one of the two is not what the appliance gave out"})
+		r.addFinding(Finding{Node: at.Node, Record: at.Sequence, Problem: "the record's hash does not match the " +
+			"receipt; either the record or the receipt was altered"})
 	default:
 		r.Record = c.text
 	}
@@ -179,13 +180,13 @@ func (r *Report) checkFiles(f exportDir, unfinished bool) error {
 		case !there:
 			r.addFinding(Finding{File: name, Problem: "the file is missing"})
 		case sum != r.Manifest.Files[name]:
-			r.addFinding(Finding{File: name, Problem: "the file was changed"})
+			r.addFinding(Finding{File: name, Problem: "the file was modified"})
 		}
 	}
 	for _, name := range names {
 		_, listed := r.Manifest.Files[name]
 		if !listed && name != manifestName && !r.Manifest.hasLines(name) && r.Manifest.Complete && !unfinished {
-			r.addUnproven("%s: the export does not have this file: somebody put it there", name)
+			r.addUnproven("%s: the file is not part of the export and was added later", name)
 		}
 	}
 	return nil
@@ -196,8 +197,8 @@ func (r *Report) readPolicy(f exportDir, text []byte) (*checkpoint.Policy, error
 	if text == nil {
 		var err error
 		if text, err = f.read(policyName); errors.Is(err, fs.ErrNotExist) {
-			r.addUnproven("the nodes did not sign their logs when the export was made, so somebody who could write a node's files can have written its log " +
-				"anew from some record on")
+			r.addUnproven("the logs were not signed at the time of the export, so an attacker with write access " +
+				"to a node's files could have rewritten its log")
 			return nil, nil
 		} else if err != nil {
 			return nil, err
@@ -228,7 +229,8 @@ func (r *Report) checkPolicyNodes(policy []byte) {
 		origin, _, _ := strings.Cut(key, "+")
 		if parts := strings.Split(origin, "/"); isLog && len(parts) > 2 && !known[parts[2]] {
 			known[parts[2]] = true
-			r.addUnproven("%s: its log is not here, and the policy has its keys: the node was removed from the cluster, or its log from the export", parts[2])
+			r.addUnproven("%s: the policy lists this node, but the export has no log for it; either the node left "+
+				"the cluster or its log was removed from the export", parts[2])
 		}
 	}
 }
@@ -251,7 +253,7 @@ func (r *Report) String() string {
 	for _, l := range r.Logs {
 		fmt.Fprintf(&b, "%s: records %d to %d", l.Node, l.First, l.Last)
 		if l.Withheld > 0 {
-			fmt.Fprintf(&b, ", %d of them withheld: only their hashes are here", l.Withheld)
+			fmt.Fprintf(&b, ", %d withheld (hash only)", l.Withheld)
 		}
 		if l.Signed > 0 {
 			fmt.Fprintf(&b, "; signed up to %d", l.Signed)
@@ -259,7 +261,8 @@ func (r *Report) String() string {
 		b.WriteString("\n")
 	}
 	if r.Own {
-		fmt.Fprintf(&b, "keys: the policy that came with the export, SHA-256 %s. Compare it with 'cryptoserve audit policy', or give --policy\n", r.PolicySum)
+		fmt.Fprintf(&b, "keys: using the export's own policy, SHA-256 %s; compare it with 'cryptoserve audit "+
+			"policy', or pass --policy\n", r.PolicySum)
 	}
 	for _, text := range r.Unproven {
 		fmt.Fprintf(&b, "not proven: %s\n", text)
@@ -269,14 +272,14 @@ func (r *Report) String() string {
 	}
 	switch {
 	case r.Record != nil:
-		fmt.Fprintf(&b, "record of the receipt: %s\n", r.Record)
+		fmt.Fprintf(&b, "receipt record: %s\n", r.Record)
 	case r.receiptFound && r.OK():
-		b.WriteString("record of the receipt: it is here, and only its hash is shown\n")
+		b.WriteString("receipt record: present, but withheld (hash only)\n")
 	}
 	if r.OK() {
-		b.WriteString("result: everything here is as it was written\n")
+		b.WriteString("result:   OK, no record or file was modified\n")
 	} else {
-		b.WriteString("result: NOT as written; keep a copy of the folder as it is\n")
+		fmt.Fprintf(&b, "result:   FAILED, %d findings; keep an unmodified copy of the directory as evidence\n", len(r.Findings))
 	}
 	return b.String()
 }

@@ -60,7 +60,7 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 		}
 		line, err := c.chain.Next(text)
 		if first := firstSequence(c.lines.position.file); err == nil && c.actual.First == 0 && line.Sequence != first {
-			c.addFinding(first, 0, c.lines.position, fmt.Sprintf("record %d stands here", line.Sequence))
+			c.addFinding(first, 0, c.lines.position, fmt.Sprintf("found record %d instead", line.Sequence))
 			return nil
 		}
 		if err != nil {
@@ -93,7 +93,8 @@ func (c *logVerifier) openTree(policy *checkpoint.Policy) error {
 	signed, err := c.dir.read(c.declared.file(checkpointName))
 	if errors.Is(err, fs.ErrNotExist) {
 		if name := c.declared.file(checkpointName); !slices.ContainsFunc(c.report.Findings, func(f Finding) bool { return f.File == name }) {
-			c.report.addFinding(Finding{File: name, Problem: "it is missing, and the nodes sign their logs: without it the log can have been written anew from some record on"})
+			c.report.addFinding(Finding{File: name, Problem: "the checkpoint is missing although the nodes sign " +
+				"their logs; the log could have been rewritten"})
 		}
 		return nil
 	}
@@ -192,10 +193,11 @@ func (c *logVerifier) verifyTile() bool {
 	bad, end, err := c.findMismatch()
 	switch {
 	case errors.Is(err, errRemoved):
-		c.addUnproven("%s: the parts of the tree over the records %d to %d were removed with records before them; only the chain shows that they are as written",
+		c.addUnproven("%s: the tiles for records %d to %d were removed along with earlier records, so only the "+
+			"hash chain verifies them",
 			c.declared.Node, c.sequenceOf(0), c.sequenceOf(len(c.leaves)-1))
 	case err != nil:
-		c.report.addFinding(Finding{File: c.declared.Node, Problem: "the tree over the log cannot be read from " + checkpointName + " and tile: " + err.Error()})
+		c.report.addFinding(Finding{File: c.declared.Node, Problem: "cannot read the Merkle tree from " + checkpointName + " and tiles: " + err.Error()})
 		return false
 	case end > bad:
 		c.addFinding(c.sequenceOf(bad), c.sequenceOf(end-1), c.positions[bad], problemRewritten)
@@ -205,7 +207,7 @@ func (c *logVerifier) verifyTile() bool {
 	return true
 }
 
-const problemRewritten = "the line was written anew: the nodes signed another"
+const problemRewritten = "the record was rewritten: it does not match the signed checkpoint"
 
 // errRemoved indicates that a tile was removed together with some of its records.
 var errRemoved = errors.New("removed")
@@ -315,29 +317,34 @@ func (c *logVerifier) checkTruncation() {
 	}
 	switch {
 	case c.actual.First == 0:
-		c.addFinding(c.declared.First, 0, linePosition{file: c.declared.Node}, "it is missing, and so are all others")
+		c.addFinding(c.declared.First, 0, linePosition{file: c.declared.Node}, "this record and all others are missing")
 		return
 	case c.actual.First > c.declared.First:
-		c.addFinding(c.declared.First, 0, linePosition{}, fmt.Sprintf("the log here begins with record %d: what stood before it is missing", c.actual.First))
+		c.addFinding(c.declared.First, 0, linePosition{}, fmt.Sprintf("the exported log starts at record %d; the "+
+			"earlier records are missing", c.actual.First))
 		return
 	case c.actual.Last < c.declared.Last:
-		c.addFinding(c.actual.Last+1, 0, at, "the log here ends before it: the rest was cut off")
+		c.addFinding(c.actual.Last+1, 0, at, "the exported log is truncated before this record")
 		return
 	case c.coversStart || c.actual.First <= oldest:
 	case c.removedByRetention:
-		c.addUnproven("%s: a rule removed the records up to %d from the log before the export, as a record here says", c.declared.Node, c.actual.First-1)
+		c.addUnproven("%s: according to an exported record, a retention rule removed the records up to %d before "+
+			"the export", c.declared.Node, c.actual.First-1)
 	case c.startWithheld:
-		c.addUnproven("%s: the time of record %d is withheld, so the export can lack records of the time before it", c.declared.Node, c.actual.First)
+		c.addUnproven("%s: the time of record %d is withheld, so earlier records in the period could be missing", c.declared.Node, c.actual.First)
 	default:
-		c.addUnproven("%s: the records up to %d were not in the log any more. 'cryptoserved audit verify' on the node tells who removed them", c.declared.Node, c.actual.First-1)
+		c.addUnproven("%s: the records up to %d were no longer in the log; run 'cryptoserved audit verify' on the "+
+			"node to see who removed them", c.declared.Node, c.actual.First-1)
 	}
 	switch {
 	case c.tree == nil || c.coversEnd || c.actual.Last == c.tree.lastSequence():
 	case c.actual.Last > c.tree.lastSequence():
-		c.addUnproven("%s: no checkpoint is newer than record %d, so only the chain vouches for those up to %d", c.declared.Node, c.tree.lastSequence(), c.actual.Last)
+		c.addUnproven("%s: the checkpoint ends at record %d, so only the hash chain verifies the later records up "+
+			"to %d", c.declared.Node, c.tree.lastSequence(), c.actual.Last)
 	case c.endWithheld:
-		c.addUnproven("%s: the time of record %d is withheld, so the export can lack records of the time behind it", c.declared.Node, c.actual.Last)
+		c.addUnproven("%s: the time of record %d is withheld, so later records in the period could be missing", c.declared.Node, c.actual.Last)
 	default:
-		c.addFinding(c.actual.Last+1, 0, at, fmt.Sprintf("the log here ends before it, and the nodes signed records up to %d: the rest was cut off", c.tree.lastSequence()))
+		c.addFinding(c.actual.Last+1, 0, at, fmt.Sprintf("the exported log is truncated before this record; the "+
+			"checkpoint covers records up to %d", c.tree.lastSequence()))
 	}
 }

@@ -28,7 +28,8 @@ const Custodians = "custodians"
 func Questions(p wire.SetupPlace) []Question {
 	return append([]Question{
 		{
-			Field: "owners", Name: "Owners", Consequence: "They manage the appliance. Write names with commas between; with one alone nobody can approve.",
+			Field: "owners", Name: "Owners", Consequence: "Comma-separated names of the users who manage the " +
+				"appliance. Dual control requires at least two.",
 			set: func(in *wire.FirstRun, text string) {
 				in.Owners = nil
 				for name := range strings.SplitSeq(text, ",") {
@@ -38,8 +39,8 @@ func Questions(p wire.SetupPlace) []Question {
 		},
 		{
 			Field: Custodians, Name: "Custodians", Default: "3 of 5", Choices: []string{"3 of 5", "2 of 3", wire.NoCustodians},
-			Consequence: "'3 of 5' makes papers for five people, any three of whom can bring the keys back when every token is lost. Or give the " +
-				"ceremony.pem of shares that there are. With '" + wire.NoCustodians + "' whoever loses all tokens loses all data.",
+			Consequence: "'3 of 5' creates recovery shares for five custodians; any three can recover the keys if " +
+				"all HSMs are lost. To use existing shares, provide their ceremony.pem. With '" + wire.NoCustodians + "', losing all HSMs means losing all data.",
 			set: func(in *wire.FirstRun, text string) { in.Custodians = text },
 		},
 	}, Settings(p)...)
@@ -49,12 +50,12 @@ func Questions(p wire.SetupPlace) []Question {
 func Settings(p wire.SetupPlace) []Question {
 	return slices.DeleteFunc([]Question{
 		{
-			Field: "config.cluster.name", Name: "Name of this node", Consequence: "People see it in lists.", Default: p.Host,
+			Field: "config.cluster.name", Name: "Node name", Consequence: "Identifies this node in the console and CLI.", Default: p.Host,
 			configKeys: []string{"cluster.name"}, set: configSetter("cluster.name"),
 		},
 		{
-			Field: "config.cluster", Name: "Address for other nodes",
-			Consequence: "They reach this one there, and can join. 'none' keeps it alone.",
+			Field: "config.cluster", Name: "Cluster address",
+			Consequence: "The address that other nodes use to reach this node. Enter 'none' for a standalone node.",
 			Default:     p.Host + ":8444", configKeys: []string{"cluster.listen", "cluster.advertise"},
 			set: func(in *wire.FirstRun, text string) {
 				if text == "none" {
@@ -68,9 +69,10 @@ func Settings(p wire.SetupPlace) []Question {
 			},
 		},
 		{
-			Field: "config.hsm", Name: "Token",
-			Consequence: "The PKCS#11 module of your HSM, which holds the keys; the node finds its PIN in /etc/credstore or in the file that hsm.pin_file of its " +
-				"configuration names. 'softhsm' makes a token in software: whoever copies the disk has the keys.",
+			Field: "config.hsm", Name: "HSM",
+			Consequence: "Path of your HSM's PKCS#11 module. The node reads the PIN from /etc/credstore or from " +
+				"the file set in hsm.pin_file. 'softhsm' uses a software HSM: anyone who copies the disk can " +
+				"obtain the keys.",
 			Default: "softhsm", configKeys: []string{"hsm.module", "hsm.softhsm_dir"},
 			set: func(in *wire.FirstRun, text string) {
 				if in.Config["hsm"] = map[string]any{"softhsm_dir": filepath.Join(p.DataDir, "token")}; text != "softhsm" {
@@ -80,11 +82,12 @@ func Settings(p wire.SetupPlace) []Question {
 		},
 		{
 			Field: "config.fips", Name: "FIPS mode",
-			Consequence: "disabled, preferred (approved algorithms wherever the appliance chooses) or enabled (no others at all).",
-			Default:     "disabled", Choices: []string{"disabled", "preferred", "enabled"}, configKeys: []string{"fips.mode"}, set: configSetter("fips.mode"),
+			Consequence: "disabled, preferred (the appliance chooses approved algorithms) or enabled (only " +
+				"approved algorithms are allowed).",
+			Default: "disabled", Choices: []string{"disabled", "preferred", "enabled"}, configKeys: []string{"fips.mode"}, set: configSetter("fips.mode"),
 		},
 		{
-			Field: "config.backup", Name: "Directory for backups", Consequence: "One on this machine is lost with it.",
+			Field: "config.backup", Name: "Backup directory", Consequence: "Backups on a local disk are lost if this host is lost.",
 			Default: filepath.Join(p.DataDir, "backups"), configKeys: []string{"backup.targets"},
 			set: func(in *wire.FirstRun, text string) {
 				in.Config["backup"] = map[string]any{"targets": []any{map[string]any{"name": "first", "directory": text}}}

@@ -67,7 +67,8 @@ func (a *App) EncryptText(ctx context.Context, contextName, text string, with ..
 	return base64.StdEncoding.EncodeToString(sealed), err
 }
 
-var errNotBase64 = errors.New("sdk: the ciphertext is not base64: EncryptText makes such texts, and Decrypt takes bytes")
+var errNotBase64 = errors.New("sdk: the ciphertext is not base64; pass the output of EncryptText, or use Decrypt " +
+	"for raw bytes")
 
 // DecryptText decrypts the output of EncryptText.
 func (a *App) DecryptText(ctx context.Context, contextName, ciphertext string, with ...Option) (string, error) {
@@ -83,7 +84,7 @@ func (a *App) DecryptText(ctx context.Context, contextName, ciphertext string, w
 func (a *App) EncryptJSON(ctx context.Context, contextName string, value any, with ...Option) ([]byte, error) {
 	text, err := json.Marshal(value)
 	if err != nil {
-		return nil, fmt.Errorf("sdk: the value as JSON: %w", err)
+		return nil, fmt.Errorf("sdk: encode value as JSON: %w", err)
 	}
 	defer clear(text)
 	return a.Encrypt(ctx, contextName, text, with...)
@@ -98,9 +99,9 @@ func (a *App) DecryptJSON(ctx context.Context, contextName string, ciphertext []
 	defer clear(text)
 	if err := json.Unmarshal(text, into); err != nil {
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			return fmt.Errorf("sdk: the plaintext does not fit into %T: its field %q has another type", into, wrong.Field)
+			return fmt.Errorf("sdk: cannot unmarshal the plaintext into %T: field %q has the wrong type", into, wrong.Field)
 		}
-		return fmt.Errorf("sdk: the plaintext is no JSON that fits into %T", into) // err may quote the plaintext
+		return fmt.Errorf("sdk: the plaintext is not valid JSON for %T", into) // err may quote the plaintext
 	}
 	return nil
 }
@@ -120,7 +121,7 @@ func (a *App) DecryptStream(ctx context.Context, contextName string, dst io.Writ
 
 func withStreamHint(err error) error {
 	if errors.Is(err, client.ErrCut) {
-		return &hintError{err, "throw away what was written, and begin again"}
+		return &hintError{err, "discard the output and retry"}
 	}
 	return withHint(err)
 }

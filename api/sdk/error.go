@@ -80,16 +80,18 @@ func withHint(err error) error {
 		if kind := apiErr.Kind(); kind != nil {
 			return &hintError{err, kind.Advice()}
 		}
-		return &hintError{err, "it is no answer of CryptoServe: look for a proxy in between, and at HTTPS_PROXY"}
+		return &hintError{err, "the response did not come from CryptoServe; check HTTPS_PROXY and any proxy in " +
+			"front of the server"}
 	}
 	if connect, ok := errors.AsType[*client.ConnectError](err); ok {
 		if _, bad := errors.AsType[*tls.CertificateVerificationError](err); bad {
-			return &hintError{err, "give the CA of the appliance in CRYPTOSERVE_CA or to 'cryptoserve login --ca FILE', and the server by a name that its certificate has"}
+			return &hintError{err, "set the appliance CA with CRYPTOSERVE_CA or 'cryptoserve login --ca FILE', " +
+				"and use a hostname listed in the server certificate"}
 		}
 		if strings.Contains(connect.Err.Error(), "proxyconnect") {
-			return &hintError{err, "look at HTTPS_PROXY, and put the server into NO_PROXY"}
+			return &hintError{err, "check HTTPS_PROXY, or add the server to NO_PROXY"}
 		}
-		return &hintError{err, "look whether the server runs and is reached at this address"}
+		return &hintError{err, "check that the server is running and reachable at this address"}
 	}
 	return err
 }

@@ -29,7 +29,7 @@ var hashes = map[algs.Name]func() hash.Hash{
 // application imports golang.org/x/crypto/blake2b.
 var linkedHashes = map[algs.Name]crypto.Hash{algs.BLAKE2b256: crypto.BLAKE2b_256, algs.BLAKE2b512: crypto.BLAKE2b_512}
 
-var errNotLinked = errors.New(`sdk: Go's standard library has no BLAKE2b: add import _ "golang.org/x/crypto/blake2b" to the program`)
+var errNotLinked = errors.New(`sdk: BLAKE2b is not linked; add import _ "golang.org/x/crypto/blake2b" to the application`)
 
 var macs = map[algs.Name]algs.Name{
 	algs.HMACSHA256: algs.SHA256, algs.HMACSHA384: algs.SHA384, algs.HMACSHA512: algs.SHA512, algs.HMACSHA3_256: algs.SHA3_256,
@@ -49,7 +49,7 @@ func NewHash(algorithm string) (hash.Hash, error) {
 		}
 		return h.New(), nil
 	}
-	return nil, fmt.Errorf("sdk: there is no hash function %q here: use sha256, sha384, sha512, sha3-256 or blake2b", algorithm)
+	return nil, fmt.Errorf("sdk: unsupported hash function %q; use sha256, sha384, sha512, sha3-256 or blake2b", algorithm)
 }
 
 // NewMAC returns an HMAC that is computed locally with the caller's key. The algorithm is "hmac-sha256", "hmac-sha512"
@@ -58,9 +58,9 @@ func NewMAC(algorithm string, key []byte) (hash.Hash, error) {
 	of, known := macs[algs.Canonical(algorithm)]
 	switch {
 	case !known:
-		return nil, fmt.Errorf("sdk: there is no MAC %q here: use hmac-sha256 or hmac-sha512", algorithm)
+		return nil, fmt.Errorf("sdk: unsupported MAC %q; use hmac-sha256 or hmac-sha512", algorithm)
 	case len(key) == 0:
-		return nil, errors.New("sdk: a MAC needs a key")
+		return nil, errors.New("sdk: the MAC key is empty")
 	}
 	return hmac.New(hashes[of], key), nil
 }

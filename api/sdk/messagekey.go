@@ -22,7 +22,7 @@ const (
 	maxHeaderBytes = 4096
 )
 
-var errInvalidFrame = errors.New("sdk: the bytes are no ciphertext of CryptoServe")
+var errInvalidFrame = errors.New("sdk: not a CryptoServe ciphertext")
 
 // messageKey encrypts and decrypts the frames that start with its head. It is safe for concurrent use.
 type messageKey struct {
@@ -40,11 +40,11 @@ func newMessageKey(head, key []byte, messages int, expires time.Time) (*messageK
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		return nil, fmt.Errorf("sdk: the message key: %w", err)
+		return nil, fmt.Errorf("sdk: invalid message key: %w", err)
 	}
 	aead, err := cipher.NewGCMWithRandomNonce(block)
 	if err != nil {
-		return nil, fmt.Errorf("sdk: the message key: %w", err)
+		return nil, fmt.Errorf("sdk: invalid message key: %w", err)
 	}
 	k := &messageKey{head: head, prefixLen: prefix, aead: aead, expires: expires}
 	k.remaining.Store(int64(messages))

@@ -46,7 +46,7 @@ func Open(ctx context.Context, cfg Config) (*App, error) {
 	cfg.Environment = cmp.Or(cfg.Environment, "development")
 	if cfg.Client.Token == nil {
 		if err := cfg.resolveCredentials(ctx); err != nil {
-			return nil, fmt.Errorf("sdk: open %s: %w", cmp.Or(cfg.Name, "the program"), withHint(err))
+			return nil, fmt.Errorf("sdk: open %s: %w", cmp.Or(cfg.Name, "application"), withHint(err))
 		}
 	}
 	c, err := client.New(cfg.Client)
@@ -62,14 +62,14 @@ func (a *App) Client() *client.Client { return a.client }
 // resolveCredentials fills in the client's server, CA and tokens.
 func (c *Config) resolveCredentials(ctx context.Context) error {
 	if c.Name == "" && cmp.Or(c.TokenFile, os.Getenv("CRYPTOSERVE_TOKEN_FILE")) == "" {
-		return errors.New("a program needs a Name or a TokenFile")
+		return errors.New("Config.Name or Config.TokenFile is required")
 	}
 	store := defaultStore()
 	c.Client.Server = cmp.Or(c.Client.Server, os.Getenv("CRYPTOSERVE_SERVER"))
 	if path := os.Getenv("CRYPTOSERVE_CA"); path != "" && c.Client.CA == nil && c.Client.Roots == nil {
 		pem, err := os.ReadFile(path)
 		if err != nil {
-			return fmt.Errorf("read the file of CRYPTOSERVE_CA: %w", err)
+			return fmt.Errorf("read CRYPTOSERVE_CA: %w", err)
 		}
 		c.Client.CA = client.Certificates(pem)
 	}
@@ -80,7 +80,7 @@ func (c *Config) resolveCredentials(ctx context.Context) error {
 	}
 	if store.Dir != "" {
 		if warning := credentials.Scrub(ctx, store.SessionPath()); warning != "" {
-			slog.Warn("a credential file held setup secrets", "detail", warning)
+			slog.Warn("credential file contained setup secrets", "detail", warning)
 		}
 	}
 	login, err := loadSession(store)
@@ -102,7 +102,7 @@ func (c *Config) resolveCredentials(ctx context.Context) error {
 func (c *Config) useTokenFile(ctx context.Context, path string, login *credentials.Session) error {
 	s, err := credentials.LoadApp(path)
 	if err != nil {
-		return fmt.Errorf("the file of tokens: %w", withFileHint(err))
+		return fmt.Errorf("token file: %w", withFileHint(err))
 	}
 	if login != nil && login.CA != s.CA && sameCluster(cmp.Or(c.Client.Server, s.Server), login.Server) {
 		s.CA += "\n" + login.CA // the appliance may have been set up again
@@ -112,7 +112,7 @@ func (c *Config) useTokenFile(ctx context.Context, path string, login *credentia
 		c.applySavedServer(login.Server, login.CA)
 	}
 	if c.Client.Server == "" {
-		return errors.New("no server is named: set CRYPTOSERVE_SERVER to https://HOST:8443")
+		return errors.New("no server is configured; set CRYPTOSERVE_SERVER to https://HOST:8443")
 	}
 	refreshClient, err := client.New(c.Client)
 	if err != nil {
@@ -143,18 +143,19 @@ func (c *Config) applySavedServer(server, ca string) {
 func (c *Config) register(ctx context.Context, store credentials.Store, login *credentials.Session) error {
 	switch {
 	case login == nil:
-		return errors.New("there are no tokens for it on this machine: run 'cryptoserve login' once, or 'cryptoserve app create " + c.Name +
-			" --save' for a program in production")
+		return errors.New("no saved tokens on this host; run 'cryptoserve login', or 'cryptoserve app create " + c.Name +
+			" --save' in production")
 	case login.Expired(time.Now()):
-		return errors.New("it has no tokens, and your session has ended: run 'cryptoserve login'")
+		return errors.New("no saved tokens, and your session has expired; run 'cryptoserve login'")
 	}
 	c.applySavedServer(login.Server, login.CA)
 	if !sameCluster(c.Client.Server, login.Server) {
-		return errors.New("it has no tokens, and your session is one of another server: run 'cryptoserve login --server " + c.Client.Server + "'")
+		return errors.New("no saved tokens, and your session is for a different server; run 'cryptoserve login " +
+			"--server " + c.Client.Server + "'")
 	}
 	lock, err := store.LockRegistration(ctx)
 	if err != nil {
-		return fmt.Errorf("make a place for its tokens: %w", err)
+		return fmt.Errorf("lock the token directory: %w", err)
 	}
 	defer func() { _ = lock.Close() }()
 	if path := c.findTokenFile(store); path != "" {
@@ -180,7 +181,7 @@ func (c *Config) register(ctx context.Context, store credentials.Store, login *c
 	}
 	path, err := saveTokens(store, &s)
 	if err != nil {
-		return fmt.Errorf("save its tokens: %w", err)
+		return fmt.Errorf("save tokens: %w", err)
 	}
 	c.Client.Server = s.Server
 	return c.useTokenFile(ctx, path, login)

@@ -19,7 +19,7 @@ import (
 const keyCallTimeout = 30 * time.Second
 
 // errRotated reports that the key was rotated, so that new signatures no longer match the Signer's public key.
-var errRotated = errors.New("sdk: the key was rotated since: make another Signer, and tell those who have its public key")
+var errRotated = errors.New("sdk: the key was rotated; create a new Signer and distribute its public key")
 
 // namedKey is a named key in the appliance, with the public key of one version.
 type namedKey struct {
@@ -38,11 +38,11 @@ func (a *App) loadKey(ctx context.Context, name string) (*namedKey, error) {
 	}
 	block, _ := pem.Decode([]byte(known.PEM))
 	if block == nil {
-		return nil, fmt.Errorf("sdk: package crypto has no form for keys of %s: use Client()", known.Algorithm)
+		return nil, fmt.Errorf("sdk: package crypto does not support %s keys; use Client()", known.Algorithm)
 	}
 	public, err := x509.ParsePKIXPublicKey(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("sdk: package crypto has no form for keys of %s: use Client()", known.Algorithm)
+		return nil, fmt.Errorf("sdk: package crypto does not support %s keys; use Client()", known.Algorithm)
 	}
 	return &namedKey{app: a, name: name, version: known, public: public}, nil
 }
@@ -68,12 +68,12 @@ func (s signer) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte
 	if hash := opts.HashFunc(); hash != 0 {
 		req.Prehashed, req.Hash = true, hashNames[hash]
 		if req.Hash == "" {
-			return nil, fmt.Errorf("sdk: the appliance signs no digests of %s", hash)
+			return nil, fmt.Errorf("sdk: the appliance cannot sign %s digests; use SHA-256, SHA-384 or SHA-512", hash)
 		}
 	}
 	if _, rsaKey := s.public.(*rsa.PublicKey); rsaKey {
 		if _, pss := opts.(*rsa.PSSOptions); pss != strings.Contains(s.version.Algorithm, "PSS") {
-			return nil, fmt.Errorf("sdk: the key is one of %s, which is not the padding that was asked for", s.version.Algorithm)
+			return nil, fmt.Errorf("sdk: the requested padding does not match the key's algorithm %s", s.version.Algorithm)
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), keyCallTimeout)
@@ -95,7 +95,7 @@ func (a *App) Decrypter(ctx context.Context, key string) (crypto.Decrypter, erro
 		return nil, err
 	}
 	if _, ok := k.public.(*rsa.PublicKey); !ok {
-		return nil, fmt.Errorf("sdk: package crypto has no form for decryption with %s: use Client().DecryptWithKey", k.version.Algorithm)
+		return nil, fmt.Errorf("sdk: crypto.Decrypter does not support %s; use Client().DecryptWithKey", k.version.Algorithm)
 	}
 	return decrypter{k}, nil
 }
@@ -103,7 +103,7 @@ func (a *App) Decrypter(ctx context.Context, key string) (crypto.Decrypter, erro
 // Decrypt decrypts a ciphertext for the current or an older version of the key.
 func (d decrypter) Decrypt(_ io.Reader, ciphertext []byte, opts crypto.DecrypterOpts) ([]byte, error) {
 	if o, ok := opts.(*rsa.OAEPOptions); opts != nil && (!ok || o.Hash != crypto.SHA256 || o.MGFHash != 0 && o.MGFHash != crypto.SHA256 || len(o.Label) > 0) {
-		return nil, errors.New("sdk: the key opens RSA-OAEP with SHA-256 and no label only")
+		return nil, errors.New("sdk: the key supports only RSA-OAEP with SHA-256 and no label")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), keyCallTimeout)
 	defer cancel()

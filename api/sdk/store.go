@@ -28,10 +28,10 @@ func loadSession(store credentials.Store) (*credentials.Session, error) {
 // withFileHint adds the fix to an error about a credential file.
 func withFileHint(err error) error {
 	if _, ok := errors.AsType[*credentials.ModeError](err); ok {
-		return fmt.Errorf("%w: run 'chmod 600' on it", err)
+		return fmt.Errorf("%w; run 'chmod 600' on it", err)
 	}
 	if _, ok := errors.AsType[*credentials.FormatError](err); ok {
-		return fmt.Errorf("%w: name another file, or remove it", err)
+		return fmt.Errorf("%w; use a different file or remove it", err)
 	}
 	return err
 }

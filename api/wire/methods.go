@@ -8,8 +8,8 @@ import (
 
 // masterKeyNeedLabels has the display text of each MasterKeyNeed.What.
 var masterKeyNeedLabels = map[string]string{
-	"data-key": "data keys", "token-key": "keys in tokens", "sealed-key": "stored keys", "import": "imports", "ca-key": "CA of the API",
-	"node-ca-key": "CA of the nodes", "refresh-token": "refresh tokens", "log": "logs of nodes", "disk": "disks of nodes",
+	"data-key": "data keys", "token-key": "HSM-protected keys", "sealed-key": "stored keys", "import": "imports", "ca-key": "API CA",
+	"node-ca-key": "node CA", "refresh-token": "refresh tokens", "log": "node logs", "disk": "node disks",
 }
 
 // Words returns a display label for the objects that depend on the master key.
