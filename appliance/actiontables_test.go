@@ -122,20 +122,20 @@ type auditGroup struct {
 }
 
 // readGroup is the operation of the group that has all actions with rbac.EventRead.
-const readGroup = "reading"
+const readGroup = "reads"
 
 var auditGroups = []auditGroup{
 	{"encrypt, decrypt", "crypto.encrypt crypto.decrypt", "1", "context, key id, algorithm, format, sizes"},
-	{"rewrap", "crypto.rewrap", "1", "the same; `resource` is the key version before"},
-	{"batches", "crypto.*-batch", "1", "sums, an item for each message, and the algorithm if all had the same"},
-	{"streams", "crypto.*-stream", "2: `started` before the first byte, the end before the last segment", "as encrypt"},
-	{"data keys", "crypto.datakey*", "1", "as encrypt"},
+	{"rewrap", "crypto.rewrap", "1", "as for encrypt; `resource` is the previous key version"},
+	{"batches", "crypto.*-batch", "1", "totals, one item per message, and the algorithm if all items share it"},
+	{"streams", "crypto.*-stream", "2: `started` before the first byte, the outcome before the last segment", "as for encrypt"},
+	{"data keys", "crypto.datakey*", "1", "as for encrypt"},
 	{
-		"message keys", "crypto.message-key*", "1; none for each message",
-		"as encrypt; `resource` is how many messages in which time",
+		"message keys", "crypto.message-key*", "1 per key, not per message",
+		"as for encrypt; `resource` is the message allowance and lifetime",
 	},
 	{
-		"use of a named key", "crypto.sign crypto.verify crypto.mac* crypto.kem-* crypto.agree crypto.key-*", "1",
+		"named key operations", "crypto.sign crypto.verify crypto.mac* crypto.kem-* crypto.agree crypto.key-*", "1",
 		"key as `resource`, version, algorithm",
 	},
 	{
@@ -144,37 +144,37 @@ var auditGroups = []auditGroup{
 	},
 	{"contexts, keys, imports", "context.* key.* legacy.*", "2", "context or key, version"},
 	{
-		"life of key versions (`key.shred` is by the appliance)",
+		"key version lifecycle (`key.shred` is automatic)",
 		"key.suspend key.resume key.deactivate key.compromise key.destroy key.destroy-cancel key.shred", "2",
 		"version, context, algorithm",
 	},
-	{"tenants, settings (`tenant.purge` is by the appliance)", "tenant.* settings.*", "2", "tenant"},
+	{"tenants, settings (`tenant.purge` is automatic)", "tenant.* settings.*", "2", "tenant"},
 	{"applications and their tokens", "application.* token.*", "2", "application"},
 	{
 		"users, sessions", "user.* passkey.* invitation.* session.* device.*", "2",
-		"user, invitation, session or passkey; a login under a name that nobody has names `unknown`",
+		"user, invitation, session or passkey; `unknown` for a login with an unknown username",
 	},
 	{"incidents", "incident.*", "2; 1 for a plan", "application, user, node or invitation"},
 	{"policies", "policy.*", "2", "policy"},
-	{"approvals (an act that waits has its own action)", "approval.*", "2", "request"},
+	{"approvals (a pending operation is recorded under its own action)", "approval.*", "2", "request"},
 	{
-		"cluster (`node.upgrade` also on the machine; `cluster.resume`, `node.unseal` and `node.pin` only there)",
-		"cluster.* node.*", "2; 1 on the machine, and on a node that another seals, stops, resumes or upgrades",
-		"node, invitation or request; a master key by its generation, one of a tenant as `3/TENANT-ID`",
+		"cluster (`cluster.resume`, `node.unseal` and `node.pin` are host-only)",
+		"cluster.* node.*", "2; 1 for a host command, and on the target node of a remote command",
+		"node, invitation, request or master key generation (`3/TENANT-ID` for a tenant's)",
 	},
-	{"holds on audit records", "audit.hold-*", "2", "hold, with its time"},
+	{"legal holds", "audit.hold-*", "2", "hold and its period"},
 	{"backups", "backup.*", "2", "backup"},
-	{"access recovered on the machine of a node", "access.recover", "2", "invitation"},
-	{"custodians given the keys, there or at the first run", "cluster.custodians", "2", "ceremony"},
+	{"access recovery on a host", "access.recover", "2", "invitation"},
+	{"key ceremony", "cluster.custodians", "2", "ceremony"},
 	{
-		"by the appliance itself (at the first run also some of the above)",
+		"automatic operations",
 		"cluster.create cluster.member-update cluster.master-key-move cluster.master-key-activate " +
 			"key.usage-merge audit.remove", "2", "",
 	},
 	{readGroup, "", "1", ""},
-	{"before a sign-in", "session.providers session.begin-sign-in session.begin-passkey", "1", "provider"},
-	{"a node asks whether it was let in", "cluster.join-read", "1; none while it waits", "request"},
-	{"refused before it is known", "request", "1", "source"},
+	{"login preparation", "session.providers session.begin-sign-in session.begin-passkey", "1", "provider"},
+	{"join status polling", "cluster.join-read", "1; none while pending", "request"},
+	{"requests rejected before their action is known", "request", "1", "source"},
 }
 
 // auditGroupOf returns the index of an action's group, or -1. An exact name takes precedence over readGroup, and that
@@ -207,7 +207,7 @@ func TestActionsAreDocumented(t *testing.T) {
 		}
 		members[i] = append(members[i], a)
 	}
-	rows := [][]string{{"operation", "actions", "records", "what they name"}}
+	rows := [][]string{{"Operation", "Actions", "Records", "Recorded details"}}
 	for i, g := range auditGroups {
 		if len(members[i]) == 0 {
 			t.Errorf("the group %q has no actions", g.operation)

@@ -16,7 +16,7 @@ func TestInvariantsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	documented := regexp.MustCompile("`(TestInvariant[0-9]{2}[A-Z]\\w*)`").FindAllStringSubmatch(string(doc), -1)
+	documented := regexp.MustCompile("[`.](TestInvariant[0-9]{2}[A-Z]\\w*)`").FindAllStringSubmatch(string(doc), -1)
 	var inDoc, inCode []string
 	for _, m := range documented {
 		inDoc = append(inDoc, m[1])

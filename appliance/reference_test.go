@@ -22,29 +22,25 @@ const (
 
 var updateReference = flag.Bool("update-reference", false, "rewrite the generated tables in docs")
 
-// TestDocumentedTestsExist holds the documents to the tests that they name, each as folder.Test.
+// TestDocumentedTestsExist checks that every test named in the manual exists and is written as dir.TestName.
 func TestDocumentedTestsExist(t *testing.T) {
 	declared := declaredTests(t)
-	pages, err := filepath.Glob("docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	decisions, err := filepath.Glob("docs/internals/adr/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testName := regexp.MustCompile(`[\w/]*\.?\b(?:Test|Fuzz)[A-Z0-9]\w*`)
 	named := 0
-	for _, name := range append(pages, decisions...) {
-		if name == "docs/security/assurance.md" || name == "docs/reference/performance.md" { // they name tests without their folders
-			continue
+	err := filepath.WalkDir("docs", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || filepath.Ext(name) != ".md" {
+			return err
 		}
-		text := readDocument(t, name)
-		for _, found := range regexp.MustCompile(`[\w/]*\.?\b(?:Test|Fuzz)[A-Z0-9]\w*`).FindAllString(text, -1) {
+		for _, found := range testName.FindAllString(readDocument(t, name), -1) {
 			named++
 			if !declared[found] {
-				t.Errorf("%s names %s, and there is no such test; write folder.Test", name, found)
+				t.Errorf("%s names %s, which does not exist; write tests as dir.TestName", name, found)
 			}
 		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 	if named < 100 || len(declared) < 500 {
 		t.Fatalf("%d tests named, %d declared: the search is broken", named, len(declared))
@@ -108,7 +104,8 @@ func TestReferenceAlgorithms(t *testing.T) {
 
 func algorithmsTable() string {
 	var b strings.Builder
-	b.WriteString("| algorithm | class | key bits | security bits | quantum-safe | approved algorithm | computed by | instead | longest message | source |\n")
+	b.WriteString("| Algorithm | Class | Key bits | Security bits | Quantum-safe | FIPS-approved | " +
+		"Implementation | FIPS alternative | Maximum plaintext | Standard |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|\n")
 	or := func(n uint64) string {
 		if n == 0 {
