@@ -48,7 +48,7 @@ func TestSnapshotContentRefuses(t *testing.T) {
 		record []byte
 		text   string
 	}{
-		"unknown table":     {item(99, map[int]any{}), "newer program"},
+		"unknown table":     {item(99, map[int]any{}), "unknown table 99"},
 		"unknown field":     {item(2, map[int]any{9: 1}), "tenants"},
 		"rubbish as record": {[]byte{0xff}, "frame 1"},
 	} {

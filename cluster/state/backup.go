@@ -152,10 +152,10 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 		if i.Table == tableNone {
 			var t backupTrailer
 			if err := command.Unmarshal(i.Record, &t); err != nil {
-				return nil, fmt.Errorf("its last record: %w", err)
+				return nil, fmt.Errorf("trailer: %w", err)
 			}
 			if t.Count != s.Records || !bytes.Equal(t.Digest[:], digest.Sum(nil)) {
-				return nil, fmt.Errorf("it holds %d records that are not the %d that were written", s.Records, t.Count)
+				return nil, fmt.Errorf("the content (%d records) does not match the trailer (%d records)", s.Records, t.Count)
 			}
 			s.Digest = t.Digest
 			break
@@ -199,14 +199,13 @@ func (b *backupReader) header() (backupHeader, error) {
 		return h, err
 	}
 	if i.Table != tableNone {
-		return h, errors.New("it does not begin with a header")
+		return h, errors.New("the header is missing")
 	}
 	if err := command.Unmarshal(i.Record, &h); err != nil {
-		return h, fmt.Errorf("its header: %w", err)
+		return h, fmt.Errorf("header: %w", err)
 	}
 	if h.Format != backupFormat {
-		return h, fmt.Errorf("its records are in format %d, which this program does not know: use the program that made it, "+
-			"or a later one", h.Format)
+		return h, fmt.Errorf("unsupported record format %d; use the version that created the backup, or a newer one", h.Format)
 	}
 	return h, nil
 }
@@ -220,7 +219,7 @@ func (b *backupReader) next() ([]byte, item, error) {
 	}
 	n := binary.BigEndian.Uint32(length[:])
 	if n == 0 || n > maxBackupRecord {
-		return nil, i, fmt.Errorf("item %d has the impossible length %d", b.number, n)
+		return nil, i, fmt.Errorf("item %d has the invalid length %d", b.number, n)
 	}
 	encoded := make([]byte, n)
 	if _, err := io.ReadFull(b.r, encoded); err != nil {
@@ -235,7 +234,7 @@ func (b *backupReader) next() ([]byte, item, error) {
 
 func (b *backupReader) truncated(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("it ends within item %d: %w", b.number, io.ErrUnexpectedEOF)
+		return fmt.Errorf("truncated in item %d: %w", b.number, io.ErrUnexpectedEOF)
 	}
 	return err
 }
@@ -244,7 +243,7 @@ func (b *backupReader) truncated(err error) error {
 func (b *backupReader) expectEOF() error {
 	switch _, err := b.r.ReadByte(); {
 	case err == nil:
-		return errors.New("something follows its last record")
+		return errors.New("unexpected data after the last record")
 	case errors.Is(err, io.EOF):
 		return nil
 	default:

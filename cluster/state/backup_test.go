@@ -98,23 +98,23 @@ func TestReadBackupRefuses(t *testing.T) {
 		records []byte
 		text    string
 	}{
-		"nothing":               {nil, "ends within item 0"},
-		"only a header":         {parts[0], "ends within item 1"},
+		"nothing":               {nil, "truncated in item 0"},
+		"only a header":         {parts[0], "truncated in item 1"},
 		"no header":             {with(0, 1, parts), "header"},
 		"a later format":        {with(0, 1, parts, extra(backupHeader{Format: 2, Cluster: "c", Index: 1, Term: 1})), "format 2"},
-		"no trailer":            {with(last, 1, parts), "ends within"},
-		"a record left out":     {with(5, 1, parts), "are not the"},
-		"a record twice":        {with(5, 0, parts, parts[5]), "are not the"},
-		"records swapped":       {swapped, "are not the"},
-		"something behind":      {append(bytes.Clone(records), 0), "follows"},
-		"another trailer":       {with(last, 1, parts, trailer(uint64(last-1), [32]byte{})), "are not the"},
-		"an impossible length":  {[]byte{0xff, 0xff, 0xff, 0xff}, "impossible length"},
-		"no length":             {make([]byte, 4), "impossible length"},
+		"no trailer":            {with(last, 1, parts), "truncated in"},
+		"a record left out":     {with(5, 1, parts), "does not match the trailer"},
+		"a record twice":        {with(5, 0, parts, parts[5]), "does not match the trailer"},
+		"records swapped":       {swapped, "does not match the trailer"},
+		"something behind":      {append(bytes.Clone(records), 0), "after the last record"},
+		"another trailer":       {with(last, 1, parts, trailer(uint64(last-1), [32]byte{})), "does not match the trailer"},
+		"an impossible length":  {[]byte{0xff, 0xff, 0xff, 0xff}, "invalid length"},
+		"no length":             {make([]byte, 4), "invalid length"},
 		"an unknown table":      {with(2, 1, parts, raw(item{Table: 250, Record: []byte{0xa0}})), "table 250"},
 		"a record of no table":  {with(2, 1, parts, raw(item{Table: 2, Record: []byte{0xf6}})), "table tenants"},
 		"what is no item":       {[]byte{0, 0, 0, 1, 0xa0}, "item 0"},
-		"a cut within a record": {records[:len(records)/2], "ends within"},
-		"a cut within a length": {records[:len(parts[0])+2], "ends within item 1"},
+		"a cut within a record": {records[:len(records)/2], "truncated in"},
+		"a cut within a length": {records[:len(parts[0])+2], "truncated in item 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := ReadBackup(bytes.NewReader(c.records), nil)
@@ -146,18 +146,18 @@ func TestRehearsalFinds(t *testing.T) {
 		}, `belongs to tenant "ten-a"`},
 		"active version": {func(txn *memdb.Txn) {
 			drop(txn, tableVersions, first[keys.Version](txn, tableVersions, indexID, statetest.OrchardKey(1, 2)))
-		}, "context orchard protects with key version " + statetest.OrchardKey(1, 2)},
+		}, "context orchard has the active key version " + statetest.OrchardKey(1, 2)},
 		"older version": {func(txn *memdb.Txn) {
 			drop(txn, tableVersions, first[keys.Version](txn, tableVersions, indexID, statetest.OrchardKey(1, 1)))
-		}, "counts 2 versions and has 1"},
+		}, "count of 2, but 1"},
 		"version of a key": {func(txn *memdb.Txn) {
 			drop(txn, tableVersions, first[keys.Version](txn, tableVersions, indexID, statetest.OrchardKey(1, 3)))
-		}, "key press protects with"},
+		}, "key press has the active key version"},
 		"two with one number": {func(txn *memdb.Txn) {
 			v := *first[keys.Version](txn, tableVersions, indexID, statetest.OrchardKey(1, 1))
 			v.Number = 2
 			put(txn, tableVersions, &v)
-		}, "counts 2 versions and has 1"},
+		}, "count of 2, but 1"},
 		"impossible version": {func(txn *memdb.Txn) {
 			v := *first[keys.Version](txn, tableVersions, indexID, statetest.OrchardKey(1, 1))
 			v.Salt = v.Salt[:8]
@@ -171,7 +171,7 @@ func TestRehearsalFinds(t *testing.T) {
 		}, "belongs to key press"},
 		"application": {func(txn *memdb.Txn) {
 			drop(txn, tableApplications, first[directory.Application](txn, tableApplications, indexID, statetest.AppID("ten-a")))
-		}, "refresh tokens"},
+		}, "refresh token family"},
 		"user": {func(txn *memdb.Txn) {
 			drop(txn, tableUsers, first[directory.User](txn, tableUsers, indexID, statetest.UserID("ten-a", 1)))
 		}, "a session belongs to user"},
@@ -180,10 +180,10 @@ func TestRehearsalFinds(t *testing.T) {
 		}, "master key 1, which does not exist"},
 		"cluster": {func(txn *memdb.Txn) {
 			drop(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""))
-		}, "no record of the cluster"},
+		}, "cluster record is missing"},
 		"another cluster": {func(txn *memdb.Txn) {
 			put(txn, tableCluster, &directory.Cluster{ID: "cls_other"})
-		}, "names cls_other"},
+		}, "ID cls_other"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := New()

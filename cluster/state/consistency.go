@@ -46,9 +46,9 @@ func (b *Backup) Report() Report {
 	}
 	switch cluster := b.view.Cluster(); {
 	case cluster == nil:
-		c.problem("there is no record of the cluster")
+		c.problem("the cluster record is missing")
 	case cluster.ID != b.Cluster:
-		c.problem("the record of the cluster names %s, and the backup was made in %s", cluster.ID, b.Cluster)
+		c.problem("the cluster record has ID %s, but the backup is from cluster %s", cluster.ID, b.Cluster)
 	}
 	return r
 }
@@ -96,11 +96,11 @@ func (c *consistencyChecker) checkRecord(record any) {
 		c.checkUser(r.Tenant, r.User, "a session")
 	case *directory.Device:
 		if r.User != "" {
-			c.checkUser(r.Tenant, r.User, "a sign-in of a device")
+			c.checkUser(r.Tenant, r.User, "a device login")
 		}
 	case *directory.RefreshFamily:
 		if a := c.view.Application(r.Application); a == nil || a.Tenant != r.Tenant {
-			c.problem("refresh tokens %s belong to application %s, which does not exist", r.ID, r.Application)
+			c.problem("refresh token family %s belongs to application %s, which does not exist", r.ID, r.Application)
 		}
 	case *keys.Import:
 		c.checkValid(r.Validate())
@@ -119,7 +119,7 @@ func (c *consistencyChecker) checkRecord(record any) {
 		c.requireTenant(r.Tenant, "approval "+r.ID)
 	case *keys.Usage:
 		if c.view.Tenant(r.Tenant).Version(r.Key) == nil && !isLegacyUsage(c.view.txn, r) {
-			c.problem("usage is counted of key version %s, which does not exist", r.Key)
+			c.problem("a usage record refers to key version %s, which does not exist", r.Key)
 		}
 	}
 }
@@ -158,15 +158,15 @@ func (c *consistencyChecker) checkVersions(of, active string, count uint32, vers
 	for _, v := range versions {
 		named = named || v.ID == active
 		if v.Number > count {
-			c.problem("%s has a version %d, and counts %d", of, v.Number, count)
+			c.problem("%s has version %d, but a version count of %d", of, v.Number, count)
 		}
 		seen[v.Number] = true
 	}
 	if !named {
-		c.problem("%s protects with key version %s, which does not exist", of, active)
+		c.problem("%s has the active key version %s, which does not exist", of, active)
 	}
 	if uint64(len(seen)) != uint64(count) {
-		c.problem("%s counts %d versions and has %d", of, count, len(seen))
+		c.problem("%s has a version count of %d, but %d versions", of, count, len(seen))
 	}
 }
 

@@ -100,7 +100,7 @@ func decodeLegacy(encoded []byte) ([]legacyRecord, error) {
 }
 
 var (
-	errOrder      = errors.New("its records are not in order, or one stands in it twice")
+	errOrder      = errors.New("records are out of order or duplicated")
 	errMixedFrame = errors.New("the frame has records of other tables")
 )
 

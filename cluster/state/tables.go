@@ -192,7 +192,7 @@ type indexer[R any] struct {
 func (x indexer[R]) FromObject(record any) (bool, []byte, error) {
 	r, ok := record.(*R)
 	if !ok {
-		return false, nil, fmt.Errorf("cluster: a %T stands in a table of %T", record, r)
+		return false, nil, fmt.Errorf("cluster: unexpected %T in a table of %T", record, r)
 	}
 	parts := x.parts(r)
 	if x.optional && parts[0] == "" {
@@ -211,7 +211,7 @@ func (x indexer[R]) FromArgs(args ...any) ([]byte, error) {
 	for _, a := range args {
 		s, ok := a.(string)
 		if !ok {
-			return nil, fmt.Errorf("cluster: a part of a key is a %T, not a string", a)
+			return nil, fmt.Errorf("cluster: index argument is a %T, not a string", a)
 		}
 		n += len(s) + 1
 	}
@@ -387,7 +387,7 @@ func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 func putItem(txn *memdb.Txn, i item) error {
 	at := slices.IndexFunc(tables, func(t table) bool { return t.number == i.Table })
 	if at < 0 {
-		return fmt.Errorf("record of table %d, which this program does not know: the node needs a newer program", i.Table)
+		return fmt.Errorf("unknown table %d; upgrade this node", i.Table)
 	}
 	t := tables[at]
 	r, err := t.decode(i.Record)

@@ -62,8 +62,8 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	end() // the load changes the digest too
 	r.rejectedWrites(c.nodes[0], c.nodes[2])
 	end = r.load(fmt.Sprintf("rollback and rest of the upgrade from v%d", before))
-	r.requireRejected(r.finalize(newest), fmt.Sprintf("n3 knows commands up to version %d", before)) // n3 is released
-	r.restartWith(c.nodes[1], released)                                                              // the way back
+	r.requireRejected(r.finalize(newest), "n3 ") // n3 runs the release; the wording depends on the leader
+	r.restartWith(c.nodes[1], released)          // roll back
 	r.awaitProtocolVersions(newest, before, before)
 	r.restartWith(c.nodes[1], c.binary)
 	r.restartWith(c.nodes[2], c.binary)
