@@ -41,7 +41,7 @@ def test_management(node: Node) -> None:
         plan = owner.send(calls.plan_act({"act": "key.disable", "target": "orders"}))
         assert plan["effects"]
         other = owner.send(calls.plan_act({"act": "key.rotate", "target": "orders"}))
-        with pytest.raises(errors.MalformedRequestError, match="plan of another act"):
+        with pytest.raises(errors.MalformedRequestError, match="different operation"):
             owner.send(calls.disable_key("orders").planned(other["plan"]))
-    with pytest.raises(ValueError, match="names nothing"):
+    with pytest.raises(ValueError, match="not a valid name or ID"):
         calls.read_key("..")

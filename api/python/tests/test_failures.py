@@ -142,7 +142,7 @@ def test_interrupted_stream(crypto: CryptoServe, relay: Relay) -> None:
     assert len(b"".join(through.encrypt_stream(data, "user-pii"))) > len(data)
     relay.back = relay.returned - 20_000  # in the last segment, which is made when all of the data is there
     through = saved(crypto, [relay.url])
-    with pytest.raises(StreamCutError, match="throw away what was written"):
+    with pytest.raises(StreamCutError, match="discard the output"):
         for _ in through.encrypt_stream(data, "user-pii"):
             pass
 
@@ -175,7 +175,7 @@ def test_bad_address() -> None:
 def test_refusals(crypto: CryptoServe, node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each refusal has its type, and says what to do."""
     sealed = crypto.encrypt(b"hello", "user-pii", b"row 7")
-    with pytest.raises(DecryptionError, match="must be those of the encryption") as caught:
+    with pytest.raises(DecryptionError, match="context and associated data") as caught:
         crypto.decrypt(sealed, "user-pii", b"row 8")
     assert caught.value.code == "decrypt-failed" and caught.value.status_code == 400 and caught.value.request_id
     with pytest.raises(AuthorizationError, match="cryptoserve app grant"):
@@ -193,7 +193,7 @@ def test_text_where_bytes_belong(crypto: CryptoServe) -> None:
         crypto.encrypt("hello", "user-pii")  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="decrypt_string"):
         crypto.decrypt(crypto.encrypt_string("hello", "user-pii"), "user-pii")  # type: ignore[arg-type]
-    with pytest.raises(TypeError, match="encrypt takes bytes"):
+    with pytest.raises(TypeError, match="use encrypt for bytes"):
         crypto.encrypt_string(b"hello", "user-pii")  # type: ignore[arg-type]
     with pytest.raises(CryptoServeError, match="not base64"):
         crypto.decrypt_string("hello!", "user-pii")

@@ -40,7 +40,7 @@ def test_file(crypto: CryptoServe, tmp_path: Path) -> None:
     before = set(tmp_path.iterdir())
     with pytest.raises(Exception) as caught:
         crypto.decrypt_file(sealed, opened, "user-pii", b"row 7")
-    assert "cut off before its end" in str(caught.value)
+    assert "truncated" in str(caught.value)
     assert opened.read_bytes() == DATA and set(tmp_path.iterdir()) == before
 
 
@@ -49,7 +49,7 @@ def test_sources(crypto: CryptoServe) -> None:
     sealed = b"".join(crypto.encrypt_stream((DATA[i : i + 999_999] for i in range(0, len(DATA), 999_999)), "user-pii"))
     assert b"".join(crypto.decrypt_stream(io.BytesIO(sealed), "user-pii")) == DATA
     assert b"".join(crypto.decrypt_stream(sealed, "user-pii", first=1_000_000, last=1_000_009)) == DATA[1000000:1000010]
-    with pytest.raises(ValueError, match="whose length is known"):
+    with pytest.raises(ValueError, match="of known length"):
         next(crypto.decrypt_stream(iter([sealed]), "user-pii", first=1))
     with pytest.raises(TypeError, match="mode 'rb'"):
         next(crypto.encrypt_stream(io.StringIO("text"), "user-pii"))  # type: ignore[arg-type]

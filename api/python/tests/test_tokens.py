@@ -139,7 +139,7 @@ def test_foreign(crypto: CryptoServe) -> None:
 
 def test_nobody_signed_in(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     """Without tokens or a session there is nothing to begin with."""
-    with pytest.raises(CryptoServeError, match="no server is named.*cryptoserve login"):
+    with pytest.raises(CryptoServeError, match="no server is configured.*cryptoserve login"):
         CryptoServe("shop")
     with pytest.raises(CryptoServeNotLoggedInError, match="run 'cryptoserve login' once"):
         CryptoServe("shop", server_url=node.url, ca=node.ca)
@@ -201,7 +201,7 @@ def test_context_of_a_wrong_name(crypto: CryptoServe, signed_in: Path, monkeypat
     (signed_in / "credentials.json").unlink()
     file = file_of(crypto)
     file.write_text(json.dumps(members(file) | {"refresh_token": "ended"}))
-    with pytest.raises(AuthorizationError, match="check the name of the context"):
+    with pytest.raises(AuthorizationError, match="check the context name"):
         crypto.encrypt(b"hello", "user-pi")
     works(crypto)
 
@@ -273,7 +273,7 @@ def test_lock_of_a_forked_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 def test_secrets_in_errors(crypto: CryptoServe, node: Node) -> None:
     """What a log or a tracker of errors could take up has neither plaintexts nor tokens."""
     for opened, data in ((crypto.decrypt_string, b"\xff4111"), (crypto.decrypt_json, b"4111, 1111")):
-        with pytest.raises(CryptoServeError, match="the plaintext is no") as caught:
+        with pytest.raises(CryptoServeError, match="the plaintext is not valid") as caught:
             opened(base64.b64encode(crypto.encrypt(data, "user-pii")).decode(), "user-pii")
         assert caught.value.__context__ is None
     assert node.session not in repr(files.session())

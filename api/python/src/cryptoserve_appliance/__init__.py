@@ -1,9 +1,9 @@
-"""The Python SDK of CryptoServe Appliance.
+"""The Python SDK for CryptoServe Appliance.
 
 >>> from cryptoserve_appliance import CryptoServe
 >>> crypto = CryptoServe(app_name="shop", contexts=["user-pii"])
->>> sealed = crypto.encrypt(b"hello", context="user-pii")
->>> crypto.decrypt(sealed, context="user-pii")
+>>> ciphertext = crypto.encrypt(b"hello", context="user-pii")
+>>> crypto.decrypt(ciphertext, context="user-pii")
 b'hello'
 """
 

@@ -8,12 +8,12 @@ import ssl
 from contextlib import suppress
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
-# The title, a password, a share or an invitation. api/credentials/scrub.go uses the same pattern.
+# Matches a setup record's title, password, share or invitation. Keep in sync with api/credentials/scrub.go.
 _SETUP_RECORD = re.compile(r"RECORD OF A FIRST RUN|first password|recovery share|(\d{7} ){3}\d{7}|csj1_")
 
 
 def certificates(text: str) -> str:
-    """Returns the certificates in a text as PEM, and nothing else of it."""
+    """Extracts the PEM certificates from text."""
     found = []
     for body in _CERTIFICATE.findall(text):
         with suppress(ValueError, ssl.SSLError):
@@ -24,7 +24,7 @@ def certificates(text: str) -> str:
 
 
 def disclosure(text: str) -> str:
-    """Returns which secrets a CA text holds and what to rotate, or an empty string if it holds none."""
+    """Describes the secrets in a CA file and how to rotate them. Returns "" if there are none."""
     found = []
     if _SETUP_RECORD.search(text):
         found.append(

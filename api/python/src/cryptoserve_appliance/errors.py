@@ -1,4 +1,4 @@
-"""What can go wrong, and what to do about it."""
+"""Exception types, and their mapping from error responses."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ LONGEST_TEXT = 1024
 
 
 class CryptoServeError(Exception):
-    """The base of all errors of this package. Its text says what was wrong and what to do."""
+    """The base class of all SDK errors. The message includes a suggested fix."""
 
-    code: ClassVar[str] = ""  # of the problem document (RFC 9457) that a node answers with
+    code: ClassVar[str] = ""  # error code in the problem document (RFC 9457)
     hint: ClassVar[str] = ""
 
     by_code: ClassVar[Dict[str, Type[CryptoServeError]]] = {}
@@ -22,10 +22,10 @@ class CryptoServeError(Exception):
         hint = hint or self.hint
         super().__init__(f"{message}; {hint}" if hint else message)
         self.status_code = status_code
-        self.request_id = ""  # under which the node logged and audited the request
+        self.request_id = ""  # identifies the request in the server and audit logs
         self.retryable = False  # the same request may succeed later
-        self.retry_after: Optional[float] = None  # seconds that the node asked to wait
-        self.fields: List[Tuple[str, str]] = []  # which members of the request were wrong, and why
+        self.retry_after: Optional[float] = None  # delay requested by the server, in seconds
+        self.fields: List[Tuple[str, str]] = []  # invalid request fields, as (name, reason)
 
     def __init_subclass__(cls) -> None:
         if "code" in vars(cls):
@@ -33,35 +33,35 @@ class CryptoServeError(Exception):
 
 
 class AnswerError(CryptoServeError):
-    """The answer is not one of the CryptoServe API."""
+    """The response is not a valid CryptoServe API response."""
 
-    hint = "check the address of the server, and the proxy if there is one"
+    hint = "check the server address and any proxy settings"
 
 
 class ConnectionFailed(CryptoServeError):
-    """A node could not be reached, or the connection broke before the answer was complete."""
+    """A node was unreachable, or the connection failed before the response was complete."""
 
-    hint = "check that the node runs ('cryptoserve status') and that its address is right"
+    hint = "check the address, and that the node is running ('cryptoserve status')"
 
     def __init__(self, message: str, *, sent: bool, hint: str = "") -> None:
         super().__init__(message, hint=hint)
-        self.sent = sent  # the request may have been carried out
+        self.sent = sent  # the request may have been executed
 
 
 class CertificateError(ConnectionFailed):
-    """The certificate of the server is not one to trust."""
+    """The server certificate is not trusted."""
 
-    hint = "name the file of the appliance's CA in CRYPTOSERVE_CA, or sign in again with 'cryptoserve login --ca FILE'"
+    hint = "set CRYPTOSERVE_CA to the appliance's CA file, or log in again with 'cryptoserve login --ca FILE'"
 
 
 class StreamCutError(CryptoServeError):
-    """A stream ended before it was complete. What came of it must not be taken for the whole."""
+    """A stream was truncated. The data received so far is incomplete."""
 
-    hint = "throw away what was written, and begin again"
+    hint = "discard the output and retry"
 
 
 class CryptoServeNotLoggedInError(CryptoServeError):
-    """The program is not registered yet, and nobody has signed in on this machine."""
+    """The application has no saved tokens, and no user is logged in on this host."""
 
     hint = "run 'cryptoserve login' once, or have an administrator run 'cryptoserve app create NAME --save' here"
 
@@ -71,12 +71,12 @@ class CryptoServeRegistrationError(CryptoServeError):
 
 
 class TokenRefreshError(CryptoServeError):
-    """The tokens of the application have ended."""
+    """The application's tokens have expired or were revoked."""
 
-    hint = "run 'cryptoserve login' and start again, or save new ones with 'cryptoserve app register NAME --save'"
+    hint = "run 'cryptoserve login' and start again, or save new tokens with 'cryptoserve app register NAME --save'"
 
 
-# From here on, one class for each code of a problem document.
+# The classes below each correspond to one server error code.
 
 
 class MalformedRequestError(CryptoServeError):
@@ -86,60 +86,60 @@ class MalformedRequestError(CryptoServeError):
 
 
 class AuthenticationError(CryptoServeError):
-    """The token is not, or no longer, good."""
+    """The token is invalid, expired or revoked."""
 
     code = "unauthenticated"
-    hint = "the token has ended, was revoked, or is one of another appliance: sign in or register again"
+    hint = "the token has expired, was revoked or belongs to another appliance; log in or register again"
 
 
 class AuthorizationError(CryptoServeError):
-    """The application may not do this. An unknown context looks the same, so that nobody can find out which exist."""
+    """Permission was denied. An unknown context raises the same error, so that contexts cannot be enumerated."""
 
     code = "forbidden"
-    hint = "check the name of the context, or have it granted: 'cryptoserve app grant APPLICATION CONTEXT'"
+    hint = "check the context name, or ask an administrator to run 'cryptoserve app grant APPLICATION CONTEXT'"
 
 
 class NotFoundError(CryptoServeError):
-    """There is no such thing."""
+    """The resource was not found."""
 
     code = "not-found"
 
 
-ContextNotFoundError = NotFoundError  # its name in the public original
+ContextNotFoundError = NotFoundError  # upstream CryptoServe's name
 
 
 class ConflictError(CryptoServeError):
-    """The request conflicts with the present state."""
+    """The request conflicts with the current state."""
 
     code = "conflict"
 
 
 class KeyStateError(CryptoServeError):
-    """The state of the key does not allow this."""
+    """The key's state does not allow the operation."""
 
     code = "key-state"
-    hint = "an administrator sees the states of all versions with 'cryptoserve key versions --context CONTEXT'"
+    hint = "ask an administrator to check 'cryptoserve key versions --context CONTEXT'"
 
 
 class AlgorithmDisallowedError(AuthorizationError):
-    """The policy of the context does not allow the algorithm."""
+    """The context's policy does not allow the algorithm."""
 
     code = "algorithm-disallowed"
-    hint = "leave the choice to the context, or have its policy changed"
+    hint = "use the context's default algorithm, or ask an administrator to change its policy"
 
 
 class AlgorithmNotApprovedError(AuthorizationError):
     """The algorithm is not approved, and the appliance is in FIPS mode."""
 
     code = "algorithm-not-approved"
-    hint = "'cryptoserve algorithms' lists those that are"
+    hint = "'cryptoserve algorithms' lists the approved algorithms"
 
 
 class DecryptionError(CryptoServeError):
-    """Decryption failed. The node does not say why."""
+    """Decryption failed. The server deliberately does not reveal the cause."""
 
     code = "decrypt-failed"
-    hint = "the ciphertext, its context and the associated data must be those of the encryption"
+    hint = "pass the complete ciphertext with the context and associated data used to encrypt it"
 
 
 class ContextMismatchError(DecryptionError):
@@ -153,39 +153,39 @@ class TooLargeError(CryptoServeError):
     """The request is too large."""
 
     code = "too-large"
-    hint = "use encrypt_file or encrypt_stream, which have no limit"
+    hint = "use encrypt_file or encrypt_stream, which have no size limit"
 
 
 class HeadersTooLargeError(TooLargeError):
-    """The associated data of a stream is too large, or a cookie or token grew."""
+    """The request headers, such as a stream's associated data, are too large."""
 
     code = "headers-too-large"
-    hint = "bring less associated data, such as its hash"
+    hint = "shorten the associated data, for example by hashing it"
 
 
 class RateLimitError(CryptoServeError):
     """Too many requests."""
 
     code = "rate-limited"
-    hint = "ask less often, or have the limit raised"
+    hint = "reduce the request rate, or ask an administrator to raise the limit"
 
 
 class ServerError(CryptoServeError):
-    """The node could not serve the request."""
+    """The node failed to process the request."""
 
     code = "internal"
-    hint = "the log of the node has the request id"
+    hint = "search the node's log for the request ID"
 
 
 class UnavailableError(ServerError):
-    """The service is not available now."""
+    """The service is temporarily unavailable."""
 
     code = "unavailable"
-    hint = "'cryptoserve status' says what is wrong with the node"
+    hint = "run 'cryptoserve status' to see the cause"
 
 
 class NotLeaderError(UnavailableError):
-    """The node cannot accept changes now."""
+    """The node cannot currently accept writes."""
 
     code = "not-leader"
 
@@ -197,70 +197,70 @@ class HSMUnavailableError(UnavailableError):
 
 
 class AuditUnavailableError(UnavailableError):
-    """The audit log cannot be written, so nothing is done."""
+    """The request failed because the audit log cannot be written."""
 
     code = "audit-unavailable"
 
 
 class LedgerUnavailableError(UnavailableError):
-    """The cluster cannot agree on changes now."""
+    """The cluster cannot currently commit writes."""
 
     code = "ledger-unavailable"
 
 
 class StaleReplicaError(UnavailableError):
-    """The node has lost the others, and may not know the newest rights."""
+    """The node has lost contact with the cluster, so its permissions may be out of date."""
 
     code = "stale-replica"
 
 
 class MethodNotAllowedError(AnswerError):
-    """The route does not have this method."""
+    """The route does not support this HTTP method."""
 
     code = "method-not-allowed"
 
 
 class UnsupportedMediaTypeError(AnswerError):
-    """Something on the way changed the type of the body."""
+    """The Content-Type is not supported. A proxy may have changed it."""
 
     code = "unsupported-media-type"
 
 
 class LengthRequiredError(AnswerError):
-    """Something on the way took off the length of the body."""
+    """The Content-Length is missing. A proxy may have removed it."""
 
     code = "length-required"
 
 
 class NoRangeError(MalformedRequestError):
-    """The range begins behind the end of the plaintext."""
+    """The range starts after the end of the plaintext."""
 
     code = "range-not-satisfiable"
 
 
 class SignInPendingError(CryptoServeError):
-    """Nobody has approved the sign-in yet."""
+    """The device login has not been approved yet."""
 
     code = "authorization-pending"
-    hint = "ask again after the interval"
+    hint = "poll again after the interval"
 
 
 class SlowDownError(SignInPendingError):
-    """The program asks for its sign-in too often."""
+    """The client is polling the device login too often."""
 
     code = "slow-down"
-    hint = "wait five seconds longer from now on"
+    hint = "increase the polling interval by five seconds"
 
 
 class SignInExpiredError(CryptoServeError):
-    """The sign-in was not approved in time."""
+    """The device login expired before it was approved."""
 
     code = "expired"
-    hint = "begin again"
+    hint = "start a new login"
 
 
 class SignInDeniedError(CryptoServeError):
-    """The sign-in was denied."""
+    """The device login was denied."""
 
     code = "access-denied"
 
@@ -268,9 +268,9 @@ class SignInDeniedError(CryptoServeError):
 def problem(
     status: int, headers: Mapping[str, str], body: bytes, names: Optional[Mapping[str, str]] = None
 ) -> CryptoServeError:
-    """The error that an answer tells of, with names in the place of the words in capitals.
+    """Converts an error response to an exception. ``names`` fills in the uppercase placeholders of its hint.
 
-    An answer that is no problem document, say of a proxy, tells its status only.
+    If the response is not a problem document, as with a proxy error, only the status is reported.
     """
     document: Dict[str, object] = {}
     if headers.get("content-type", "").partition(";")[0].strip() == "application/problem+json":
@@ -281,7 +281,7 @@ def problem(
             pass
     request_id = _clean(document.get("request_id") or headers.get("x-request-id", ""))
     fields = [(_clean(f.get("field")), _clean(f.get("detail"))) for f in _objects(document.get("errors"))]
-    text = _clean(document.get("detail") or document.get("title")) or f"the server answered with status {status}"
+    text = _clean(document.get("detail") or document.get("title")) or f"the server returned status {status}"
     text += "".join(f"{', ' if i else ': '}{name} {why}" for i, (name, why) in enumerate(fields))
     text += f" (HTTP {status}{', request ' + request_id if request_id else ''})"
     if document:
@@ -303,12 +303,12 @@ def _objects(value: object) -> List[Dict[str, object]]:
 
 
 def _clean(value: object) -> str:
-    """A text of the server's, bounded and without what could steer a terminal."""
+    """Truncates a server-supplied string and removes control characters."""
     return "".join(c for c in str(value or "")[:LONGEST_TEXT] if c.isprintable())
 
 
 def _seconds(value: str) -> Optional[float]:
-    """Retry-After (RFC 9110 section 10.2.3): seconds, or a time."""
+    """Parses Retry-After (RFC 9110 section 10.2.3), in seconds or as an HTTP date."""
     if value.isascii() and value.isdigit():
         return float(value)
     try:

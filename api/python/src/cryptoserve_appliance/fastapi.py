@@ -1,4 +1,4 @@
-"""Encrypted fields for SQLAlchemy and Pydantic, with the names of the public original.
+"""Encrypted fields for SQLAlchemy and Pydantic, using the same names as upstream CryptoServe.
 
 >>> from cryptoserve_appliance.fastapi import EncryptedString, configure
 >>> configure(crypto)
@@ -22,19 +22,19 @@ _configured: Optional[CryptoServe] = None
 
 
 def configure(crypto_instance: CryptoServe) -> None:
-    """Says which application encrypts the fields. It must be called before one is used."""
+    """Sets the application that encrypts the fields. Call it before using an encrypted field."""
     global _configured
     _configured = crypto_instance
 
 
 def _crypto() -> CryptoServe:
     if _configured is None:
-        raise CryptoServeError("nothing encrypts the fields yet", hint="call configure(crypto) of this module first")
+        raise CryptoServeError("field encryption is not configured", hint="call configure(crypto) first")
     return _configured
 
 
 def _is_sealed(value: str) -> bool:
-    """Whether a value is a ciphertext, and not a text of somebody who begins it with the mark."""
+    """Whether a value starts like a ciphertext, as opposed to plaintext that happens to start with MARK."""
     try:
         return value.startswith(MARK + "A") and b'{"v":' in base64.b64decode(value[len(MARK) :][:12])
     except ValueError:
@@ -46,13 +46,13 @@ def _encrypt(value: object, context: str, associated_data: Optional[bytes]) -> s
         raise TypeError(f"an encrypted field takes a str, not {type(value).__name__}")
     try:
         return MARK + _crypto().encrypt_string(value, context, associated_data)
-    except UnicodeError:  # it holds the plaintext, so it must not become the context of the next error
+    except UnicodeError:  # the exception holds the plaintext, so do not chain it
         pass
     raise CryptoServeError("the value of an encrypted field is not valid Unicode")
 
 
 def _is_ciphertext(value: object) -> bool:
-    """Like _is_sealed, but also rejects a text that only starts like a ciphertext."""
+    """Like _is_sealed, but also requires the whole value to be base64."""
     return isinstance(value, str) and _is_sealed(value) and _BASE64.fullmatch(value, len(MARK)) is not None
 
 
@@ -66,7 +66,7 @@ def unseal(value: str, context: str, associated_data: Optional[bytes] = None, st
     if _is_sealed(value):
         return _crypto().decrypt_string(value[len(MARK) :], context, associated_data)
     if strict:
-        raise DecryptionError("the stored value is not encrypted", hint="find out who wrote it, then encrypt it")
+        raise DecryptionError("the stored value is not encrypted", hint="check where it came from, then encrypt it")
     return value
 
 
@@ -114,10 +114,9 @@ def encrypted_field(context: str, associated_data: Optional[bytes] = None) -> An
 
 
 def encrypt_fields(**contexts: str) -> Callable[[Type[M]], Type[M]]:
-    """Has a Pydantic model encrypt fields after validating them: ``@encrypt_fields(email="user-pii")``.
+    """Makes a Pydantic model encrypt fields after validation: ``@encrypt_fields(email="user-pii")``.
 
-    ``unseal`` decrypts them. A name that is neither a field nor an alias raises TypeError, and so does a value that is
-    not a string.
+    ``unseal`` decrypts them. An unknown field name or a non-string value raises TypeError.
     """
 
     def decorate(model: Type[M]) -> Type[M]:
@@ -170,7 +169,7 @@ else:
             return self.context, self.associated_data
 
         def process_bind_param(self, value: Optional[str], dialect: object) -> Optional[str]:
-            """Encrypts on the way to the database."""
+            """Encrypts a value before it is written."""
             try:
                 return None if value is None else _encrypt(value, self.context, self.associated_data)
             except (CryptoServeError, TypeError) as cause:
@@ -179,7 +178,7 @@ else:
                 raise error from cause
 
         def process_result_value(self, value: Optional[str], dialect: object) -> Optional[str]:
-            """Decrypts on the way back."""
+            """Decrypts a value after it is read."""
             return None if value is None else unseal(value, self.context, self.associated_data, self.strict)
 
     class Ciphertext(Encrypted):

@@ -1,4 +1,4 @@
-"""The folder ~/.cryptoserve, which the command line and all SDKs share."""
+"""Credential files in ~/.cryptoserve, shared with the CLI and the other SDKs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .streams import replacing
 
 try:
     import fcntl
-except ImportError:  # not on Windows: there two programs may renew at once, which the node copes with
+except ImportError:  # Windows has no fcntl; the server tolerates concurrent refreshes
     fcntl = None  # type: ignore[assignment]
 
 LOCK_STEP = 0.02
@@ -31,19 +31,19 @@ _reported: Set[Path] = set()  # files whose secrets this process has warned abou
 
 
 def home() -> Path:
-    """The folder."""
+    """Returns the credential directory."""
     return Path(os.environ.get("CRYPTOSERVE_HOME") or Path.home() / ".cryptoserve")
 
 
 def read(path: Path) -> Dict[str, Any]:
-    """The members of a JSON file, or an access token that stands alone; none if there is no such file.
+    """Reads a JSON credential file or a bare access token. Returns {} if the file is missing or invalid.
 
-    The member ``ca`` is reduced to its certificates. If it held secrets, the file is scrubbed too.
+    The ``ca`` member is reduced to its certificates. If it contained secrets, the file is scrubbed too.
     """
     members = _parse(path)
     secrets = _reduce_ca(members)
     if secrets:
-        outcome = "They were removed from it, but not from copies" if _scrub(path) else "It could not be rewritten"
+        outcome = "They were removed from this file, but not its copies" if _scrub(path) else "Rewriting it failed"
         if path not in _reported:
             _reported.add(path)
             log.warning("%s contained secrets: %s. %s.", path, secrets, outcome)
@@ -59,11 +59,11 @@ def _reduce_ca(members: Dict[str, Any]) -> str:
 
 
 def _scrub(path: Path) -> bool:
-    """Rewrites a file without the secrets in its CA, keeping its owner and mode. Reports whether that worked."""
+    """Removes secrets from a file's CA, preserving the owner and mode. Returns whether it succeeded."""
     with closing(lock(lock_of(path))) as locking:
         try:
             next(locking)
-            return False  # its tokens are being renewed, which this write must not undo
+            return False  # a refresh is in progress; do not overwrite its tokens
         except StopIteration as locked:
             unlock = locked.value
     try:
@@ -100,19 +100,19 @@ def _parse(path: Path) -> Dict[str, Any]:
 
 
 def write(path: Path, members: Mapping[str, Any]) -> None:
-    """Replaces a file in one step. Nobody else can read it."""
+    """Atomically replaces a file, with mode 0600."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     with replacing(path) as file:
         file.write(_encode(members))
 
 
 def lock_of(path: Path) -> Path:
-    """The lock file of a credential file. All links to a file have the same one."""
+    """Returns the lock path of a credential file. Symbolic links share the lock of their target."""
     return Path(f"{os.path.realpath(path)}.lock")
 
 
 def lock(path: Path) -> Steps[Callable[[], None]]:
-    """Waits for the lock of a file, which it makes, and returns what ends it. Where none can be made there is none."""
+    """Acquires a lock file and returns the unlock function. Proceeds without locking if that is not possible."""
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         handle = os.open(path, os.O_CREAT | os.O_RDWR, 0o600)
@@ -134,46 +134,46 @@ def lock(path: Path) -> Steps[Callable[[], None]]:
     def unlock() -> None:
         if fcntl is not None:
             with suppress(OSError):
-                fcntl.flock(handle, fcntl.LOCK_UN)  # also for a process that was forked meanwhile
+                fcntl.flock(handle, fcntl.LOCK_UN)  # close alone would not unlock after a fork
         os.close(handle)
 
     return unlock
 
 
 def servers(names: Union[str, List[str], None]) -> List[str]:
-    """The addresses of nodes, from a list or a text with commas."""
+    """Parses node URLs from a list or a comma-separated string."""
     found = []
     for name in names.split(",") if isinstance(names, str) else names or []:
         parts = urlsplit(name.strip())
         if not parts.scheme and not parts.netloc and not parts.path:
             continue
         if parts.scheme != "https" or not parts.hostname or parts.username or parts.query:
-            raise CryptoServeError(f"{name.strip()!r} is no address of a node", hint="write it as https://node-1:8443")
+            raise CryptoServeError(f"invalid node URL {name.strip()!r}", hint="use the form https://node-1:8443")
         found.append(f"https://{parts.netloc}".lower())
     return found
 
 
 @dataclass
 class Place:
-    """Which nodes are asked, and whom their certificates are checked against."""
+    """The node URLs of a cluster, and the CA that verifies them."""
 
     nodes: List[str]
-    ca: Optional[str] = None  # PEM; the system's CAs without it
+    ca: Optional[str] = None  # PEM; None selects the system CAs
 
     def knows(self, nodes: List[str]) -> bool:
-        """Whether one of the nodes is of this place."""
+        """Whether any of the nodes belongs to this cluster."""
         return any(node in self.nodes for node in nodes)
 
 
 @dataclass
 class Session(Place):
-    """What ``cryptoserve login`` left."""
+    """The session saved by ``cryptoserve login``."""
 
     token: str = field(default="", repr=False)
 
 
 def session() -> Optional[Session]:
-    """The session of the developer who signed in on this machine."""
+    """Returns the session of the user who is logged in on this host, if any."""
     path = home() / "credentials.json"
     members = read(path)
     own, original = servers(members.get("server")), servers(members.get("server_url"))
@@ -181,25 +181,25 @@ def session() -> Optional[Session]:
     if not token or not (own or original):
         return None
     if os.name == "posix" and path.stat().st_mode & 0o077:
-        raise CryptoServeError(f"others may read {path}", hint=f"run 'chmod 600 {path}', or sign in again")
-    if original and not set(original) & set(own):  # the public original's login changes its own members alone
+        raise CryptoServeError(f"{path} is accessible by other users", hint=f"run 'chmod 600 {path}', or log in again")
+    if original and not set(original) & set(own):  # an upstream login updates only its own members
         return Session(original, None, token)
     return Session(own, members.get("ca"), token)
 
 
 def named(server_url: Union[str, List[str], None]) -> List[str]:
-    """The nodes that a program or its environment names."""
+    """Returns the nodes in server_url, or else in CRYPTOSERVE_SERVER."""
     return servers(server_url) or servers(os.environ.get("CRYPTOSERVE_SERVER"))
 
 
 def place(server_url: Union[str, List[str], None], ca: Optional[str], known: List[Place]) -> Place:
-    """The place that a program means: what it names, then its environment, then the files that are known."""
+    """Resolves the nodes and CA from the arguments, then the environment, then the saved credentials."""
     nodes = named(server_url)
     if not nodes:
         nodes = next((other.nodes for other in known if other.nodes), [])
     if not nodes:
         raise CryptoServeError(
-            "no server is named", hint="run 'cryptoserve login --server https://HOST:8443', or set CRYPTOSERVE_SERVER"
+            "no server is configured", hint="run 'cryptoserve login --server https://HOST:8443', or set CRYPTOSERVE_SERVER",
         )
     file = ca or os.environ.get("CRYPTOSERVE_CA")
     if file:
@@ -207,6 +207,6 @@ def place(server_url: Union[str, List[str], None], ca: Optional[str], known: Lis
             return Place(nodes, file if "-----BEGIN" in file else Path(file).read_text("utf-8-sig"))
         except (OSError, ValueError) as error:
             raise CryptoServeError(f"cannot read the CA file {file}: {error}") from None
-    # All of them, since an appliance may have been set up anew after one of the files was written.
+    # Trust all saved CAs, because the appliance may have been set up again since a file was written.
     cas = dict.fromkeys(other.ca for other in known if other.ca and other.knows(nodes))
     return Place(nodes, "\n".join(cas) or None)

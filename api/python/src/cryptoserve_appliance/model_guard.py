@@ -172,7 +172,7 @@ def _assign(method: Any, self: Any, name: str, value: Any) -> None:
 
 
 def _wrap(model: Any, names: Iterable[str], around: Callable[..., Any]) -> None:
-    """Replaces each method or class method by ``around(method, ...)``, unless an inherited wrapper does that."""
+    """Replaces each method or class method with ``around(method, ...)``, unless it is already wrapped."""
 
     def wrapper_of(method: Any) -> Any:
         @functools.wraps(method)
@@ -211,7 +211,7 @@ def protect(model: Any) -> None:
                 model.model_rebuild(force=True)
     else:
         _wrap(model, ["construct", "copy"], _encrypt_result)
-        _wrap(model, ["_iter"], _encrypt_before)  # behind dict and json; a list may have been changed in place
+        _wrap(model, ["_iter"], _encrypt_before)  # used by dict and json; a list may have been changed in place
         # Not bound through its argument, which is the dataclass when the model validates for one.
         validator = functools.wraps(_encrypt_values)(lambda _, values: _encrypt_values(model, values))
         others = [v for v in model.__post_root_validators__ if getattr(v[1], "__wrapped__", 0) is not _encrypt_values]
@@ -264,7 +264,7 @@ def _keep_annotation(infer: Any, cls: Any, /, **kwargs: Any) -> Any:
 
 
 def _hook(base: Any, name: str) -> None:
-    """Has a class method of BaseModel call protect when it is done."""
+    """Makes a class method of BaseModel call ``protect`` after it runs."""
     previous = vars(base).get(name)
     if not hasattr(base, name) or getattr(getattr(base, name), _WRAPPED, False):
         return
@@ -278,7 +278,7 @@ def _hook(base: Any, name: str) -> None:
 
 
 def install() -> None:
-    """Protects every model and dataclass that is defined from now on, in each version of Pydantic that is imported."""
+    """Protects models and dataclasses defined after this call, for each imported version of Pydantic."""
     for module in ("pydantic", "pydantic.v1"):
         if module in sys.modules:
             base = sys.modules[module].BaseModel

@@ -1,4 +1,4 @@
-"""What programs do with their data, as steps. CryptoServe and AsyncCryptoServe both carry them out."""
+"""Cryptographic operations as generators, shared by CryptoServe and AsyncCryptoServe."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .request import Request
 from .sealing import Keys, is_stream
 from .streams import AsyncSource, Source, octets
 
-# A longer message does not fit into a body of JSON, and goes as a stream.
+# Longer messages exceed the JSON body limit and are sent as streams.
 LONGEST_MESSAGE = 8 << 20
 
 HASHES = {"sha256": "sha256", "sha384": "sha384", "sha512": "sha512", "sha3-256": "sha3_256", "blake2b": "blake2b"}
@@ -25,7 +25,7 @@ MACS = {"hmac-sha256": "sha256", "hmac-sha512": "sha512"}
 
 
 class Usage(str, Enum):
-    """How data is used, which helps a context to choose the algorithm."""
+    """A hint that the server uses to choose the algorithm."""
 
     AT_REST = "at_rest"
     IN_TRANSIT = "in_transit"
@@ -50,7 +50,7 @@ class Operations:
     ) -> Steps[bytes]:
         """Encrypts bytes in a context.
 
-        Decryption needs the same associated data, which is authenticated and not encrypted.
+        Associated data is authenticated but not encrypted. Decryption requires the same value.
         """
         data = octets(plaintext, "plaintext", "encrypt_string")
         extra = octets(associated_data or b"", "associated_data")
@@ -69,7 +69,7 @@ class Operations:
         return base64.b64decode(answer["ciphertext"])
 
     def decrypt(self, ciphertext: bytes, context: str, associated_data: Optional[bytes] = None) -> Steps[bytes]:
-        """Opens what encrypt, encrypt_file or encrypt_stream made."""
+        """Decrypts the output of encrypt, encrypt_file or encrypt_stream."""
         data = octets(ciphertext, "ciphertext", "decrypt_string")
         extra = octets(associated_data or b"", "associated_data")
         if len(data) > LONGEST_MESSAGE or is_stream(data):
@@ -90,23 +90,23 @@ class Operations:
         associated_data: Optional[bytes] = None,
         usage: Union[Usage, str, None] = None,
     ) -> Steps[str]:
-        """Encrypts a text, and returns the ciphertext as a text (base64)."""
+        """Encrypts a string and returns the ciphertext in base64."""
         if not isinstance(text, str):
             raise TypeError(
-                f"text is {type(text).__name__} and not str: encrypt takes bytes, encrypt_json anything else"
+                f"text must be str, not {type(text).__name__}; use encrypt for bytes or encrypt_json for other values"
             )
         return text_of((yield from self.encrypt(text.encode(), context, associated_data, usage)))
 
     def decrypt_string(self, ciphertext: str, context: str, associated_data: Optional[bytes] = None) -> Steps[str]:
-        """Opens what encrypt_string made."""
+        """Decrypts the output of encrypt_string."""
         try:
             data = base64.b64decode(ciphertext, validate=True)
         except ValueError:
-            raise CryptoServeError("the ciphertext is not base64", hint="give what encrypt_string returned") from None
+            raise CryptoServeError("the ciphertext is not base64", hint="pass the encrypt_string output") from None
         plaintext = yield from self.decrypt(data, context, associated_data)
-        with suppress(UnicodeDecodeError):  # which has the plaintext in it
+        with suppress(UnicodeDecodeError):  # the exception holds the plaintext
             return plaintext.decode()
-        raise CryptoServeError("the plaintext is no text", hint="open it with decrypt, which gives bytes")
+        raise CryptoServeError("the plaintext is not valid UTF-8", hint="use decrypt, which returns bytes")
 
     def encrypt_json(
         self,
@@ -115,18 +115,18 @@ class Operations:
         associated_data: Optional[bytes] = None,
         usage: Union[Usage, str, None] = None,
     ) -> Steps[str]:
-        """Encrypts whatever JSON can say, and returns the ciphertext as a text (base64)."""
+        """Encrypts a JSON-serializable value and returns the ciphertext in base64."""
         return (yield from self.encrypt_string(json.dumps(obj), context, associated_data, usage))
 
     def decrypt_json(self, ciphertext: str, context: str, associated_data: Optional[bytes] = None) -> Steps[Any]:
-        """Opens what encrypt_json made."""
+        """Decrypts the output of encrypt_json."""
         text = yield from self.decrypt_string(ciphertext, context, associated_data)
-        with suppress(json.JSONDecodeError):  # which has the plaintext in it
+        with suppress(json.JSONDecodeError):  # the exception holds the plaintext
             return json.loads(text)
-        raise CryptoServeError("the plaintext is no JSON", hint="open it with decrypt_string")
+        raise CryptoServeError("the plaintext is not valid JSON", hint="use decrypt_string")
 
     def sign(self, data: bytes, key_id: str) -> Steps[bytes]:
-        """Signs data with a key that ``cryptoserve key create`` made."""
+        """Signs data with a named key, created with ``cryptoserve key create``."""
         body = {"key": key_id, "message": text_of(octets(data, "data"))}
         answer = yield from self.protocol.call(calls.sign(body))  # type: ignore[arg-type]
         return base64.b64decode(answer["signature"])
@@ -134,14 +134,14 @@ class Operations:
     def verify_signature(
         self, data: bytes, signature: bytes, key_id: Optional[str] = None, public_key: Optional[str] = None
     ) -> Steps[bool]:
-        """Tells whether a signature is one of the data by a key of the appliance.
+        """Returns whether the signature is valid for data under the named key.
 
-        public_key is for programs of the public original: the key of the appliance decides.
+        public_key is accepted for compatibility with upstream CryptoServe, and is ignored.
         """
         if key_id is None:
             raise CryptoServeError(
-                f"verify_signature needs key_id{' and takes no other key' if public_key else ''}",
-                hint="verify signatures of other keys with the package cryptography",
+                f"verify_signature requires key_id{' and does not support public_key' if public_key else ''}",
+                hint="use the cryptography package for keys outside the appliance",
             )
         body = {
             "key": key_id,
@@ -151,7 +151,7 @@ class Operations:
         return (yield from self.protocol.call(calls.verify(body)))["valid"]  # type: ignore[arg-type]
 
     def health_check(self) -> Steps[bool]:
-        """Tells whether a node is ready."""
+        """Returns whether a node responds to a liveness probe."""
         try:
             yield from self.protocol.call(calls.live())
         except CryptoServeError:
@@ -166,42 +166,42 @@ class Operations:
         associated_data: Optional[bytes] = None,
         part: Tuple[int, Optional[int]] = (0, None),
     ) -> Steps[Answer]:
-        """Sends a stream, and returns as soon as the answer begins."""
+        """Starts a streaming operation and returns when the response headers arrive."""
         extra = octets(associated_data or b"", "associated_data")
         headers = stream_headers(extra)
         first, last = part
         if part != (0, None):
             length = source.length()
             if length is None or first < 0 or (last is not None and last < first):
-                raise ValueError("a part needs 0 <= first <= last, and a source whose length is known: a file or bytes")
+                raise ValueError("a range requires 0 <= first <= last and a source of known length (a file or bytes)")
             headers["Range"] = f"bytes={first}-{'' if last is None else last}"
             headers["Content-Length"] = str(length)
         try:
             return (yield from self.protocol.exchange(stream_request(act, context), headers, source, stream=True))
         except ConnectionFailed as broken:
             if broken.sent:
-                # A node that refuses a stream does not take all of it, and some versions of httpx lose its answer then.
+                # A node stops reading a rejected stream, and some httpx versions then lose the error response.
                 with suppress(DecryptionError):
                     yield from self._whole(act, b"", context, stream_headers(extra))
             raise
 
     def _whole(self, act: str, data: bytes, context: str, headers: Dict[str, str]) -> Steps[bytes]:
-        """Sends a stream that is in memory."""
+        """Runs a streaming operation on in-memory data."""
         return (yield from self.protocol.exchange(stream_request(act, context), headers, data)).body
 
 
 def text_of(data: bytes) -> str:
-    """Standard base64."""
+    """Encodes bytes as standard base64."""
     return base64.b64encode(data).decode("ascii")
 
 
 def stream_request(act: str, context: str) -> Request[bytes]:
-    """The call that takes and gives a stream."""
+    """Returns the request for a streaming operation."""
     return Request("POST", f"/api/v1/crypto/{act}", query={"context": context}, repeatable=True, raw=True)
 
 
 def stream_headers(associated_data: bytes = b"") -> Dict[str, str]:
-    """The headers of a stream."""
+    """Returns the request headers for a streaming operation."""
     headers = {
         "Content-Type": "application/octet-stream",
         "Accept": "application/octet-stream, application/problem+json",
@@ -212,12 +212,12 @@ def stream_headers(associated_data: bytes = b"") -> Dict[str, str]:
 
 
 def digest(data: bytes, algorithm: str = "sha256") -> str:
-    """The hash of data in hex: sha256, sha384, sha512, sha3-256 or blake2b. The data stays in this process."""
+    """Computes a hex digest locally: sha256, sha384, sha512, sha3-256 or blake2b."""
     return hashlib.new(_named(algorithm, HASHES), octets(data, "data")).hexdigest()
 
 
 def mac(data: bytes, key: bytes, algorithm: str = "hmac-sha256") -> str:
-    """The authentication code of data in hex: hmac-sha256 or hmac-sha512. Data and key stay in this process."""
+    """Computes a hex MAC locally: hmac-sha256 or hmac-sha512."""
     return hmac.new(octets(key, "key"), octets(data, "data"), _named(algorithm, MACS)).hexdigest()
 
 
@@ -227,5 +227,5 @@ def _named(algorithm: str, names: Dict[str, str]) -> str:
     except KeyError:
         known: List[str] = sorted(names)
         raise CryptoServeError(
-            f"there is no algorithm {algorithm!r}", hint=f"choose one of {', '.join(known)}"
+            f"unsupported algorithm {algorithm!r}", hint=f"choose one of {', '.join(known)}"
         ) from None

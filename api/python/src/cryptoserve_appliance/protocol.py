@@ -1,7 +1,7 @@
-"""How calls are made, without making them.
+"""Request, retry and failover logic, without I/O.
 
-What decides is written once, as generators ("steps") which yield what has to be done: an Exchange
-with a node, a Pause, a Probe. ``run`` does it, blocking or not.
+The logic is written as generators ("steps") that yield an Exchange, a Pause or a Probe. The ``run`` module performs
+these actions, either blocking or with asyncio.
 """
 
 from __future__ import annotations
@@ -22,47 +22,47 @@ A = TypeVar("A")
 
 ATTEMPTS = 4
 FIRST_PAUSE = 0.1
-LONGEST_PAUSE = 5.0  # a node that asks for more patience ends the call
-REST = 5.0  # how long a node that failed is left alone
+LONGEST_PAUSE = 5.0  # a longer Retry-After fails the call
+REST = 5.0  # seconds to avoid a node after it fails
 AWAY = (502, 503, 504)
 
 
 @dataclass
 class Exchange:
-    """One request to one node. The answer is an Answer, or ConnectionFailed is thrown."""
+    """Sends one request to one node. Resumes with an Answer, or raises ConnectionFailed."""
 
     method: str
     url: str
     headers: Dict[str, str] = field(repr=False)
-    content: Any = field(default=b"", repr=False)  # bytes, or what gives them piece by piece
-    stream: bool = False  # the body of a good answer is read later
+    content: Any = field(default=b"", repr=False)  # bytes, or an iterable of chunks
+    stream: bool = False  # leave the body of a successful response unread
 
 
 @dataclass
 class Answer:
-    """What a node said."""
+    """An HTTP response."""
 
     status: int
     headers: Mapping[str, str]
     body: bytes = field(default=b"", repr=False)
-    response: Any = None  # of a stream, the httpx.Response whose body is still to be read
+    response: Any = None  # for a stream, the httpx.Response with its body unread
 
     @property
     def media(self) -> str:
-        """The media type."""
+        """The media type, without parameters."""
         return self.headers.get("content-type", "").partition(";")[0].strip().lower()
 
 
 @dataclass
 class Pause:
-    """Wait so many seconds."""
+    """Sleeps for the given number of seconds."""
 
     seconds: float
 
 
 @dataclass
 class Probe:
-    """Ask all nodes at once whether they are ready. The answer is the list with the first that is in front."""
+    """Probes all nodes concurrently. Resumes with the list, with the first ready node moved to the front."""
 
     nodes: List[str]
 
@@ -71,28 +71,28 @@ Steps = Generator[Union[Exchange, Pause, Probe], Any, A]
 
 
 class Tokens:
-    """Where the access token of each call comes from: here always the same."""
+    """A source of access tokens. This base class always returns the same token."""
 
     def __init__(self, token: str = "") -> None:
         self._token = token
 
     @property
     def app_id(self) -> str:
-        """The application that they are of; empty if that is not known."""
+        """The application ID, or "" if it is unknown."""
         return ""
 
     def token(self, protocol: Protocol) -> Steps[str]:
-        """An access token that holds for some time yet."""
+        """Returns a valid access token."""
         yield from ()
         return self._token
 
     def refused(self, token: str, context: Optional[str]) -> bool:
-        """Notes that a node refused a token, maybe for a context only, and says whether there may be a better one."""
+        """Records that a token was rejected, possibly for one context only. Returns whether a new token may help."""
         return False
 
 
 class Nodes:
-    """The nodes of a cluster, the nearest first."""
+    """The nodes of a cluster, in order of preference."""
 
     def __init__(self, addresses: List[str]) -> None:
         self.addresses = addresses
@@ -100,7 +100,7 @@ class Nodes:
         self._rests: Dict[str, float] = {}
 
     def pick(self) -> Steps[str]:
-        """The nearest node that did not fail just now."""
+        """Returns the first node that has not failed recently."""
         if not self._probed:
             self._probed = True
             self.addresses = yield Probe(self.addresses)
@@ -108,21 +108,21 @@ class Nodes:
         return min(self.addresses, key=lambda node: max(0.0, self._rests.get(node, 0.0) - now))
 
     def failed(self, node: str) -> bool:
-        """Leaves a node alone for a while, and says whether there is another one to ask at once."""
+        """Puts a node on cooldown, and returns whether another node can be tried immediately."""
         now = time.monotonic()
         self._rests[node] = now + REST
         return any(self._rests.get(other, 0.0) <= now for other in self.addresses)
 
 
 class Protocol:
-    """Calls of one cluster."""
+    """Sends requests to one cluster."""
 
     def __init__(self, nodes: Nodes, tokens: Tokens) -> None:
         self.nodes = nodes
         self.tokens = tokens
 
     def call(self, request: Request[A], token: str = "") -> Steps[A]:
-        """Carries out a call, with a token other than the usual one if it is given."""
+        """Sends a request and decodes the response. ``token`` overrides the token source."""
         headers = {"Accept": "application/json, application/problem+json"}
         if request.plan:
             headers["Act-Plan"] = request.plan
@@ -134,14 +134,14 @@ class Protocol:
         if request.raw:
             return answer.body  # type: ignore[return-value]  # A is bytes
         try:
-            return json.loads(answer.body)  # type: ignore[no-any-return]  # the document says that it is an A
+            return json.loads(answer.body)  # type: ignore[no-any-return]  # the OpenAPI document defines A
         except ValueError:
-            raise AnswerError("the answer is not JSON") from None
+            raise AnswerError("the response is not JSON") from None
 
     def exchange(
         self, request: Request[Any], headers: Dict[str, str], content: Any, token: str = "", stream: bool = False
     ) -> Steps[Answer]:
-        """Asks node after node until one answers well, or until another try could do harm or is in vain."""
+        """Sends a request with retries and failover, until it succeeds or a retry would be unsafe or futile."""
         query = urlencode({name: _text(value) for name, value in request.query.items() if value is not None})
         path = request.path + ("?" + query if query else "")
         context = str((request.body or request.query).get("context", ""))
@@ -178,25 +178,25 @@ class Protocol:
 
 
 def _text(value: Any) -> Any:
-    """Gives a value of a query the form that the API reads."""
+    """Formats a query value for the API."""
     return str(value).lower() if isinstance(value, bool) else value
 
 
 def _useful(answer: Answer) -> bool:
-    if answer.status == 503:  # the routes of health answer so, in their usual form
+    if answer.status == 503:  # health endpoints return their normal body with 503
         return answer.media == "application/json"
     return answer.status < 300
 
 
 def _may_repeat(failure: CryptoServeError, repeatable: bool, elsewhere: bool) -> bool:
-    """Whether another try may help, and cannot do something twice."""
+    """Whether a retry may succeed and cannot execute a write twice."""
     if isinstance(failure, CertificateError):
-        return elsewhere  # it does not become right by waiting
+        return elsewhere  # retrying the same node cannot help
     if isinstance(failure, ConnectionFailed):
         return repeatable or not failure.sent
     if (failure.retry_after or 0.0) > LONGEST_PAUSE and not elsewhere:
         return False
-    # These two were turned away before anything was done.
+    # These requests are rejected before they execute.
     untouched = failure.code in ("rate-limited", "stale-replica")
     return (failure.retryable or elsewhere) and (repeatable or untouched)
 

@@ -1,4 +1,4 @@
-"""A call of the API as a value. The functions of ``calls`` make them, and a client sends them."""
+"""API requests as values. The functions in ``calls`` build them, and a client sends them."""
 
 from __future__ import annotations
 
@@ -11,24 +11,24 @@ A = TypeVar("A")
 
 @dataclass(frozen=True)
 class Request(Generic[A]):
-    """One call, whose answer is an ``A``."""
+    """An API request whose response has type ``A``."""
 
     method: str
     path: str
     body: Optional[Mapping[str, object]] = field(default=None, repr=False)
     query: Mapping[str, Union[str, int, None]] = field(default_factory=dict)
     authenticated: bool = True
-    repeatable: bool = False  # it does no harm when it is carried out twice
-    raw: bool = False  # the answer is bytes, and not JSON
+    repeatable: bool = False  # safe to execute twice
+    raw: bool = False  # the response is bytes rather than JSON
     plan: str = ""
 
     def planned(self, digest: str) -> Request[A]:
-        """The same act, carried out only as in the plan with this digest, which ``calls.plan_act`` gave."""
+        """Returns a copy that executes only if its plan matches ``digest``, from ``calls.plan_act``."""
         return replace(self, plan=digest)
 
 
 def one(name: str) -> str:
-    """The part of a path that names one thing."""
+    """Validates a name or ID and escapes it as a path segment."""
     if not isinstance(name, str) or name in ("", ".", ".."):
-        raise ValueError(f"{name!r} names nothing: give the name or id of one")
+        raise ValueError(f"{name!r} is not a valid name or ID")
     return quote(name, safe="")

@@ -1,4 +1,4 @@
-"""Does what steps ask for: Blocking for programs with threads, Awaiting for those with asyncio."""
+"""Performs the I/O that protocol steps yield: Blocking for threads, Awaiting for asyncio."""
 
 from __future__ import annotations
 
@@ -20,20 +20,20 @@ A = TypeVar("A")
 READY = "/health/ready"
 PROBE_SECONDS = 2.0
 CONNECTIONS = httpx.Limits(max_connections=100, max_keepalive_connections=64, keepalive_expiry=60)
-BROKEN = (httpx.TransportError, ssl.SSLError)  # older versions let some errors of TLS through
+BROKEN = (httpx.TransportError, ssl.SSLError)  # older httpx versions do not wrap every TLS error
 NOT_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError, httpx.UnsupportedProtocol)
 
 
 def trust(ca: Optional[str]) -> ssl.SSLContext:
-    """Trusts the CAs of a PEM text, or those of the system."""
+    """Returns a TLS context that trusts the given PEM CAs, or the system CAs."""
     try:
         return ssl.create_default_context(cadata=ca)
     except ssl.SSLError:
-        raise CertificateError("the CA is no certificate in PEM", sent=False) from None
+        raise CertificateError("the CA contains no certificate in PEM format", sent=False) from None
 
 
 class _Runner:
-    """Connections to the nodes. They are made anew in a process that was forked, and in another event loop."""
+    """A connection pool that is recreated after a fork or in a different event loop."""
 
     def __init__(self, connect: Callable[[], Any]) -> None:
         self._connect = connect
@@ -45,7 +45,7 @@ class _Runner:
 
     @property
     def client(self) -> Any:
-        """The connections of who asks."""
+        """The HTTP client for the current process and event loop."""
         user = self._user()
         if self._owner != user:
             self._client, self._owner = self._connect(), user
@@ -57,14 +57,14 @@ def _settings(ca: Optional[str], timeout: float) -> Dict[str, Any]:
 
 
 class Blocking(_Runner):
-    """Threads may share it."""
+    """A blocking runner. It is thread-safe."""
 
     def __init__(self, ca: Optional[str], timeout: float) -> None:
         settings = _settings(ca, timeout)
         super().__init__(lambda: httpx.Client(**settings))
 
     def run(self, steps: Steps[A]) -> A:
-        """Carries steps out and returns their result."""
+        """Runs steps to completion and returns their result."""
         try:
             todo = next(steps)
             while True:
@@ -77,7 +77,7 @@ class Blocking(_Runner):
         except StopIteration as end:
             return end.value  # type: ignore[no-any-return]
         finally:
-            steps.close()  # at once, so that an interrupted program leaves no lock behind
+            steps.close()  # release any lock immediately after an interrupt
 
     def _do(self, todo: Any) -> Any:
         if isinstance(todo, Pause):
@@ -114,7 +114,7 @@ class Blocking(_Runner):
         return nodes
 
     def pieces(self, steps: Steps[Answer]) -> Iterator[bytes]:
-        """The body of a stream."""
+        """Yields the chunks of a streamed response."""
         response = self.run(steps).response
         try:
             yield from response.iter_raw()
@@ -130,7 +130,7 @@ class Blocking(_Runner):
 
 
 class Awaiting(_Runner):
-    """Tasks of one event loop may share it."""
+    """An asyncio runner. Tasks in one event loop can share it."""
 
     def __init__(self, ca: Optional[str], timeout: float) -> None:
         settings = _settings(ca, timeout)
@@ -140,7 +140,7 @@ class Awaiting(_Runner):
         return os.getpid(), asyncio.get_running_loop()
 
     async def run(self, steps: Steps[A]) -> A:
-        """Carries steps out and returns their result."""
+        """Runs steps to completion and returns their result."""
         try:
             todo = next(steps)
             while True:
@@ -153,7 +153,7 @@ class Awaiting(_Runner):
         except StopIteration as end:
             return end.value  # type: ignore[no-any-return]
         finally:
-            steps.close()  # at once, so that a cancelled task leaves no lock behind
+            steps.close()  # release any lock immediately after cancellation
 
     async def _do(self, todo: Any) -> Any:
         if isinstance(todo, Pause):
@@ -190,7 +190,7 @@ class Awaiting(_Runner):
                 one.cancel()
 
     async def pieces(self, steps: Steps[Answer]) -> AsyncIterator[bytes]:
-        """The body of a stream."""
+        """Yields the chunks of a streamed response."""
         response = (await self.run(steps)).response
         try:
             async for piece in response.aiter_raw():
@@ -212,7 +212,7 @@ def _request(client: Any, todo: Exchange) -> httpx.Request:
 
 
 def _cut(error: Exception) -> StreamCutError:
-    return StreamCutError(f"the stream was cut off before its end: {error or type(error).__name__}")
+    return StreamCutError(f"the stream was truncated: {error or type(error).__name__}")
 
 
 def _in_front(first: str, nodes: List[str]) -> List[str]:
@@ -220,7 +220,7 @@ def _in_front(first: str, nodes: List[str]) -> List[str]:
 
 
 def failure_of(error: Exception, url: str) -> ConnectionFailed:
-    """What a broken connection means for the caller."""
+    """Converts a transport error to ConnectionFailed or CertificateError."""
     node = "/".join(url.split("/")[:3])
     cause: Optional[BaseException] = error
     while cause is not None:
@@ -230,4 +230,4 @@ def failure_of(error: Exception, url: str) -> ConnectionFailed:
     text = str(error) or type(error).__name__
     if isinstance(error, NOT_SENT):
         return ConnectionFailed(f"cannot reach {node}: {text}", sent=False)
-    return ConnectionFailed(f"the connection to {node} broke before the answer was complete: {text}", sent=True)
+    return ConnectionFailed(f"the connection to {node} failed before the response was complete: {text}", sent=True)

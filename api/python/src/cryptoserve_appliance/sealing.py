@@ -1,7 +1,7 @@
-"""Messages sealed and opened here, in format 4: byte for byte what a node writes.
+"""Local encryption and decryption with message keys, in the same format 4 that nodes write.
 
-A node gives out the key of a salt, never that of a context, for some time and some messages, where an
-administrator allows it (``client_key_seconds`` of the context). All else is left to the node.
+If an administrator sets the context's ``client_key_seconds``, a node issues a key for one salt, limited in lifetime and
+message count. It never reveals the context's key. In all other cases the node performs the operation.
 """
 
 from __future__ import annotations
@@ -24,37 +24,37 @@ from .protocol import Protocol, Steps
 NONCE = 12
 FIRST_MESSAGES = 1000
 MOST_MESSAGES = 1 << 20
-REFUSED = 60.0  # seconds until a context that allows no keys is asked again
+REFUSED = 60.0  # seconds to wait after a context denies a message key
 
-Place = Tuple[str, bytes]  # a context, and the head of messages to open; without a head the key seals
+Place = Tuple[str, bytes]  # (context, head); the head is empty for an encryption key
 
 
 class MessageKey:
-    """The key of all messages with one head: ``length (2) || header || KEM ciphertext``, all before the nonce."""
+    """The key for all frames with the same head: ``length (2) || header || KEM ciphertext``."""
 
     def __init__(self, head: bytes, answer: wire.MessageKeyResponse, ends: float) -> None:
         self._head = head
         self._prefix = head[: 2 + int.from_bytes(head[:2], "big")]
         self._cipher = AESGCM(base64.b64decode(answer["key"]))
-        self._uses = itertools.count()  # counts right in threads
+        self._uses = itertools.count()  # a thread-safe counter
         self._ends = ends
         self.messages = answer["messages"]
         self.spent = False
 
     def take(self) -> bool:
-        """Takes one use of the key, if there is one left."""
+        """Counts one use of the key. Returns False if it is exhausted or expired."""
         if time.monotonic() >= self._ends:
             return False
         self.spent = next(self._uses) >= self.messages
         return not self.spent
 
     def seal(self, plaintext: bytes, associated_data: bytes) -> bytes:
-        """The frame ``head || nonce || ciphertext || tag``."""
+        """Encrypts a message and returns ``head || nonce || ciphertext || tag``."""
         nonce = os.urandom(NONCE)
         return self._head + nonce + self._cipher.encrypt(nonce, plaintext, self._prefix + associated_data)
 
     def open(self, frame: bytes, associated_data: bytes) -> bytes:
-        """The plaintext of a frame with this head."""
+        """Decrypts a frame that starts with this key's head."""
         body = len(self._head) + NONCE
         nonce = frame[len(self._head) : body]
         try:
@@ -64,12 +64,12 @@ class MessageKey:
 
 
 def is_stream(frame: bytes) -> bool:
-    """Whether a ciphertext was made by encrypt_file or encrypt_stream, as its header says."""
+    """Whether a ciphertext's header marks it as a stream."""
     return b'"seg":' in frame[2 : 2 + int.from_bytes(frame[:2], "big")]
 
 
 def head_of(frame: bytes) -> bytes:
-    """All of a frame of format 4 before its nonce; empty for the others."""
+    """Returns the bytes before the nonce of a format 4 frame, or b"" for other formats."""
     end = 2 + int.from_bytes(frame[:2], "big")
     try:
         header = json.loads(frame[2:end])
@@ -79,26 +79,26 @@ def head_of(frame: bytes) -> bytes:
 
 
 class Keys:
-    """The message keys at hand: one to seal with for each context, and to open with as many as there is room for."""
+    """The message key cache: one encryption key per context, and a bounded number of decryption keys."""
 
     def __init__(self, size: int, seconds: float) -> None:
         self._size = size
         self._seconds = seconds
-        self._lock = threading.Lock()  # of the table, and never while something is asked
-        self._keys: Dict[Place, Optional[MessageKey]] = {}  # None: met once
+        self._lock = threading.Lock()  # guards _keys; never held during a request
+        self._keys: Dict[Place, Optional[MessageKey]] = {}  # None: seen once, no key yet
         self._not_before: Dict[str, float] = {}
         self._asking: Set[Place] = set()
         self._process = os.getpid()
         self._hits = self._misses = 0
 
     def clear(self, context: Optional[str] = None) -> int:
-        """Forgets the keys of a context, or all, and says how many."""
+        """Drops the keys of one context, or all keys, and returns their number."""
         with self._lock:
             places = [place for place in self._keys if context in (None, place[0])]
             return sum(self._keys.pop(place) is not None for place in places)
 
     def stats(self) -> Dict[str, Any]:
-        """How often a key was at hand."""
+        """Returns cache statistics."""
         with self._lock:
             size = sum(key is not None for key in self._keys.values())
         rate = self._hits / max(1, self._hits + self._misses)
@@ -111,16 +111,16 @@ class Keys:
         }
 
     def to_seal(self, protocol: Protocol, context: str) -> Steps[Optional[MessageKey]]:
-        """The key to seal messages of a context with. None leaves the message to the node."""
+        """Returns the encryption key for a context, or None to encrypt on the server."""
         return (yield from self._key(protocol, (context, b""))) if self._size > 0 else None
 
     def to_open(self, protocol: Protocol, context: str, frame: bytes) -> Steps[Optional[MessageKey]]:
-        """The key to open a message with. None leaves it to the node."""
+        """Returns the decryption key for a frame, or None to decrypt on the server."""
         head = head_of(frame) if self._size > 0 else b""
         return (yield from self._key(protocol, (context, head))) if head else None
 
     def _key(self, protocol: Protocol, place: Place) -> Steps[Optional[MessageKey]]:
-        if self._process != os.getpid():  # a forked process must not count on with the keys of the other
+        if self._process != os.getpid():  # a forked child must not share its parent's key quotas
             self._process = os.getpid()
             self._keys, self._asking = {}, set()
         known = self._keys.get(place)
@@ -128,7 +128,7 @@ class Keys:
             self._hits += 1
             return known
         self._misses += 1
-        if place not in self._keys:  # a program that has only one message asks only once
+        if place not in self._keys:  # a single message is not worth a key request
             self._put(place, None)
             return None
         if place in self._asking or time.monotonic() < self._not_before.get(place[0], 0.0):
@@ -136,7 +136,7 @@ class Keys:
         self._asking.add(place)
         try:
             fresh = yield from self._ask(protocol, place, known)
-        except (AuthorizationError, NotFoundError):  # the answer to the message itself tells if a right is gone
+        except (AuthorizationError, NotFoundError):  # the server-side fallback reports a missing permission
             self._not_before[place[0]] = time.monotonic() + REFUSED
             self._put(place, None)
             return None
@@ -159,7 +159,7 @@ class Keys:
         return MessageKey(head or base64.b64decode(answer["head"]), answer, ends)
 
     def _put(self, place: Place, key: Optional[MessageKey]) -> None:
-        """Keeps a key, in the place of those to open with that are the oldest."""
+        """Caches a key, evicting the oldest decryption keys if the cache is full."""
         with self._lock:
             self._keys.pop(place, None)
             self._keys[place] = key

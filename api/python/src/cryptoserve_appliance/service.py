@@ -1,4 +1,4 @@
-"""The classes that programs use. Each operation is written once, in ``operations``, and stands here twice."""
+"""The public client classes: blocking and asyncio wrappers around ``operations``."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")
 Name = Union[str, "os.PathLike[str]"]
-Servers = Union[str, List[str], None]  # one node, or several: also in one text, with commas
+Servers = Union[str, List[str], None]  # a URL, a list of URLs, or a comma-separated string
 TIMEOUT = 30.0
 
 
 def _blocking(steps: Callable[Concatenate[Operations, P], Steps[A]]) -> Callable[Concatenate[CryptoServe, P], A]:
-    """An operation as a method that returns when it is done."""
+    """Wraps an operation as a blocking method."""
 
     @functools.wraps(steps)
     def method(self: CryptoServe, /, *args: P.args, **kwargs: P.kwargs) -> A:
@@ -52,7 +52,7 @@ def _blocking(steps: Callable[Concatenate[Operations, P], Steps[A]]) -> Callable
 def _awaitable(
     steps: Callable[Concatenate[Operations, P], Steps[A]]
 ) -> Callable[Concatenate[AsyncCryptoServe, P], Coroutine[Any, Any, A]]:
-    """An operation as a method to be awaited."""
+    """Wraps an operation as a coroutine method."""
 
     @functools.wraps(steps)
     async def method(self: AsyncCryptoServe, /, *args: P.args, **kwargs: P.kwargs) -> A:
@@ -62,9 +62,9 @@ def _awaitable(
 
 
 class _Connected:
-    """What threads and tasks have in common."""
+    """Connection setup shared by the blocking and asyncio clients."""
 
-    _kind: Any  # of runner
+    _kind: Any  # the runner class
     _runner: Any
 
     def __init__(
@@ -87,16 +87,16 @@ class _Connected:
 
 
 class Client(_Connected):
-    """Sends calls of the API, which the functions of ``calls`` make: ``client.send(calls.list_keys())``.
+    """Sends the API requests that ``calls`` builds: ``client.send(calls.list_keys())``.
 
-    Without a token it acts for the developer who signed in with ``cryptoserve login``.
+    Without a token, it uses the session from ``cryptoserve login``.
     """
 
     _kind = Blocking
     _runner: Blocking
 
     def send(self, request: Request[A]) -> A:
-        """Carries out a call."""
+        """Sends a request and returns the response."""
         return self._runner.run(self._protocol.call(request))
 
     def close(self) -> None:
@@ -111,13 +111,13 @@ class Client(_Connected):
 
 
 class AsyncClient(_Connected):
-    """As Client, for asyncio: ``await client.send(calls.list_keys())``."""
+    """The asyncio version of Client: ``await client.send(calls.list_keys())``."""
 
     _kind = Awaiting
     _runner: Awaiting
 
     async def send(self, request: Request[A]) -> A:
-        """Carries out a call."""
+        """Sends a request and returns the response."""
         return await self._runner.run(self._protocol.call(request))
 
     async def close(self) -> None:
@@ -132,7 +132,7 @@ class AsyncClient(_Connected):
 
 
 class _Application(_Connected):
-    """An application, for both kinds of program."""
+    """Application state shared by CryptoServe and AsyncCryptoServe."""
 
     def __init__(
         self,
@@ -163,18 +163,18 @@ class _Application(_Connected):
 
     @property
     def app_id(self) -> Optional[str]:
-        """The id of the application; none before it is registered."""
+        """The application ID, or None before registration."""
         return self._tokens.app_id or None
 
     hash = staticmethod(operations.digest)
     mac = staticmethod(operations.mac)
 
     def cache_stats(self) -> Dict[str, Any]:
-        """How often a message key was at hand."""
+        """Returns statistics for the message key cache."""
         return self._keys.stats()
 
     def invalidate_cache(self, context: Optional[str] = None) -> int:
-        """Forgets the message keys of a context, or all, and returns how many there were."""
+        """Drops the cached message keys of one context, or all keys, and returns their number."""
         return self._keys.clear(context)
 
     def __repr__(self) -> str:
@@ -184,12 +184,12 @@ class _Application(_Connected):
 class CryptoServe(_Application, Client):
     """An application that encrypts, decrypts and signs.
 
-    Its tokens come from ~/.cryptoserve, where ``cryptoserve app create --save`` left them. Where there
-    are none the application is registered in the name of the developer who signed in with
-    ``cryptoserve login``. Threads may share it, and so may processes.
+    It loads the tokens that ``cryptoserve app create --save`` wrote to ~/.cryptoserve. If there are none, it registers
+    the application with the session from ``cryptoserve login``. It is safe to share between threads and forked
+    processes.
 
-    Where a context gives out message keys, messages are sealed and opened here (``enable_cache``), with
-    keys that are used for at most ``cache_ttl`` seconds.
+    With ``enable_cache``, it encrypts and decrypts locally in contexts that issue message keys. Each key is used for
+    at most ``cache_ttl`` seconds.
     """
 
     def _connect(self, place: files.Place, tokens: Tokens, timeout: float) -> None:
@@ -208,7 +208,7 @@ class CryptoServe(_Application, Client):
     health_check = _blocking(Operations.health_check)
 
     def encrypt_stream(self, source: Pieces, context: str, associated_data: Optional[bytes] = None) -> Iterator[bytes]:
-        """Encrypts data of any size, piece by piece, from an open file or whatever gives bytes."""
+        """Encrypts an open file, bytes or an iterable of chunks of any size, and yields ciphertext chunks."""
         return self._runner.pieces(self._operations.stream("encrypt", Source(source), context, associated_data))
 
     def decrypt_stream(
@@ -220,28 +220,28 @@ class CryptoServe(_Application, Client):
         first: int = 0,
         last: Optional[int] = None,
     ) -> Iterator[bytes]:
-        """Opens what encrypt_stream made, or of the plaintext the bytes first to last.
+        """Decrypts the output of encrypt_stream, or only plaintext bytes first through last.
 
-        Each piece is authentic. Only the end of the loop tells that nothing is missing: StreamCutError may come before.
+        Each chunk is authenticated, but the plaintext is complete only if iteration ends without StreamCutError.
         """
         steps = self._operations.stream("decrypt", Source(source), context, associated_data, (first, last))
         return self._runner.pieces(steps)
 
     def encrypt_file(self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None) -> None:
-        """Encrypts a file of any size into another one, which is there when it is whole."""
+        """Encrypts a file of any size. The target is replaced atomically on success."""
         with open(source, "rb") as data, replacing(target) as file:
             for piece in self.encrypt_stream(data, context, associated_data):
                 file.write(piece)
 
     def decrypt_file(self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None) -> None:
-        """Opens what encrypt_file made into another file, which is there when it is whole."""
+        """Decrypts the output of encrypt_file. The target is replaced atomically on success."""
         with open(source, "rb") as data, replacing(target) as file:
             for piece in self.decrypt_stream(data, context, associated_data):
                 file.write(piece)
 
 
 class AsyncCryptoServe(_Application, AsyncClient):
-    """As CryptoServe, for asyncio. It registers the application at the first call, or in ``async with``."""
+    """The asyncio version of CryptoServe. It registers the application on first use or in ``async with``."""
 
     async def __aenter__(self: Any) -> Any:
         await self._runner.run(self._tokens.ready(self._protocol))
@@ -260,7 +260,7 @@ class AsyncCryptoServe(_Application, AsyncClient):
     def encrypt_stream(
         self, source: Union[Pieces, AsyncIterable[bytes]], context: str, associated_data: Optional[bytes] = None
     ) -> AsyncIterator[bytes]:
-        """As that of CryptoServe."""
+        """See CryptoServe.encrypt_stream."""
         return self._runner.pieces(self._operations.stream("encrypt", AsyncSource(source), context, associated_data))
 
     def decrypt_stream(
@@ -272,14 +272,14 @@ class AsyncCryptoServe(_Application, AsyncClient):
         first: int = 0,
         last: Optional[int] = None,
     ) -> AsyncIterator[bytes]:
-        """As that of CryptoServe."""
+        """See CryptoServe.decrypt_stream."""
         steps = self._operations.stream("decrypt", AsyncSource(source), context, associated_data, (first, last))
         return self._runner.pieces(steps)
 
     async def encrypt_file(
         self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None
     ) -> None:
-        """As that of CryptoServe."""
+        """See CryptoServe.encrypt_file."""
         with open(source, "rb") as data, replacing(target) as file:
             async for piece in self.encrypt_stream(data, context, associated_data):
                 file.write(piece)
@@ -287,7 +287,7 @@ class AsyncCryptoServe(_Application, AsyncClient):
     async def decrypt_file(
         self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None
     ) -> None:
-        """As that of CryptoServe."""
+        """See CryptoServe.decrypt_file."""
         with open(source, "rb") as data, replacing(target) as file:
             async for piece in self.decrypt_stream(data, context, associated_data):
                 file.write(piece)

@@ -95,7 +95,7 @@ def _forbid(use: str, *operands: Any) -> None:
 
 
 def _forbid_without_key(use: str, columns: Iterable[Any]) -> None:
-    """Deduplication is correct if a primary key, and not the ciphertext, tells the rows apart."""
+    """Allows deduplication only if the table's primary key is among the columns."""
     operands = list(_operands(list(columns)))
     keyed = {c.table for c in operands if getattr(c, "primary_key", False)}
     _forbid(use, [c for c in operands if getattr(c, "table", None) not in keyed])
@@ -115,7 +115,7 @@ def _resolve(select: Any, clauses: Any) -> List[Any]:
 
 
 def _forbid_as_plain(result: Any, *sources: Any) -> None:
-    """A result that does not have an encrypted type would return the ciphertext of its sources."""
+    """Rejects a result without an encrypted type, which would return its sources as undecrypted ciphertext."""
     if not encrypted_type(result):
         _forbid("a result that is read as plaintext", *sources)
 
@@ -213,7 +213,7 @@ def _before_execute(_conn: Any, _cursor: Any, _sql: str, _parameters: Any, conte
 
 
 def _hide_parameters(context: Any) -> None:
-    """An error before parameter processing has finished, in any column, holds the unencrypted parameters."""
+    """Hides the parameters of an error raised during parameter processing, because they are still plaintext."""
     error = context.sqlalchemy_exception
     if context.execution_context is None and isinstance(error, exc.StatementError):
         error.params, error.hide_parameters = None, True

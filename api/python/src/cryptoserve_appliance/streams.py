@@ -1,4 +1,4 @@
-"""Data of any size, a piece at a time."""
+"""Stream inputs and atomic file output."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ Pieces = Union[IO[bytes], bytes, Iterable[bytes]]
 
 
 def octets(data: Any, name: str, instead: str = "") -> bytes:
-    """Bytes, or an error that says what to do with a text."""
+    """Converts a bytes-like object to bytes. Raises TypeError for anything else."""
     if isinstance(data, bytes):
         return data
     if isinstance(data, (bytearray, memoryview)):
         return bytes(data)
     other = f", or use {instead}" if instead else ""
-    raise TypeError(f"{name} is {type(data).__name__} and not bytes: encode a text with .encode(){other}")
+    raise TypeError(f"{name} must be bytes, not {type(data).__name__}; call .encode() on a string{other}")
 
 
 class Source:
-    """What is sent: an open file, bytes or pieces of bytes. A file can be sent again, from where it stood."""
+    """A stream input: an open file, bytes, or an iterable of chunks. Seekable inputs can be rewound for a retry."""
 
     def __init__(self, data: Pieces) -> None:
         if isinstance(data, (bytes, bytearray, memoryview)):
@@ -34,28 +34,28 @@ class Source:
         self._pieces = data
         self._began = False
         self._start: Optional[int] = None
-        with suppress(AttributeError, OSError):  # no file, or a pipe
+        with suppress(AttributeError, OSError):  # not a file, or not seekable
             self._start = self._file.tell()
 
     def __iter__(self) -> Iterator[bytes]:
         self._began = True
         if self._file:
-            while piece := octets(self._file.read(PIECE), "what the file gives", "a file opened with mode 'rb'"):
+            while piece := octets(self._file.read(PIECE), "file content", "a file opened with mode 'rb'"):
                 yield piece
             return
         for piece in self._pieces:
-            if octets(piece, "a piece of the stream"):
+            if octets(piece, "a stream chunk"):
                 yield piece
 
     def rewind(self) -> bool:
-        """Goes back to the start, if that is possible."""
+        """Rewinds to the initial position and returns whether that succeeded."""
         if self._start is None:
             return not self._began
         self._file.seek(self._start)
         return True
 
     def length(self) -> Optional[int]:
-        """How many bytes there are, if that is known."""
+        """Returns the length in bytes, or None if it is unknown."""
         if self._start is None:
             return None
         end: int = self._file.seek(0, os.SEEK_END)
@@ -64,7 +64,7 @@ class Source:
 
 
 class AsyncSource:
-    """A source for asyncio, where the pieces may have to be awaited too."""
+    """A Source for asyncio, which also accepts asynchronous iterables."""
 
     def __init__(self, data: Union[Pieces, AsyncIterable[bytes]]) -> None:
         self._awaited = data if isinstance(data, AsyncIterable) else None
@@ -79,17 +79,17 @@ class AsyncSource:
                 yield piece
             return
         async for piece in self._awaited:
-            if octets(piece, "a piece of the stream"):
+            if octets(piece, "a stream chunk"):
                 yield piece
 
     def rewind(self) -> bool:
-        """Goes back to the start, if that is possible."""
+        """Rewinds to the initial position and returns whether that succeeded."""
         return self._source.rewind() if self._awaited is None else not self._began
 
 
 @contextmanager
 def replacing(target: Union[str, os.PathLike[str]]) -> Iterator[IO[bytes]]:
-    """A file that takes the place of the target when all went well. Nobody else can read it."""
+    """Yields a temporary file with mode 0600 that atomically replaces the target on success."""
     path = Path(os.path.realpath(target))
     handle, name = tempfile.mkstemp(prefix=f".{path.name}-", dir=path.parent)
     try:

@@ -1,4 +1,4 @@
-"""The tokens of an application: found, made, and kept fresh by whichever of its programs comes first."""
+"""Loads, registers and refreshes an application's tokens."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ from .errors import (
 )
 from .protocol import Pause, Protocol, Steps, Tokens
 
-RENEW_BEFORE = 300.0  # seconds before the end of an access token
-JUST_MADE = 5.0  # seconds in which a token is not made anew for a context that it lacks
-NOT_AGAIN = 10.0  # a renewal that failed is not tried again so long, while the old token holds
+RENEW_BEFORE = 300.0  # seconds before expiry at which an access token is refreshed
+JUST_MADE = 5.0  # a token younger than this many seconds is not refreshed for a missing context
+NOT_AGAIN = 10.0  # seconds between refresh attempts while the current token is valid
 
 log = logging.getLogger("cryptoserve_appliance")
 
 
 def claims_of(token: str) -> Dict[str, Any]:
-    """What a token says (RFC 7519), without a look at its signature. One that cannot be read has ended."""
+    """Decodes JWT claims (RFC 7519) without verifying the signature. An unparsable token counts as expired."""
     try:
         text = token.split(".")[1]
         return {"exp": 0, **json.loads(base64.urlsafe_b64decode(text + "=" * (-len(text) % 4)))}
@@ -39,22 +39,22 @@ def claims_of(token: str) -> Dict[str, Any]:
 
 
 class ApplicationTokens(Tokens):
-    """Threads, tasks and processes may share the tokens: one renews them, and the others read the file."""
+    """Tokens shared by threads, tasks and processes: one refreshes them, and the others read the file."""
 
     def __init__(self, wanted: wire.RegisterRequest, register: bool, nodes: List[str]) -> None:
         super().__init__()
         self.wanted = wanted
-        self._nodes = nodes  # that the program names; none for those of the file
+        self._nodes = nodes  # explicitly configured; empty to use the token file's
         self.registers = register
         named = os.environ.get("CRYPTOSERVE_TOKEN_FILE")
         self.file: Optional[Path] = Path(named) if named else self._find()
-        self.members: Dict[str, Any] = {}  # of the file, or as they would be there
+        self.members: Dict[str, Any] = {}  # contents of the token file, or newer unsaved tokens
         self._ends = 0.0
-        self._due = 0.0  # when the access token is to be renewed
+        self._due = 0.0  # when to refresh the access token
         self._refused = ""
         self._not_again = 0.0
         self._failure: Optional[CryptoServeError] = None
-        # One for each process, since nobody frees a copy. They are never waited for, so they serve tasks too.
+        # One lock per process, because a lock inherited by fork may never be released. Acquired without blocking.
         self._renewing: Dict[int, threading.Lock] = {}
         if self.file:
             self._load()
@@ -65,7 +65,7 @@ class ApplicationTokens(Tokens):
 
     @property
     def place(self) -> files.Place:
-        """The nodes that the file names."""
+        """The nodes and CA saved in the token file."""
         return files.Place(files.servers(self.members.get("server")), self.members.get("ca"))
 
     def token(self, protocol: Protocol) -> Steps[str]:
@@ -82,15 +82,15 @@ class ApplicationTokens(Tokens):
             yield Pause(files.LOCK_STEP)
         try:
             if self._failure and self._not_again - NOT_AGAIN >= began:
-                raise self._failure  # of the one who was waited for
+                raise self._failure  # the refresh that this call waited for failed
             self._failure = None
             yield from self._renew(protocol)
         except CryptoServeError as failure:
             self._failure = failure
             if time.time() >= self._ends:
                 raise
-            self._due = self._ends - RENEW_BEFORE  # it still opens the contexts that it names
-            log.warning("the tokens of %s could not be renewed yet: %s", self.wanted["app_name"], failure)
+            self._due = self._ends - RENEW_BEFORE  # the token is still valid for its listed contexts
+            log.warning("failed to refresh the tokens of %s; will retry: %s", self.wanted["app_name"], failure)
         finally:
             self._not_again = time.time() + NOT_AGAIN
             renewing.release()
@@ -98,7 +98,7 @@ class ApplicationTokens(Tokens):
 
     def refused(self, token: str, context: Optional[str]) -> bool:
         if context is not None:
-            # A token opens no context that was granted after it was made.
+            # A token does not cover contexts that were granted after it was issued.
             claims = claims_of(token)
             if context in claims.get("contexts", [context]) or time.time() - claims.get("iat", 0) < JUST_MADE:
                 return False
@@ -120,25 +120,25 @@ class ApplicationTokens(Tokens):
         return str(self.members.get("access_token", ""))
 
     def _find(self) -> Optional[Path]:
-        """The newest file of the application."""
+        """Returns the application's newest token file."""
         found = []
         for path in (files.home() / "apps").glob("app_*.json"):
             members = files.read(path)
             place = files.Place(files.servers(members.get("server")))
             if self._nodes and place.nodes and not place.knows(self._nodes):
-                continue  # another appliance must not see them
+                continue  # never send tokens to a different cluster
             if all(members.get(name) == self.wanted[name] for name in ("app_name", "environment")):  # type: ignore
                 with suppress(FileNotFoundError):
                     found.append((path.stat().st_mtime_ns, path))
         return max(found)[1] if found else None
 
     def _load(self) -> bool:
-        """Takes the tokens of the file, and says whether they are good for some time yet."""
+        """Loads the tokens from the file and returns whether they need no refresh yet."""
         members = files.read(self.file) if self.file else {}
         access = members.get("access_token", "")
         if access and access != self._refused:
             ends = claims_of(access)["exp"]
-            if ends >= self._ends or not self.members:  # a file that cannot be written has older ones
+            if ends >= self._ends or not self.members:  # a read-only file holds older tokens
                 self.members, self._ends, self._due = members, ends, ends - RENEW_BEFORE
         return time.time() < self._due
 
@@ -158,7 +158,7 @@ class ApplicationTokens(Tokens):
             if not refresh:
                 if self.members:
                     raise TokenRefreshError(
-                        f"the access token in {self.file} has ended, and there is no refresh token beside it"
+                        f"the access token in {self.file} has expired, and the file contains no refresh token"
                     )
                 yield from self._register(protocol)
                 return
@@ -168,7 +168,7 @@ class ApplicationTokens(Tokens):
                 try:
                     yield from self._register(protocol)
                 except CryptoServeNotLoggedInError:
-                    raise TokenRefreshError("the tokens of the application have ended or were revoked") from ended
+                    raise TokenRefreshError("the application's tokens have expired or were revoked") from ended
                 return
             renewed = {name: answer[name] for name in ("access_token", "refresh_token")}  # type: ignore
             self._keep({**self.members, **renewed})
@@ -176,22 +176,22 @@ class ApplicationTokens(Tokens):
             unlock()
 
     def _register(self, protocol: Protocol) -> Steps[None]:
-        """Finds or makes the application, in the name of the developer who signed in."""
+        """Finds or creates the application, using the logged-in user's session."""
         session = files.session() if self.registers else None
         name = f"{self.wanted['app_name']} ({self.wanted['environment']})"
         if session is None:
             where = f" in {self.file}" if self.file else ""
-            raise CryptoServeNotLoggedInError(f"there are no tokens for {name}{where}")
+            raise CryptoServeNotLoggedInError(f"no saved tokens for {name}{where}")
         if not session.knows(protocol.nodes.addresses):
             raise CryptoServeNotLoggedInError(
-                f"there are no tokens for {name}, and the session here is one of {session.nodes[0]}",
+                f"no saved tokens for {name}, and your session is for {session.nodes[0]}",
                 hint=f"run 'cryptoserve login --server {protocol.nodes.addresses[0]}'",
             )
         try:
             answer = yield from protocol.call(calls.register_application(self.wanted), session.token)
         except AuthenticationError as ended:
             raise CryptoServeNotLoggedInError(
-                f"there are no tokens for {name}, and the session has ended", hint="run 'cryptoserve login'"
+                f"no saved tokens for {name}, and your session has expired", hint="run 'cryptoserve login'"
             ) from ended
         except CryptoServeError as refused:
             raise CryptoServeRegistrationError(f"{name} could not be registered: {refused}") from refused
@@ -207,14 +207,14 @@ class ApplicationTokens(Tokens):
         missing = set(self.wanted.get("contexts", [])) - set(answer["contexts"])
         if missing:
             log.warning(
-                "%s may not use %s: have it granted with 'cryptoserve app grant %s CONTEXT'",
+                "%s has no grant for %s; ask an administrator to run 'cryptoserve app grant %s CONTEXT'",
                 name,
                 ", ".join(sorted(missing)),
                 answer["app_id"],
             )
 
     def _keep(self, members: Dict[str, Any]) -> None:
-        """Uses new tokens, and writes them for the other programs."""
+        """Adopts new tokens and saves them for other processes."""
         self.members, self._ends = members, claims_of(members["access_token"])["exp"]
         self._due = self._ends - RENEW_BEFORE
         if self.file is None:
@@ -222,7 +222,7 @@ class ApplicationTokens(Tokens):
         try:
             files.write(self.file, members)
         except OSError as error:
-            # The refresh token in the file stays good until its successor is shown, so nothing is lost.
+            # The stored refresh token remains valid until its successor is used.
             log.warning(
-                "the new tokens are kept in memory only, since %s cannot be written: %s", self.file, error.strerror
+                "the new tokens are kept in memory only because %s cannot be written: %s", self.file, error.strerror
             )
