@@ -116,8 +116,8 @@ func TestCutStreams(t *testing.T) {
 		want   string
 	}{
 		{"connection broken", func(http.Header) { panic(http.ErrAbortHandler) }, "unexpected EOF"},
-		{"no trailer", func(http.Header) {}, "did not say that it is complete"},
-		{"another status", func(h http.Header) { h.Set("X-Stream-Status", "failed") }, `the server says "failed"`},
+		{"no trailer", func(http.Header) {}, "did not confirm completion"},
+		{"another status", func(h http.Header) { h.Set("X-Stream-Status", "failed") }, `status "failed"`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -188,11 +188,11 @@ func TestRange(t *testing.T) {
 		{"to the end", 7, -1, "bytes=7-", "bytes 7-9/10", "789", ""},
 		{"beyond the end", 7, 99, "bytes=7-99", "bytes 7-9/10", "789", ""},
 		{"total unknown", 7, 99, "bytes=7-99", "bytes 7-9/*", "789", ""},
-		{"another beginning", 2, 4, "bytes=2-4", "bytes 1-3/10", "123", "another range"},
-		{"longer", 2, 4, "bytes=2-4", "bytes 2-5/10", "2345", "another range"},
-		{"cut", 2, 4, "bytes=2-4", "bytes 2-4/10", "23", "cut off"},
-		{"without a range", 2, 4, "bytes=2-4", "", "234", "another range"},
-		{"bad range", 2, 4, "bytes=2-4", "bytes 4-2/10", "234", "another range"},
+		{"another beginning", 2, 4, "bytes=2-4", "bytes 1-3/10", "123", "requested range"},
+		{"longer", 2, 4, "bytes=2-4", "bytes 2-5/10", "2345", "requested range"},
+		{"cut", 2, 4, "bytes=2-4", "bytes 2-4/10", "23", "truncated"},
+		{"without a range", 2, 4, "bytes=2-4", "", "234", "requested range"},
+		{"bad range", 2, 4, "bytes=2-4", "bytes 4-2/10", "234", "requested range"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -306,7 +306,7 @@ func TestBadSource(t *testing.T) {
 	}{
 		{"fails at once", pipe{iotest.ErrReader(broken)}, "bad sector"},
 		{"fails in its middle", pipe{io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<20)), iotest.ErrReader(broken))}, "bad sector"},
-		{"shorter than it says", wrongLengthReader{strings.NewReader("abc")}, "it ended after 3 of 10 bytes"},
+		{"shorter than it says", wrongLengthReader{strings.NewReader("abc")}, "after 3 of 10 bytes"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

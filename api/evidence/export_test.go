@@ -50,7 +50,7 @@ func TestExportVerifies(t *testing.T) {
 			t.Errorf("%s:\n%s", name, r)
 		}
 		for _, text := range r.Unproven {
-			if !strings.Contains(text, "had no record of this time") {
+			if !strings.Contains(text, "no records for this period") {
 				t.Errorf("%s: %s", name, text)
 			}
 		}
@@ -102,7 +102,7 @@ func TestInterruptedExportResumes(t *testing.T) {
 	if _, err := Write(t.Context(), a, dir, e); err != nil || a.calls > 0 {
 		t.Errorf("a complete export asked %d times, %v", a.calls, err)
 	}
-	if _, err := Write(t.Context(), a, dir, Export{}); err == nil || !strings.Contains(err.Error(), "another time") {
+	if _, err := Write(t.Context(), a, dir, Export{}); err == nil || !strings.Contains(err.Error(), "different period") {
 		t.Errorf("another export into the same folder: %v", err)
 	}
 	if _, err := Write(t.Context(), a, filepath.Dir(dir), e); err == nil || !strings.Contains(err.Error(), "other files") {
@@ -160,7 +160,7 @@ func TestExportAfterRetention(t *testing.T) {
 	dir := a.export(t, Export{})
 	r := verified(t, dir)
 	first := r.Logs[0].First
-	if !r.OK() || first < 2 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "a rule removed the records up to") {
+	if !r.OK() || first < 2 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "rule removed the records up to") {
 		t.Errorf("%d\n%s", first, r)
 	}
 	if first%tileWidth != 1 {
@@ -170,7 +170,7 @@ func TestExportAfterRetention(t *testing.T) {
 	}
 	if first%tileWidth != 1 { // what ends inside of the first tile has only the proof of its first line
 		short := a.export(t, Export{To: minute(int(first) + 1)})
-		if r := verified(t, short); !r.OK() || !strings.Contains(strings.Join(r.Unproven, " "), "only the chain shows") {
+		if r := verified(t, short); !r.OK() || !strings.Contains(strings.Join(r.Unproven, " "), "only the hash chain") {
 			t.Error(r)
 		}
 		forge(t, short, "node-1", 1)
@@ -202,7 +202,7 @@ func TestExportWithoutANode(t *testing.T) {
 	a.sign(t)
 	a.away = "node-2"
 	dir := a.export(t, Export{})
-	if r := verified(t, dir); !r.OK() || len(r.Logs) != 1 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "node-2: its log is not here: it does not answer") {
+	if r := verified(t, dir); !r.OK() || len(r.Logs) != 1 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "node-2: the log is not in the export: it does not answer") {
 		t.Error(r)
 	}
 	a.away = ""
@@ -240,7 +240,7 @@ func TestExportUnsigned(t *testing.T) {
 	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 500})
 	dir := a.export(t, Export{From: minute(10), To: minute(90)})
-	if r := verified(t, dir); !r.OK() || r.Logs[0].Signed > 0 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "did not sign") {
+	if r := verified(t, dir); !r.OK() || r.Logs[0].Signed > 0 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "not signed") {
 		t.Error(r)
 	}
 }

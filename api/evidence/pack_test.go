@@ -180,7 +180,7 @@ func TestPackWithLimitedPermissions(t *testing.T) {
 	check(t, err)
 	text, err := os.ReadFile(filepath.Join(dir, pageName))
 	check(t, err)
-	if _, err := os.Stat(filepath.Join(dir, "people.csv")); err == nil || !strings.Contains(string(text), "may not see it") {
+	if _, err := os.Stat(filepath.Join(dir, "people.csv")); err == nil || !strings.Contains(string(text), "lacks permission") {
 		t.Errorf("people: %v\n%s", err, text)
 	}
 	if r := verified(t, dir); !r.OK() {

@@ -273,20 +273,20 @@ func TestNoHome(t *testing.T) {
 // TestOpenErrors: each says what to do.
 func TestOpenErrors(t *testing.T) {
 	n := newFakeNode(t)
-	if err := encrypts(t, Config{}); err == nil || !strings.Contains(err.Error(), "needs a Name") {
+	if err := encrypts(t, Config{}); err == nil || !strings.Contains(err.Error(), "Config.Name") {
 		t.Error(err)
 	}
-	if err := encrypts(t, shop); err == nil || !strings.Contains(err.Error(), "run 'cryptoserve login' once") {
+	if err := encrypts(t, shop); err == nil || !strings.Contains(err.Error(), "run 'cryptoserve login', or") {
 		t.Errorf("no session: %v", err)
 	}
 	for name, c := range map[string]struct {
 		edit func(*credentials.Session)
 		want string
 	}{
-		"a session that has ended":    {func(s *credentials.Session) { s.ExpiresAt = "2020-01-01T00:00:00Z" }, "your session has ended"},
+		"a session that has ended":    {func(s *credentials.Session) { s.ExpiresAt = "2020-01-01T00:00:00Z" }, "your session has expired"},
 		"a session that was revoked":  {func(s *credentials.Session) { s.Token = "other" }, "cryptoserve login"},
 		"another CA":                  {func(s *credentials.Session) { s.CA = "" }, "CRYPTOSERVE_CA"},
-		"a session of a foreign file": {func(s *credentials.Session) { s.Server = "" }, "run 'cryptoserve login' once"},
+		"a session of a foreign file": {func(s *credentials.Session) { s.Server = "" }, "run 'cryptoserve login', or"},
 	} {
 		n.login(c.edit)
 		cfg := shop
@@ -305,14 +305,14 @@ func TestOpenErrors(t *testing.T) {
 	n.login(nil)
 	if app, err := Open(t.Context(), shop); err != nil {
 		t.Error(err)
-	} else if _, err := app.Encrypt(t.Context(), "user-pi", nil); err == nil || !strings.Contains(err.Error(), "check the name of the context") {
+	} else if _, err := app.Encrypt(t.Context(), "user-pi", nil); err == nil || !strings.Contains(err.Error(), "check the context name") {
 		t.Errorf("a context of a wrong name: %v", err)
 	}
 	place := defaultStore().AppsDir()
 	if err := errors.Join(os.RemoveAll(place), os.WriteFile(place, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if err := encrypts(t, shop); err == nil || !strings.Contains(err.Error(), "make a place for its tokens") || n.registered != 1 {
+	if err := encrypts(t, shop); err == nil || !strings.Contains(err.Error(), "token directory") || n.registered != 1 {
 		t.Errorf("no place for tokens: %v", err)
 	}
 }
@@ -323,7 +323,7 @@ func TestOpenWithoutServer(t *testing.T) {
 	cfg := shop
 	cfg.Client.Retry.Attempts = 1
 	cfg.Client.Transport = roundTrip(func(*http.Request) (*http.Response, error) { return nil, errors.New("connection refused") })
-	if err := encrypts(t, cfg); err == nil || !strings.Contains(err.Error(), "look whether the server runs") {
+	if err := encrypts(t, cfg); err == nil || !strings.Contains(err.Error(), "server is running") {
 		t.Error(err)
 	}
 }
@@ -339,7 +339,7 @@ func TestOpenBehindAProxy(t *testing.T) {
 		w.WriteHeader(http.StatusProxyAuthRequired)
 		return w.Result(), nil
 	})
-	if err := encrypts(t, cfg); err == nil || !strings.Contains(err.Error(), "look for a proxy") {
+	if err := encrypts(t, cfg); err == nil || !strings.Contains(err.Error(), "HTTPS_PROXY") {
 		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-"""The examples of the manual, as they stand there."""
+"""Runs the examples in the manual."""
 
 import os
 import re

@@ -45,7 +45,7 @@ def test_file(crypto: CryptoServe, tmp_path: Path) -> None:
 
 
 def test_sources(crypto: CryptoServe) -> None:
-    """Pieces, bytes and files are streams, and a part of the plaintext can be had alone."""
+    """Chunks, bytes and files can be streamed, and a plaintext range can be decrypted."""
     sealed = b"".join(crypto.encrypt_stream((DATA[i : i + 999_999] for i in range(0, len(DATA), 999_999)), "user-pii"))
     assert b"".join(crypto.decrypt_stream(io.BytesIO(sealed), "user-pii")) == DATA
     assert b"".join(crypto.decrypt_stream(sealed, "user-pii", first=1_000_000, last=1_000_009)) == DATA[1000000:1000010]

@@ -47,7 +47,7 @@ def members(file: Path) -> Dict[str, Any]:
 
 
 def age(file: Path, seconds: float = -1) -> str:
-    """Has the access token of a file end in so many seconds, and returns the changed one."""
+    """Makes a file's access token expire in the given number of seconds, and returns the modified token."""
     known = members(file)
     head, claims, signature = known["access_token"].split(".")
     changed = json.loads(base64.urlsafe_b64decode(claims + "==")) | {"exp": int(time.time() + seconds)}
@@ -63,7 +63,7 @@ def works(crypto: CryptoServe) -> None:
 
 
 def again() -> CryptoServe:
-    """The same program, started anew."""
+    """A new instance of the same application."""
     return CryptoServe("shop", "web", "test")
 
 
@@ -164,7 +164,7 @@ def test_open_session(signed_in: Path) -> None:
 
 
 def test_unwritable(crypto: CryptoServe, caplog: pytest.LogCaptureFixture) -> None:
-    """When new tokens cannot be written they are used all the same, and those in the file stay good."""
+    """New tokens that cannot be saved are still used, and the stored tokens remain valid."""
     file = file_of(crypto)
     old = age(file)
     other = again()
@@ -218,7 +218,7 @@ def test_two_appliances(crypto: CryptoServe, node: Node, signed_in: Path) -> Non
 
 
 def test_set_up_anew(crypto: CryptoServe, node: Node) -> None:
-    """After a new login, a saved CA of the appliance that stood there before is in nobody's way."""
+    """After a new login, a CA saved for a previous appliance does not interfere."""
     file = file_of(crypto)
     file.write_text(json.dumps(members(file) | {"server": node.url, "ca": OTHER_CA}))
     works(again())

@@ -199,7 +199,8 @@ def place(server_url: Union[str, List[str], None], ca: Optional[str], known: Lis
         nodes = next((other.nodes for other in known if other.nodes), [])
     if not nodes:
         raise CryptoServeError(
-            "no server is configured", hint="run 'cryptoserve login --server https://HOST:8443', or set CRYPTOSERVE_SERVER",
+            "no server is configured",
+            hint="run 'cryptoserve login --server https://HOST:8443', or set CRYPTOSERVE_SERVER",
         )
     file = ca or os.environ.get("CRYPTOSERVE_CA")
     if file:
