@@ -149,7 +149,7 @@ func TestTokenGoesToItsServerOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	delete(env, "CRYPTOSERVE_TOKEN")
-	if _, err := a.connection(true); err == nil || !strings.Contains(err.Error(), "open to others") {
+	if _, err := a.connection(true); err == nil || !strings.Contains(err.Error(), "accessible by other users") {
 		t.Errorf("credentials that others can read: %v", err)
 	}
 }

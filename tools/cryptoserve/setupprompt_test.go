@@ -39,7 +39,7 @@ func TestInterview(t *testing.T) {
 	if err != nil || string(got) != want {
 		t.Errorf("got  %s, %v\nwant %s", got, err, want)
 	}
-	if n := strings.Count(screen.String(), "FIPS mode"); n != 2 || strings.Count(screen.String(), "Name of this node") != 1 {
+	if n := strings.Count(screen.String(), "FIPS mode"); n != 2 || strings.Count(screen.String(), "Node name") != 1 {
 		t.Errorf("asked %d times:\n%s", n, &screen)
 	}
 
