@@ -20,7 +20,7 @@ func auditPage(v *request) (*page, error) {
 	q := f.query(now)
 	q.After = v.query("after")
 	search := func(q wire.AuditQuery) (wire.AuditResponse, error) { return v.api.SearchAudit(v.ctx, q) }
-	found, hidden, err := searchAuditPage(search, q, f.hidesReads())
+	found, hidden, err := searchAuditPage(search, q, v.user.User.ID, f.hidesReads())
 	if err != nil {
 		if why := v.formAlert(err); why != nil && isBadRequest(err) { // keep the form so that the filter can be corrected
 			v.console.render(v, http.StatusBadRequest, &page{Title: "Audit log", Alert: why, Sections: []section{{Form: f.form(nil, nil)}}})
@@ -41,7 +41,7 @@ func auditPage(v *request) (*page, error) {
 		t.NextURL, t.Empty = f.url("after", found.Next), "No matching records on this page."
 	}
 	if hidden > 0 {
-		t.Note = plural(hidden, "routine read") + " hidden (successful list and read requests by users)."
+		t.Note = plural(hidden, "routine read") + " hidden (your own successful list and read requests)."
 	}
 	results := section{Table: t, Alerts: missingLogAlerts(found.Missing)}
 	if found.SearchedTo != "" {

@@ -71,10 +71,12 @@ func (f auditFilter) query(now time.Time) wire.AuditQuery {
 	return q
 }
 
-// hidesReads reports whether routine reads are left out. They are never hidden from a search for a specific action,
-// request or record.
+// hidesReads reports whether routine reads are left out. They are never hidden from a search for a specific subject,
+// action, object or record.
 func (f auditFilter) hidesReads() bool {
-	return !slices.ContainsFunc([]string{"reads", "action", "request_id", "receipt", "changes", "missed"}, f.Has)
+	return !slices.ContainsFunc([]string{
+		"reads", "subject", "subject_id", "action", "context", "key_id", "request_id", "receipt", "changes", "missed",
+	}, f.Has)
 }
 
 // url returns the URL of the audit log with this filter and one more parameter.
@@ -114,7 +116,7 @@ func (f auditFilter) form(names map[string]string, records []wire.AuditRecord) *
 		f.picker("subject", "User or application", subjects),
 		f.picker("action", "Action", actions),
 		f.picker("result", "Result", results),
-		{Name: "reads", Label: "Show routine reads", Kind: checkboxField, Value: f.Get("reads")},
+		{Name: "reads", Label: "Show my routine reads", Kind: checkboxField, Value: f.Get("reads")},
 	}}
 	for _, advanced := range advancedAuditFields {
 		advanced.Value = f.Get(advanced.Name)
@@ -150,11 +152,11 @@ var routineReads = []rbac.Action{
 	rbac.ReadCluster, rbac.ListJoins, rbac.ReadMasterKeys, rbac.ListBackups, rbac.ListAuditHolds,
 }
 
-// isRoutineRead reports whether a record is a successful list or read request by a user. Audit records do not
-// distinguish the console from the CLI, so this covers both. Of the audit searches, only those without search terms are
-// routine.
-func isRoutineRead(r *wire.AuditRecord) bool {
-	if r.Result != "success" || !strings.HasPrefix(r.Subject, "user_") {
+// isRoutineRead reports whether a record is a successful list or read request by the viewer. Other users' reads
+// are never routine, because they may be reconnaissance. Audit records do not distinguish the console from the CLI, so
+// this covers both. Of the audit searches, only those without search terms are routine.
+func isRoutineRead(r *wire.AuditRecord, viewer string) bool {
+	if r.Result != "success" || r.Subject != viewer {
 		return false
 	}
 	if rbac.Action(r.Action) == rbac.SearchAudit {
@@ -171,7 +173,7 @@ const auditScanLimit = 500
 // The API cannot exclude actions, and its cursor always points past the last record returned. If a scan finds more than
 // a page of visible records, the search is therefore repeated with a limit that ends at the page boundary.
 func searchAuditPage(
-	search func(wire.AuditQuery) (wire.AuditResponse, error), q wire.AuditQuery, hideReads bool,
+	search func(wire.AuditQuery) (wire.AuditResponse, error), q wire.AuditQuery, viewer string, hideReads bool,
 ) (found wire.AuditResponse, hidden int, err error) {
 	if !hideReads {
 		q.Limit = pageSize
@@ -184,7 +186,7 @@ func searchAuditPage(
 	}
 	visible := 0
 	for i := range found.Records {
-		if isRoutineRead(&found.Records[i]) {
+		if isRoutineRead(&found.Records[i], viewer) {
 			continue
 		}
 		if visible++; visible > pageSize {
@@ -194,6 +196,6 @@ func searchAuditPage(
 		}
 	}
 	total := len(found.Records)
-	found.Records = slices.DeleteFunc(found.Records, func(r wire.AuditRecord) bool { return isRoutineRead(&r) })
+	found.Records = slices.DeleteFunc(found.Records, func(r wire.AuditRecord) bool { return isRoutineRead(&r, viewer) })
 	return found, total - len(found.Records), err
 }

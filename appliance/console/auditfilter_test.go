@@ -34,7 +34,7 @@ func TestAuditPagingWithHiddenReads(t *testing.T) {
 	}
 	totalHidden := 0
 	for q := (wire.AuditQuery{}); ; {
-		found, hidden, err := searchAuditPage(search, q, true)
+		found, hidden, err := searchAuditPage(search, q, "user_1", true)
 		if err != nil || len(found.Records) > pageSize {
 			t.Fatalf("%d records, error %v", len(found.Records), err)
 		}
@@ -59,11 +59,12 @@ func TestIsRoutineRead(t *testing.T) {
 		{"user_1", "user.list", "", "success", true},
 		{"user_1", "audit.search", "", "success", true},
 		{"user_1", "user.list", "", "denied", false},
+		{"user_2", "user.list", "", "success", false},
 		{"app_1", "key.list", "", "success", false},
 		{"user_1", "audit.search", "subject=user_2", "success", false},
 		{"user_1", "backup.read", "", "success", false},
 	} {
-		if got := isRoutineRead(&wire.AuditRecord{Subject: tt.subject, Action: tt.action, Resource: tt.resource, Result: tt.result}); got != tt.want {
+		if got := isRoutineRead(&wire.AuditRecord{Subject: tt.subject, Action: tt.action, Resource: tt.resource, Result: tt.result}, "user_1"); got != tt.want {
 			t.Errorf("%+v: got %t", tt, got)
 		}
 	}

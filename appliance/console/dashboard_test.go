@@ -79,6 +79,7 @@ func TestBackupTile(t *testing.T) {
 		{&wire.Backups{}, "warn None"},
 		{&wire.Backups{Targets: []wire.BackupTarget{{Problem: "not mounted"}}}, "quiet Unknown"},
 		{&wire.Backups{Backups: stored, Schedule: daily}, "good 3 hours ago"},
+		{&wire.Backups{Backups: stored, Schedule: daily, Targets: []wire.BackupTarget{{Problem: "not mounted"}}}, "warn 3 hours ago"},
 		{&wire.Backups{Backups: stored}, "quiet 3 hours ago"},
 		{&wire.Backups{Backups: stored, Schedule: daily, Problem: "late"}, "warn 3 hours ago"},
 		{&wire.Backups{Backups: []wire.Backup{{StoredAt: stamp(-time.Hour), RehearsalFailed: "damaged"}}}, "bad 1 hour ago"},

@@ -131,8 +131,9 @@ func backupTile(b *wire.Backups, now time.Time) tile {
 			newest, created = backup, at
 		}
 	}
+	unreadable := slices.ContainsFunc(b.Targets, func(t wire.BackupTarget) bool { return t.Problem != "" })
 	if newest == nil {
-		if slices.ContainsFunc(b.Targets, func(t wire.BackupTarget) bool { return t.Problem != "" }) {
+		if unreadable {
 			return t.unknown("A backup target is unreadable")
 		}
 		return t.with("warn", "None", "No restorable backup found")
@@ -145,6 +146,8 @@ func backupTile(b *wire.Backups, now time.Time) tile {
 		return t.with("bad", age, "Its restore rehearsal failed")
 	case b.Problem != "":
 		return t.with("warn", age, "Backups need attention")
+	case unreadable:
+		return t.with("warn", age, "A backup target is unreadable")
 	case b.Schedule == nil || b.Schedule.EveryMinutes == 0:
 		return t.with("quiet", age, "No backup schedule")
 	default:
