@@ -19,7 +19,7 @@ func incidentOperation(name string, needs rbac.Action, label, title, command str
 	answers := func(v *request) formValues { return formValues{v.r.PostForm} }
 	return &operation{
 		name: name, permission: needs, label: label, title: title, command: command, targetName: about, returnURL: back, planName: string(needs),
-		notice: "Incident response report",
+		button: "Revoke access", notice: "Incident response report",
 		plan: func(v *request, id string) ([]string, error) {
 			plan, err := call(v, id, "", answers(v))
 			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusConflict {

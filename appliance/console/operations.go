@@ -142,7 +142,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	f.Hidden = []field{{Name: "plan", Value: digest(f.Fields) + "." + planDigest}}
 	if a.needsConfirmation(name) {
 		f.Fields = append(f.Fields, field{
-			Name: "confirm", Label: "To confirm, type " + name, Kind: textField, Required: true,
+			Name: "confirm", Label: "To confirm, type “" + name + "”", Kind: textField, Required: true,
 		})
 	}
 	if submitted != nil {
