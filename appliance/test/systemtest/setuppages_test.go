@@ -143,15 +143,16 @@ func TestFirstRunInBrowser(t *testing.T) {
 	code := url.Values{"code": {" " + strings.ToUpper(access.Code) + "\n"}}
 	b.openFrom("cross-site", "/console/setup/code", code, http.StatusForbidden, "another site")
 	b.open("/console/setup/papers", nil, http.StatusOK, "Setup code")
-	questions := b.open("/console/setup/code", code, http.StatusOK, "Owners", "Backup directory", f.dir+"/data/backups")
-	if strings.Contains(questions, "Cluster address") {
+	questions := b.open("/console/setup/code", code, http.StatusOK, `name="owners"`, `name="config.backup"`, f.dir+"/data/backups")
+	if strings.Contains(questions, `name="config.cluster"`) {
 		t.Error("a question is asked that the configuration file answers")
 	}
 
 	answers := url.Values{"owners": {"alice, alice"}, "custodians": {"2 of 3"}, "config.hsm": {""}, "config.backup": {"/proc/nowhere"}, "config.fips": {"disabled"}}
-	b.open("/console/setup", answers, http.StatusBadRequest, "Owners: duplicate owner \"alice\"", `value="/proc/nowhere"`)
+	b.open("/console/setup", answers, http.StatusBadRequest, "<p>Owners: ", `"alice"`, `value="/proc/nowhere"`)
 	answers.Set("owners", "alice, bob")
-	b.open("/console/setup", answers, http.StatusBadRequest, "Backup directory: ")
+	backupLabel := regexp.MustCompile(`for="f-config.backup">([^<]+)`).FindStringSubmatch(questions)[1]
+	b.open("/console/setup", answers, http.StatusBadRequest, "<p>"+backupLabel+": ")
 	answers.Set("config.backup", "")
 	b.openFrom("cross-site", "/console/setup", answers, http.StatusForbidden, "another site")
 	b.open("/console/setup/make", nil, http.StatusOK, "Validate settings")
