@@ -156,7 +156,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 	answers.Set("config.backup", "")
 	b.openFrom("cross-site", "/console/setup", answers, http.StatusForbidden, "another site")
 	b.open("/console/setup/make", nil, http.StatusOK, "Validate settings")
-	ready := b.open("/console/setup", answers, http.StatusOK, "Review settings", "copies the disk")
+	ready := b.open("/console/setup", answers, http.StatusOK, "Review settings", "no hardware protection")
 	plan := url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}
 	b.open("/console/setup/make", url.Values{"plan": {"of another window"}}, http.StatusConflict, "was not provisioned")
 
@@ -198,7 +198,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 		share := shareDigits.FindStringSubmatch(b.open(fmt.Sprint("/console/setup/papers/", i+1), nil, http.StatusOK, fmt.Sprintf("share %d of 3", i+1)))[1]
 		c := exec.Command(binary, "custodians", "check")
 		c.Stdin = strings.NewReader(share)
-		if out, err := c.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("share is valid")) {
+		if out, err := c.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("no typing errors")) {
 			t.Errorf("share %d: %v: %s", i+1, err, out)
 		}
 		secrets = append(secrets, regexp.MustCompile(`(?m)^\d{7} .*$`).FindString(share))
