@@ -15,28 +15,30 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// The names in this file are implemented in subpackages and remain part of this package's API.
+// This file re-exports types and functions of the subpackages, so that callers need to import only package api.
 
 type (
 	// Engine is the type of Config.Engine.
 	Engine = *engine.Engine
-	// Closed serves a node that is unprovisioned or sealed. See bootstrap.Server.
+	// Closed is the server of a node that is unprovisioned or sealed and so cannot serve the full API. See
+	// bootstrap.Server.
 	Closed = bootstrap.Server
-	// ClosedConfig configures a Closed. See bootstrap.Config.
+	// ClosedConfig configures a Closed server. See bootstrap.Config.
 	ClosedConfig = bootstrap.Config
 	// Setup provisions a node. See bootstrap.Setup.
 	Setup = bootstrap.Setup
-	// SetupCode authenticates the administrator of a Closed. See bootstrap.SetupCode.
+	// SetupCode is the secret with which a host's administrator authenticates to a Closed server. See
+	// bootstrap.SetupCode.
 	SetupCode = bootstrap.SetupCode
 )
 
-// NewClosed returns a Closed that does not listen yet.
+// NewClosed returns a server for an unprovisioned or sealed node. The server does not listen until Serve is called.
 func NewClosed(config ClosedConfig) (*Closed, error) { return bootstrap.New(config) }
 
 // Readable returns a random 100-bit secret that is easy to read and type: four groups of five letters and digits.
 func Readable() string { return bootstrap.Readable() }
 
-// Bounded limits the number of open connections of a listener, for the node's other servers.
+// Bounded wraps l to limit its number of open connections. It is for the node's servers other than the API server.
 func Bounded(l net.Listener, connections int) net.Listener {
 	return conn.NewListener(l, quota.NewPool(quota.Connections().WithCapacity(int64(connections))), func(error) {})
 }

@@ -140,7 +140,8 @@ func (s *Server) getApplicationTokens(x *exchange) error {
 	return x.respond(resp)
 }
 
-// rotateTokens rotates an application's signing key. The body is needed only if the application holds its own key.
+// rotateTokens rotates the key that signs an application's tokens. The request body is needed only if the application
+// holds its own private key.
 func (s *Server) rotateTokens(x *exchange, in *wire.ApplicationKey) error {
 	key, err := parseApplicationKey(in)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// wireApproval converts an approval request. An expired request is still stored as pending, so expiry is computed from
-// now.
+// wireApproval converts an approval request to its wire type. An expired request is still stored as pending, so
+// wireApproval detects expiry by comparing the request's expiry time with now.
 func wireApproval(a *directory.Approval, now time.Time) wire.Approval {
 	out := wire.Approval{
 		ID: a.ID, Act: string(a.Act), Resource: a.Resource, State: a.State.String(), Required: int(a.Required),

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// frameOverhead is the typical size difference between a frame and its plaintext.
+// frameOverhead is the typical number of bytes by which a ciphertext frame is longer than its plaintext.
 const frameOverhead = 320
 
 func (s *Server) encryptBatch(x *exchange) error {

@@ -74,7 +74,8 @@ func (s *Server) serve(row *route, w http.ResponseWriter, r *http.Request, p htt
 	x.call.Source = s.clientAddress(r)
 	x.call.UserAgent = r.UserAgent()
 	x.reusable, x.bodyUnread = true, r.ContentLength != 0
-	// A panic outside run only closes the connection, so release resources with defer.
+	// run recovers from its own panics. A panic elsewhere reaches net/http, which only closes the connection, so defer
+	// the release of the request's resources.
 	defer x.finish()
 
 	err := x.run()
@@ -211,24 +212,26 @@ func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 	case len(values) == 0 && len(x.r.CookiesNamed(sessionCookie)) > 0:
 		return x.authenticateBrowser()
 	case len(values) == 0 && x.r.TLS != nil && len(x.r.TLS.PeerCertificates) > 0:
-		// Browsers also present client certificates on cross-site requests.
+		// Check the origin to prevent CSRF: browsers present client certificates on cross-site requests, as they do
+		// cookies.
 		if err := x.checkSameOrigin(); err != nil {
 			return nil, err
 		}
 		return x.server.config.Auth.Certificate(x.r.TLS.PeerCertificates[0])
 	}
 	if len(values) != 1 {
-		// The header is missing, or is repeated, which a proxy and this node could interpret differently.
+		// Treat a repeated Authorization header like a missing one, because a proxy and this node could pick different
+		// values.
 		return x.server.config.Auth.Authenticate("")
 	}
 	return x.server.config.Auth.Authenticate(values[0])
 }
 
-// acceptsInput reports whether the query and body are checked and read. Health probes ignore them, and unmatched
-// requests are rejected regardless.
+// acceptsInput reports whether the server validates and reads the request's query and body. It does neither for
+// unaudited routes, such as health probes, or for requests that match no route, which are rejected anyway.
 func (x *exchange) acceptsInput() bool { return x.route.known() && x.route.audited() }
 
-// resource derives the audit resource of a rejected request from its path.
+// resource returns the resource name for the audit record of a rejected request, derived from the request path.
 func (x *exchange) resource() string {
 	if !x.route.known() {
 		return x.r.Method + " " + x.r.URL.Path

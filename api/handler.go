@@ -49,7 +49,8 @@ func withoutBody(handle handler) handler {
 	}
 }
 
-// respondAs returns a function that converts the result of a use case to its wire type and responds with it.
+// respondAs returns a function that takes the result and error of an engine call. Unless there is an error, that
+// function converts the result to its wire type and responds with it.
 func respondAs[T, W any](x *exchange, convert func(T) W) func(T, error) error {
 	return func(result T, err error) error {
 		if err != nil {

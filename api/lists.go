@@ -20,7 +20,8 @@ const maxPageSize = 1000
 // sent as an ordinary response.
 const listChunkBytes = 64 << 10
 
-// fullListWait is how long an unpaginated list request waits for the same subject's previous one to finish.
+// fullListWait is how long a request for an entire, unpaginated list waits for the same caller's previous such request
+// to finish.
 const fullListWait = 5 * time.Second
 
 var errFullListBusy = &fault.Error{
@@ -158,8 +159,8 @@ func (x *exchange) flushList() error {
 	return nil
 }
 
-// acquireListSlot takes one of Server.listSlots, which a long list holds between two writes so that lists never occupy
-// every CPU.
+// acquireListSlot waits for a slot of the semaphore Server.listSlots. A request for a long list holds a slot while it
+// encodes items and releases it while it writes them, so that lists never occupy every CPU.
 func (x *exchange) acquireListSlot() {
 	x.server.listSlots <- struct{}{}
 	x.hasListSlot = true

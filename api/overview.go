@@ -5,7 +5,7 @@ import (
 	"cryptoserve/engine"
 )
 
-// getOverview returns the node's status and the items that await the subject.
+// getOverview returns the node's status and the items that await the caller's decision.
 func (s *Server) getOverview(x *exchange) error {
 	list, err := s.config.Engine.Waiting(x.r.Context(), &x.call)
 	if err != nil {

@@ -22,8 +22,8 @@ func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
 	return respondAs(x, problem.OperationPlan)(s.config.Engine.PlanAct(x.r.Context(), &x.call, in.Act, in.Target))
 }
 
-// checkPlan rejects a write if its Act-Plan header does not match the current plan. Requests without the header are not
-// checked.
+// checkPlan rejects a write whose effects have changed since the caller previewed them. The Act-Plan header carries the
+// digest of that preview, which is called a plan. Requests without the header are not checked.
 func (x *exchange) checkPlan() error {
 	seen := x.r.Header[wire.PlanHeader]
 	if len(seen) == 0 || x.r.Method == http.MethodGet || x.r.Method == http.MethodHead {

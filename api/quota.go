@@ -13,11 +13,12 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// baseBodyBytes is the largest body covered by the base reservation, quota.RequestBytes. Larger bodies are charged as
-// they arrive.
+// baseBodyBytes is the largest body that fits in the memory that every request reserves up front, quota.RequestBytes. A
+// larger body is charged to the caller's memory quota as it arrives.
 const baseBodyBytes = 8 << 10
 
-// reserveRequest reserves the request's base memory, after authentication and before its body is read.
+// reserveRequest charges the fixed per-request memory, quota.RequestBytes, to the caller's quota. It runs after
+// authentication and before the body is read.
 func (x *exchange) reserveRequest() error {
 	caller := x.call.Caller()
 	return x.server.memory.Acquire(&x.reservation, &caller, quota.RequestBytes)
@@ -169,11 +170,11 @@ const writeChunkBytes = 64 << 10
 // http2ConnBufferBytes is the amount of unread request body data that net/http buffers per HTTP/2 connection.
 const http2ConnBufferBytes = 1 << 20
 
-// writeBody writes the response body, which stays charged to the caller until it has been sent.
+// writeBody writes the response body, which counts against the caller's memory quota until it has been sent.
 //
-// Small HTTP/1.1 responses are not charged, because a connection has one response at a time and it fits in the
+// Small HTTP/1.1 responses do not count, because a connection has one response at a time and it fits in the
 // connection's buffers. HTTP/2 responses are flushed, because net/http would otherwise send the remainder after the
-// reservation is released.
+// quota has been released.
 func (x *exchange) writeBody() error {
 	if x.r.ProtoMajor == 1 && len(x.out) <= baseBodyBytes {
 		_, err := x.w.Write(x.out)
@@ -198,8 +199,8 @@ func (x *exchange) writeBody() error {
 	return nil
 }
 
-// reserveResponse replaces the reservation for the request body with one for the response, so that a slow client does
-// not hold both.
+// reserveResponse releases the memory quota reserved for the request body and reserves quota for the response instead,
+// so that a slow client does not hold both.
 func (x *exchange) reserveResponse() error {
 	if !x.reservation.Acquired() { // rejected before reserving memory, or a health probe
 		if err := x.reserveRequest(); err != nil && len(x.out) <= baseBodyBytes {

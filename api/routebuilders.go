@@ -44,7 +44,7 @@ func keygenRoute(l Limits, path string, action rbac.Action, handle handler) rout
 	return r
 }
 
-// withSecretResponse marks a route's response as secret.
+// withSecretResponse marks a route's response as secret, so that its buffer is zeroized before reuse.
 func withSecretResponse(r route) route {
 	r.secretResponse = true
 	return r

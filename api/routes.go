@@ -24,8 +24,8 @@ type route struct {
 	access access
 	// bodyBytes is the maximum body size. Zero means that the route accepts no body.
 	bodyBytes int64
-	// timeout limits the engine's work. Data operations use zero and rely on the engine's own bounded waits, to avoid a
-	// timer per request.
+	// timeout limits how long the engine may work on a request. It is zero for cryptographic data operations, to avoid
+	// a timer per request; the engine limits its own waits for those.
 	timeout time.Duration
 	// secretResponse marks a response that must be zeroized before its buffer is reused.
 	secretResponse bool

@@ -144,7 +144,9 @@ const spoolMinFreeBytes = 2 << 30
 
 // streamWindow is the HTTP/2 flow control window for each request. net/http queues window updates behind response data,
 // so a client that sends its whole body before reading would deadlock with a small window. The 1 MiB connection window
-// still bounds memory. The value exceeds the documented maximum; TestWriteAllThenRead checks that net/http accepts it.
+// still bounds memory.
+//
+// The value exceeds the maximum that net/http documents; TestWriteAllThenRead checks that net/http accepts it.
 const streamWindow = math.MaxInt32
 
 // Server is the API's HTTPS server. It is safe for concurrent use.
@@ -255,8 +257,8 @@ func New(c Config) (*Server, error) {
 		ReadTimeout:       c.Limits.ReadTimeout,
 		WriteTimeout:      c.Limits.WriteTimeout,
 		IdleTimeout:       c.Limits.IdleTimeout,
-		// Exceed our own limit, so that checkHeaderSize can usually return a problem document instead of net/http's
-		// plain text error.
+		// Give net/http twice the configured limit. Most oversized requests then reach checkHeaderSize, which returns a
+		// problem document instead of net/http's plain text error.
 		MaxHeaderBytes: 2 * c.Limits.HeaderBytes,
 		ErrorLog:       ServerLog(c.Log),
 		ConnState:      s.connState,

@@ -163,8 +163,9 @@ type transfer struct {
 	lastByte      []byte // the last byte of a range
 }
 
-// Read reads from the request body. The engine buffers everything that it reads before the response starts, which is a
-// small prefix of a stream but all of a non-streaming frame, so those bytes are charged like a request body.
+// Read reads from the request body. Until the response starts, the engine buffers everything that it reads: a small
+// prefix of a streamed ciphertext, but the whole of a non-streaming one. Beyond a small allowance, Read therefore
+// charges those bytes to the caller's memory quota.
 func (t *transfer) Read(p []byte) (int, error) {
 	t.extendDeadlines()
 	n, err := t.body.Read(p)
@@ -178,7 +179,8 @@ func (t *transfer) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write writes to the response. For a range, it holds back the last byte for finishRange.
+// Write writes to the response. For a range request, it holds back the last byte, which finishRange sends after
+// draining the request body.
 func (t *transfer) Write(p []byte) (int, error) {
 	t.extendDeadlines()
 	defer t.body.WatchWrite()()
@@ -224,8 +226,9 @@ func (t *transfer) setWriteTimeout(d time.Duration) {
 func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 	x := t.x
 	if t.bytesRead == 0 && (x.r.ProtoMajor != 1 || len(x.r.Header["Expect"]) > 0) {
-		// The client may be waiting for 100 Continue, and the body is read only after the response starts. The HTTP/2
-		// server hides the Expect header, so always send it there; other clients ignore it.
+		// Send 100 Continue now, because the client may be waiting for it and the body is read only after the response
+		// starts. The HTTP/2 server hides the Expect header, so always send it over HTTP/2. Clients that did not ask
+		// for it ignore it.
 		x.w.WriteHeader(http.StatusContinue)
 	}
 	h := x.w.Header()
@@ -255,7 +258,7 @@ func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 	}
 	x.contentType = applicationOctetStream
 	x.setCommonHeaders(h, make([]string, 1))
-	// Otherwise the HTTP/1 server consumes the request body before writing the response.
+	// Without full duplex, the HTTP/1 server would consume the whole request body before writing the response.
 	_ = t.control.EnableFullDuplex()
 	t.started = true
 	t.extendDeadlines()

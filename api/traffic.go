@@ -141,7 +141,8 @@ func operationOf(path string) string {
 	return name
 }
 
-// Held reports the current usage (Held) and capacity (Sum) of a limited resource.
+// Held describes a limited resource, such as connections or request memory. Its field Held is the amount in use, and
+// Sum is the capacity.
 type Held struct {
 	Resource  string
 	Held, Sum int64

@@ -29,7 +29,8 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, er
 	if app == nil || app.Status != directory.Enabled {
 		return nil, unauthenticated(errUnknownApplication)
 	}
-	// The engine caches authorization decisions per subject, so return the same subject for every request.
+	// The engine caches authorization decisions per subject, so return the same subject for every request that presents
+	// this certificate.
 	hash := sha256.Sum256(certificate.Raw)
 	if s, ok := v.certified.GetIfPresent(hash); ok && s.ID == app.ID && s.Tenant == app.Tenant && s.Credential == app.KeyID {
 		return s, nil

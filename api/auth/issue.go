@@ -35,8 +35,8 @@ type Authority interface {
 	// RotateRefresh replaces a refresh token. Presenting a token whose successor has been used revokes the family and
 	// returns fault.Unauthenticated.
 	RotateRefresh(ctx context.Context, call *usecase.Call, rotation iam.RefreshRotation) error
-	// RetryCredential returns nil if an unknown credential should be looked up again. Otherwise it returns the error to
-	// respond with.
+	// RetryCredential is called when this node has no record of a credential, which another node may have just created.
+	// It returns nil if the caller should look the credential up again. Otherwise it returns the error to respond with.
 	RetryCredential(ctx context.Context, call *usecase.Call, refusal error) error
 	// RevokeToken revokes a refresh token family, an access token or a session.
 	RevokeToken(ctx context.Context, call *usecase.Call, what iam.Revocation) error
@@ -115,7 +115,8 @@ func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, fa
 	return token, c.ExpiresAt.time(), nil
 }
 
-// waitUntilValid waits until a token with this issue time is valid.
+// waitUntilValid waits until issuedAt is at most leeway ahead of the clock, so that verifiers accept a token with that
+// issue time. It returns an error instead if the wait would exceed twice the leeway.
 func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error {
 	ahead := issuedAt.time().Sub(i.now().Add(leeway))
 	switch {
@@ -167,7 +168,8 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 		return err
 	default:
 		if what.Access, err = i.accessRevocation(token); IsUnknownCredential(err) {
-			// Another node may have just created the application's key.
+			// Another node may have just created the application's signing key, so look it up again before treating the
+			// token as unknown.
 			switch err = i.authority.RetryCredential(ctx, call, err); {
 			case err == nil:
 				what.Access, _ = i.accessRevocation(token)
@@ -265,9 +267,11 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 	return t, nil
 }
 
-// verifyRefresh verifies a refresh token and returns its claims, its application and the MAC key, which the caller must
-// destroy even on error. The key is derived last, so a token for an unknown application costs no HSM call. Tokens of a
-// disabled application are accepted only if disabled is true.
+// verifyRefresh verifies a refresh token and returns its claims, its application and the MAC key. The caller must
+// destroy the key, even on error. Tokens of a disabled application are accepted only if disabled is true.
+//
+// The MAC key is derived only after the application has been found, so a token for an unknown application costs no HSM
+// call.
 func (i *Issuer) verifyRefresh(
 	ctx context.Context, call *usecase.Call, token string, disabled bool,
 ) (*claims, *directory.Application, secret.Bytes, error) {
@@ -281,7 +285,7 @@ func (i *Issuer) verifyRefresh(
 	return i.parseRefresh(ctx, token, disabled)
 }
 
-// parseRefresh is verifyRefresh against this node's current state only.
+// parseRefresh makes one verification attempt for verifyRefresh, using the records that this node currently has.
 func (i *Issuer) parseRefresh(
 	ctx context.Context, token string, disabled bool,
 ) (*claims, *directory.Application, secret.Bytes, error) {

@@ -8,8 +8,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// recentTokenTTL is how long a token stays in recentTokens. The next lookup then reaches the main cache, which keeps
-// the entry from being evicted as unused.
+// recentTokenTTL is how long a token stays in recentTokens. It is short so that a token in constant use is still looked
+// up regularly in the main cache, Verifier.verified, which would otherwise evict the token as unused.
 const recentTokenTTL = time.Second
 
 // recentTokens caches recently verified access tokens, to avoid hashing a token on every request.

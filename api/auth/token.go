@@ -161,8 +161,8 @@ const (
 // Detail is the only message that a caller receives for a rejected credential.
 const Detail = "the credential is missing, invalid, expired or revoked"
 
-// IsUnknownCredential reports whether err means that this node's state has no record of a credential. A more recent
-// state might have one.
+// IsUnknownCredential reports whether err means that this node has no record of a credential. The credential may still
+// be valid if another node has just created it and this node has not yet applied that write.
 func IsUnknownCredential(err error) bool {
 	switch fault.CauseOf(err) {
 	case errUnknownApplication, errKeyID, errNoSession:

@@ -28,8 +28,9 @@ type Setup interface {
 	SetupPlace(context.Context) (wire.SetupPlace, error)
 	// CheckFirstRun validates the setup answers without applying them.
 	CheckFirstRun(context.Context, *wire.FirstRun) (wire.FirstRunCheck, error)
-	// FirstRun performs initial setup. Until the setup record is confirmed, the same answers return the same record and
-	// different answers restart the setup.
+	// FirstRun performs initial setup and returns the setup record, which holds the new cluster's initial secrets.
+	// Until the caller confirms the record, a call with the same answers returns the same record, and a call with
+	// different answers restarts the setup.
 	FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunRecord, error)
 	ConfirmFirstRun(context.Context, *wire.ConfirmFirstRun) error
 	// JoinCluster starts joining a cluster, or reports the progress of a join that has started.

@@ -42,8 +42,9 @@ func (c *Client) PlanAct(ctx context.Context, req wire.ActRequest) (wire.ActPlan
 
 type planKey struct{}
 
-// WithPlan returns a context that restricts an operation to the plan with the given digest. If the plan is out of date,
-// the server rejects the operation and returns the current plan in Error.ActPlan.
+// WithPlan returns a context that makes a destructive operation conditional on its plan, the preview of its effects
+// that PlanAct returned. digest identifies that plan. If the effects have changed since the preview, the server rejects
+// the operation and returns the current plan in Error.ActPlan.
 func WithPlan(ctx context.Context, digest string) context.Context {
 	return context.WithValue(ctx, planKey{}, digest)
 }

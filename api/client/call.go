@@ -158,8 +158,9 @@ func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
 	}
 }
 
-// invalidateToken reports a rejected token to the TokenSource and returns whether a new token may be available. The
-// server has not executed such a request, so any call can be retried.
+// invalidateToken tells the TokenSource that the server rejected its token, and reports whether a new token may be
+// available. The server does not execute a request whose token it rejects, so even a non-repeatable call can then be
+// retried.
 func (c *Client) invalidateToken(failed error) bool {
 	apiErr, ok := errors.AsType[*Error](failed)
 	source, can := c.token.(interface {
@@ -168,8 +169,8 @@ func (c *Client) invalidateToken(failed error) bool {
 	return ok && can && apiErr.Status == http.StatusUnauthorized && source.invalidate(apiErr.credential)
 }
 
-// waitForRetry waits until the next attempt is due, or returns an error if the call must not be retried. It does not
-// wait if another node is healthy.
+// waitForRetry waits until the next attempt is due, or returns an error if the call must not be retried. If canFailOver
+// is true, the next attempt goes to another node and needs no delay.
 func (c *Client) waitForRetry(ctx context.Context, failed error, attempts int, repeatable, canFailOver bool) error {
 	again, after := shouldRetry(failed, repeatable)
 	if canFailOver && attempts < c.retry.Attempts && (again || neverSent(failed)) {
@@ -265,7 +266,8 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 	return nil
 }
 
-// withoutURL removes the *url.Error wrapper, whose URL would duplicate ConnectError.Server.
+// withoutURL removes the *url.Error wrapper from err, because its message would repeat the URL that ConnectError
+// already reports.
 func withoutURL(err error) error {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {

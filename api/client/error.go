@@ -38,10 +38,11 @@ type Error struct {
 	Fields    []wire.ProblemField
 	// RetryAfter is the delay that the server requested before a retry, or 0.
 	RetryAfter time.Duration
-	// Plan is the current incident plan. It is set if the request was rejected because the caller's plan was out of
-	// date.
+	// Plan lists the current effects of an incident response. It is set if the server rejected the request because
+	// those effects have changed since the caller previewed them.
 	Plan *wire.IncidentPlan
-	// ActPlan is the current plan. It is set if the plan passed to WithPlan was out of date.
+	// ActPlan lists the current effects of a destructive operation. It is set if they differ from the preview whose
+	// digest was passed to WithPlan.
 	ActPlan *wire.ActPlan
 
 	// credential is the SHA-256 of the Authorization header that a 401 response rejected.

@@ -21,7 +21,8 @@ func WithFence(ctx context.Context, took *time.Duration) context.Context {
 	return context.WithValue(ctx, fenceKey{}, took)
 }
 
-// recordFence adds the fence duration of a response to the total of WithFence. It ignores an invalid value.
+// recordFence adds the revocation latency in a response's wire.FenceHeader to the total that was passed to WithFence.
+// It ignores an invalid header value.
 func recordFence(ctx context.Context, h http.Header) {
 	took, _ := ctx.Value(fenceKey{}).(*time.Duration)
 	if took == nil {

@@ -9,10 +9,11 @@ import (
 	"strconv"
 )
 
-// pageSize is how many items the All methods request at a time.
+// pageSize is how many items the iterator methods, such as AllKeyUsage, request at a time.
 const pageSize = 500
 
-// Page selects the part of a list that an All method reads. A nil or zero Page selects the whole list.
+// Page selects the part of a list that an iterator method, such as AllKeyUsage, reads. A nil or zero Page selects the
+// whole list.
 type Page struct {
 	// After is the cursor to start from; empty means the beginning. Iteration advances it and clears it at the end of
 	// the list. A cursor remains valid when items are added or removed.

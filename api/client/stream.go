@@ -67,9 +67,11 @@ func (c *Client) DecryptStream(ctx context.Context, contextName string, associat
 	return c.stream(ctx, "decrypt", contextName, associatedData, src, "")
 }
 
-// DecryptRange decrypts plaintext bytes first through last, zero-based and inclusive (RFC 9110 section 14.1.2). last
-// may exceed the length, and -1 means the end. All of src may be uploaded, and it must implement io.Seeker or Len()
-// int. Data after the range is not authenticated.
+// DecryptRange decrypts plaintext bytes first through last, zero-based and inclusive (RFC 9110 section 14.1.2). If last
+// is -1 or lies beyond the plaintext, the range extends to the end.
+//
+// src must implement io.Seeker or have a method Len() int, so that its length is known. All of src may be uploaded,
+// even for a small range. Data after the range is not authenticated.
 func (c *Client) DecryptRange(
 	ctx context.Context, contextName string, associatedData []byte, src io.Reader, first, last int64,
 ) (*Stream, error) {

@@ -21,7 +21,7 @@ var ErrNoToken = errors.New("client: no usable access token")
 // refreshMargin is how long before its expiry an access token is refreshed.
 const refreshMargin = 5 * time.Minute
 
-// refreshBackoff delays the next refresh while the current access token is still valid.
+// refreshBackoff is the minimum time between two refresh attempts while the current access token is still valid.
 const refreshBackoff = 10 * time.Second
 
 // TokenSource supplies the access token for each authenticated attempt. Token must be safe for concurrent use.

@@ -64,7 +64,8 @@ func (f *TokenFile) Token(ctx context.Context) (string, error) {
 	return f.access, nil
 }
 
-// invalidate stops Token from returning a token that the server rejected, and reports whether there may be another.
+// invalidate stops Token from returning an access token that the server rejected. credential is the hash of the
+// rejected Authorization header. invalidate always returns true, because the next call of Token may obtain a new token.
 func (f *TokenFile) invalidate(credential [32]byte) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -90,7 +91,8 @@ func (f *TokenFile) renew(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("client: token file: %w", err)
 	}
-	// The lock is unavailable in a read-only directory. The server tolerates concurrent refreshes.
+	// Continue without the lock if it cannot be created, as in a read-only directory. This is safe because the server
+	// tolerates concurrent refreshes.
 	lock, _ := credentials.Lock(ctx, path)
 	defer func() { _ = lock.Close() }()
 	doc, fresh, err := f.read()

@@ -8,7 +8,8 @@ import (
 	"cryptoserve/engine/sys/filelock"
 )
 
-// lockSuffix names the lock of a credential file. The file itself cannot be locked, because an update replaces it.
+// lockSuffix is appended to the path of a credential file to name its lock file. The credential file itself cannot be
+// locked, because an update replaces it.
 const lockSuffix = ".lock"
 
 // Lock waits for the lock under which the file at path is updated. The caller resolves symbolic links first, so that
@@ -39,7 +40,8 @@ func (d Document) RefreshToken() string {
 	return token
 }
 
-// SetTokens replaces the tokens. It also reduces the CA to its certificates, so that no update writes secrets back.
+// SetTokens replaces the tokens. It also removes everything except certificates from the "ca" member, so that any
+// secrets stored there by mistake are not written back to the file.
 func (d Document) SetTokens(access, refresh string) {
 	d.setText("access_token", access)
 	d.setText("refresh_token", refresh)

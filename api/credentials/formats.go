@@ -22,15 +22,17 @@ type Session struct {
 	Token     string `json:"token"`
 	User      string `json:"user"`
 	ExpiresAt string `json:"expires_at"`
-	// Local is set by a login that defaulted to the node on this host. Later commands then reach it the same way.
+	// Local is set if the login named no server and so connected directly to the node on this host. Later commands then
+	// connect directly too.
 	Local bool `json:"local,omitempty"`
 	// ServerURL and SessionCookie are upstream CryptoServe's names for Server and Token.
 	ServerURL     string `json:"server_url,omitempty"`
 	SessionCookie string `json:"session_cookie,omitempty"`
 }
 
-// applyUpstreamLogin prefers the upstream fields if they differ. The CLI writes the same values to both sets of fields,
-// so a difference means that an upstream login happened later.
+// applyUpstreamLogin replaces Server and Token with the fields that upstream CryptoServe writes, if the values differ.
+// This CLI writes the same values to both sets of fields, so a difference means that the user has since logged in with
+// the upstream CLI.
 func (s *Session) applyUpstreamLogin() {
 	if s.ServerURL != "" && !SameCluster(s.ServerURL, s.Server) {
 		s.Server, s.CA = s.ServerURL, ""
@@ -143,7 +145,7 @@ func Encode(w io.Writer, content any) error {
 // Save atomically replaces path with a Session, an App or a Document. The file has mode 0600.
 func Save(path string, content any) error { return save(path, content, nil) }
 
-// save is Save with the owner and mode of like, unless that is nil.
+// save is like Save, but if like is not nil, the new file gets the owner and mode that like describes.
 func save(path string, content any, like fs.FileInfo) error {
 	file, err := atomicfile.New(path, atomicfile.Options{})
 	if err != nil {

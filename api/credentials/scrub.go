@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// scrubLockWait bounds the wait for a process that is refreshing the same file.
+// scrubLockWait limits how long Scrub waits for a file's lock while another process refreshes the tokens in that file.
 const scrubLockWait = 30 * time.Second
 
 // setupRecordText matches the secrets of a setup record: its title, a password, a share or an invitation.
@@ -84,7 +84,8 @@ func loadStripped(path string) (doc Document, formerCA string) {
 func (d Document) stripCA() (former string) {
 	ca, _ := d.text("ca")
 	clean := string(Certificates([]byte(ca)))
-	// An empty member would select the system roots.
+	// Leave the member unchanged if it has no certificates, because an empty "ca" would make clients trust the system
+	// roots.
 	if clean == "" || strings.Join(strings.Fields(ca), "") == strings.Join(strings.Fields(clean), "") {
 		return ""
 	}

@@ -60,7 +60,7 @@ func (m *Manifest) exports(name string) bool {
 	return name == policyName || strings.HasPrefix(name, tableName)
 }
 
-// hasLines reports whether the named file is part of an exported log.
+// hasLines reports whether the named file holds lines of an audit log that the manifest lists.
 func (m *Manifest) hasLines(name string) bool {
 	return isPart(name) && slices.ContainsFunc(m.Logs, func(p Part) bool { return p.Node == path.Dir(name) && p.First > 0 })
 }
@@ -152,8 +152,9 @@ func (f exportDir) write(name string, text []byte) error {
 	return atomicfile.Write(name, text, f.replaceOptions(name))
 }
 
-// replaceOptions skips the syncs, which would slow down the many small files of an export, and uses a fixed temporary
-// name, which a resumed export reuses.
+// replaceOptions returns the options for atomically replacing a file. They disable fsync, which would be slow for the
+// many small files of an export. The temporary name is fixed, so that a resumed export reuses any leftover temporary
+// file.
 func (f exportDir) replaceOptions(name string) atomicfile.Options {
 	return atomicfile.Options{Root: f.Root, TempPath: name + tempSuffix, NoSync: true}
 }

@@ -56,8 +56,9 @@ func (k *eventTable) includes(act string) bool {
 	return (!k.mutatingOnly || mutatingActions[act]) && slices.ContainsFunc(k.actionPrefixes, func(begin string) bool { return strings.HasPrefix(act, begin) })
 }
 
-// recordActions returns the actions that classify a record. Approval requests and decisions also count as the requested
-// action, which has no record of its own.
+// recordActions returns the actions that decide which event tables list a record. An operation that needs approval has
+// no record of its own, so the records of its approval request and decision are also listed under the operation's
+// action.
 func recordActions(r *wire.AuditRecord) []string {
 	switch {
 	case r.Cause == "approval-asked":
@@ -155,8 +156,8 @@ func (w *eventWriter) writeRecord(line []byte) error {
 	return nil
 }
 
-// writeUnfinished writes the operations that have no end record, because a node stopped or the period ends. They may
-// have taken effect.
+// writeUnfinished writes the operations that have a start record but no end record, because the node stopped or the
+// exported period ended first. These operations may have taken effect.
 func (w *eventWriter) writeUnfinished() error {
 	list := slices.SortedFunc(maps.Values(w.unfinished), func(a, b *wire.AuditRecord) int { return strings.Compare(a.Time, b.Time) })
 	for _, r := range list {

@@ -157,7 +157,8 @@ func (x *exporter) loadManifest() (err error) {
 	return nil
 }
 
-// fetchRanges determines the records to export from the nodes that the manifest does not list yet.
+// fetchRanges asks which records each node wrote in the exported period, and adds these ranges to the manifest. Nodes
+// that the manifest already lists keep their ranges.
 func (x *exporter) fetchRanges(ctx context.Context) error {
 	if len(x.manifest.Logs) > 0 && len(x.manifest.Missing) == 0 {
 		return nil
@@ -239,8 +240,8 @@ func (x *exporter) fetchCheckpoint(ctx context.Context, l *Part) ([]byte, error)
 	}
 }
 
-// fetchLines downloads the lines up to record last. It starts one record before the period to prove that no record is
-// missing.
+// fetchLines downloads a node's log lines up to record last. It starts one record before the exported period, which
+// proves that no record is missing at the start.
 func (x *exporter) fetchLines(ctx context.Context, l *Part, last uint64) (first, have uint64, err error) {
 	w, err := x.resume(l.Node)
 	if err != nil {

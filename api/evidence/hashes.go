@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// hashesName is the file that holds the hash of each line. An exported tile verifies 256 lines at a time; these hashes
-// identify which of them was rewritten.
+// hashesName is the file that holds the hash of each exported log line. An exported Merkle tree tile can show only that
+// one of 256 lines was rewritten. The per-line hashes identify which one.
 const hashesName = "hashes"
 
 // writeHashes writes the hashes file for a node's exported lines.

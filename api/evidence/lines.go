@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// partBytes is the size at which a new part file starts. It keeps files manageable for file systems and editors.
+	// partBytes is the size at which an exported log continues in a new file, called a part. It keeps files manageable
+	// for file systems and editors.
 	partBytes = 128 << 20
 	// lineBufferBytes exceeds the maximum line length.
 	lineBufferBytes = 1 << 20

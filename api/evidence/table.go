@@ -32,7 +32,8 @@ type recordCursor struct {
 	at    time.Time
 }
 
-// next advances to the next line that is not withheld. It returns io.EOF at the end.
+// next advances to the next line whose record is not withheld. A record is withheld if the exporting user may not read
+// it. next returns io.EOF at the end.
 func (r *recordCursor) next() error {
 	for {
 		text, err := r.lines.next()

@@ -55,7 +55,8 @@ type Report struct {
 	PolicySum string `json:"policy_sha256,omitempty"`
 	Own       bool   `json:"policy_of_export"`
 	Logs      []Log  `json:"logs"`
-	// Record is the raw record that the receipt identifies. It is absent if the record is withheld.
+	// Record is the raw audit record that Check.Receipt identifies. It is absent if the exporting user was not allowed
+	// to read that record.
 	Record json.RawMessage `json:"record,omitempty"`
 	// Findings lists the logs and files that failed verification.
 	Findings []Finding `json:"findings"`
@@ -146,7 +147,7 @@ func Verify(dir string, want Check) (*Report, error) {
 
 var errReceipt = errors.New("invalid receipt; expected NODE/NUMBER/HASH")
 
-// checkReceipt compares a receipt with the record that has its number.
+// checkReceipt compares an audit receipt with the exported record that has the same sequence number.
 func (r *Report) checkReceipt(c *logVerifier) {
 	switch at := c.receipt; {
 	case c.hash == audit.Receipt{}.Hash:

@@ -35,8 +35,9 @@ type logVerifier struct {
 	positions []linePosition
 	firstLeaf int64 // tree index of leaves[0]
 
-	// coversStart and coversEnd report that the export includes a record before and after the period. startWithheld and
-	// endWithheld report that the time of that boundary record is withheld.
+	// coversStart and coversEnd report that the export includes a record from before and after the period,
+	// respectively. startWithheld and endWithheld report that the time of that boundary record is unknown, because the
+	// exporting user may not read the record.
 	coversStart, coversEnd, startWithheld, endWithheld bool
 	// removedByRetention reports that a retention rule removed the records before the first exported record.
 	removedByRetention bool
@@ -255,8 +256,8 @@ func (c *logVerifier) signedLeaves() ([]tlog.Hash, error) {
 	return nil, err
 }
 
-// proven reports whether the tree or the proof of the first line verifies leaves, which must extend from c.firstLeaf to
-// the end of the tile.
+// proven reports whether leaves, which must extend from c.firstLeaf to the end of a tile, are authentic. A full tile is
+// checked against the signed tree. A partial tile is checked against the inclusion proof of the first exported line.
 func (c *logVerifier) proven(leaves []tlog.Hash) (bool, error) {
 	if len(leaves) == tileWidth {
 		want, err := c.tree.tile(c.firstLeaf >> tileHeight)
@@ -265,7 +266,8 @@ func (c *logVerifier) proven(leaves []tlog.Hash) (bool, error) {
 	return c.provable(leaves) && provesLeaves(c.proof, leaves), nil
 }
 
-// provable reports whether the proof of the first line applies to leaves.
+// provable reports whether the inclusion proof of the first exported line can verify leaves: they must start at that
+// line and end at a tile boundary.
 func (c *logVerifier) provable(leaves []tlog.Hash) bool {
 	return c.proof != nil && c.proof.Index == c.firstLeaf && (c.firstLeaf+int64(len(leaves)))%tileWidth == 0
 }

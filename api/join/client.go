@@ -96,7 +96,8 @@ func (c *Client) Complete(ctx context.Context, id string, secret Secret, check d
 var errBadResponse = fault.New(fault.Internal, "join.client", "unexpected join response from the cluster; run the "+
 	"same version as the cluster")
 
-// call tries each address until it gets a definitive response. ahead is the value for Accepted.ClockSkew.
+// call sends the request to each address in turn until it gets a definitive response. ahead is how far the local clock
+// is ahead of the responding node's; see Accepted.ClockSkew.
 func (c *Client) call(ctx context.Context, path string, in, out any) (ahead time.Duration, err error) {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -165,8 +166,9 @@ func (c *Client) post(ctx context.Context, address, path string, body []byte, ou
 	}
 }
 
-// clockSkew returns the minimum amount by which the local clock is ahead of a remote one, negative if it is behind. The
-// remote time has one-second resolution and was read between the local times from and to.
+// clockSkew returns how far the local clock is ahead of a remote one, or a negative value if it is behind. The remote
+// time has one-second resolution and was read between the local times from and to, so the result is the smallest offset
+// that is consistent with these times.
 func clockSkew(remote, from, to time.Time) time.Duration {
 	if before := from.Sub(remote.Add(time.Second)); before > 0 {
 		return before

@@ -56,8 +56,8 @@ func (r *Request) Sign(node crypto.Signer) error {
 // Accepted describes a join request that is pending operator approval.
 type Accepted struct {
 	ID string
-	// Fingerprint is the fingerprint as the cluster computed it. The joining node must display the one that it computes
-	// itself.
+	// Fingerprint is the joining node's fingerprint as the cluster computed it. The joining node must not display this
+	// value to the operator, but the fingerprint that it computes itself.
 	Fingerprint string
 	// ClockSkew is how far this host's clock is ahead of the responding node's, or negative if it is behind. It is a
 	// lower bound that excludes network delay and fractions of a second.
@@ -76,8 +76,8 @@ type Approved struct {
 	ClusterID     string
 	CACertificate []byte // DER
 	CAKey         []byte // wrapped under cs-wrap-private
-	// Transfer holds the cluster keys, wrapped under the node's join key. It is set only for the wrap method, until the
-	// node is a member.
+	// Transfer holds the cluster keys, wrapped under the joining node's join key. It is set only if the node joins with
+	// the "wrap" method, and only until the node has become a member.
 	Transfer *directory.KeyTransfer
 	// Check holds the check values of the keys that the node's HSM must have.
 	Check   directory.KeyCheckValues

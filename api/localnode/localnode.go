@@ -16,7 +16,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// serverName is a reserved name (RFC 6761) that no corporate certificate covers, so the node presents its own.
+// serverName is the TLS server name for local connections. It is a reserved name (RFC 6761) that no corporate
+// certificate covers, so the node responds with its own certificate, which setup.json authenticates.
 const serverName = "local-node.invalid"
 
 const connectTimeout = 3 * time.Second

@@ -116,7 +116,7 @@ func (p *RelyingParty) resume(state string) (*ceremonyState, error) {
 	return &ceremony, nil
 }
 
-// denied returns the error for a rejected passkey, which is the same to the user for every cause.
+// denied returns the error for a rejected passkey. The user sees the same message for every cause.
 func denied(cause fault.Cause) error {
 	return fault.Wrap(fault.Unauthenticated, op, "the passkey was rejected or took longer than five minutes; "+
 		"start again", cause)

@@ -68,7 +68,7 @@ type hintError struct {
 func (e *hintError) Error() string { return e.error.Error() + ": " + e.hint }
 func (e *hintError) Unwrap() error { return e.error }
 
-// withHint adds the fix to an error, once.
+// withHint appends a suggested fix to err, unless err already has one.
 func withHint(err error) error {
 	if err == nil {
 		return nil

@@ -24,7 +24,8 @@ const (
 
 var errInvalidFrame = errors.New("sdk: not a CryptoServe ciphertext")
 
-// messageKey encrypts and decrypts the frames that start with its head. It is safe for concurrent use.
+// messageKey is a short-lived key that a node issued for local encryption and decryption. It applies to the ciphertext
+// frames that start with the bytes in head. It is safe for concurrent use.
 type messageKey struct {
 	head      []byte
 	prefixLen int // authenticated part of head: length and header
@@ -83,8 +84,8 @@ func framePrefixLen(frame []byte) (int, bool) {
 	return n, n <= lengthBytes+maxHeaderBytes && n <= len(frame)
 }
 
-// splitFrame splits a frame into head and body. It returns false for frames without a message key: streams and formats
-// before 4.
+// splitFrame splits a ciphertext frame into its head and the rest (nonce, ciphertext and tag). It returns false for
+// ciphertexts that cannot be decrypted with a message key: streams, and formats before 4.
 func splitFrame(frame []byte) (head, body []byte, ok bool) {
 	n, ok := framePrefixLen(frame)
 	if !ok {

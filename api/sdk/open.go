@@ -129,7 +129,8 @@ func (c *Config) useTokenFile(ctx context.Context, path string, login *credentia
 	return nil
 }
 
-// applySavedServer uses a saved server unless one is configured, and its CA if it is the same cluster.
+// applySavedServer fills in missing settings from a saved server and CA. It uses the saved CA only if the resulting
+// server belongs to the same cluster as the saved one.
 func (c *Config) applySavedServer(server, ca string) {
 	if c.Client.Server == "" {
 		c.Client.Server = server

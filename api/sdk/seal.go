@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// initialMessages is the quota requested for the first message key. It doubles whenever a key is used up.
+	// initialMessages is how many messages the SDK asks to process locally with its first message key. The number
+	// doubles whenever a key is used up, to at most maxMessages.
 	initialMessages = 1000
 	maxMessages     = 1 << 20
-	// deniedBackoff is how long no key is requested after a node denied one.
+	// deniedBackoff is how long the SDK waits before it requests a message key again after a node denied the request.
 	deniedBackoff = time.Minute
 	// maxCachedKeys limits the size of each key cache.
 	maxCachedKeys = 1000
@@ -56,7 +57,8 @@ func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.M
 	}
 	resp, err := ask(l.messages)
 	if errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrAlgorithmDisallowed) || errors.Is(err, client.ErrNotFound) {
-		// If the application lacks permission for the context, the server-side fallback reports that.
+		// Do not return the error, because the caller falls back to having a node process the message. If the
+		// application may not use the context at all, that request reports it.
 		l.deniedUntil = now.Add(deniedBackoff)
 		return nil, nil // fall back to the server
 	}
@@ -98,8 +100,9 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 	}
 }
 
-// Open is like Decrypt, but optimized for many small messages from Seal. If the context allows it, Open decrypts
-// locally. The first message under each key is sent to a node, because most keys encrypt only one message.
+// Open is like Decrypt, but optimized for many small messages from Seal. If the context allows it, Open requests the
+// message key from a node and decrypts locally. Most keys encrypt only one message, so Open has a node decrypt the
+// first message under each key and requests the key only for a second one.
 func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
 	o := applyOptions(with)
 	prefix, ok := framePrefixLen(ciphertext)

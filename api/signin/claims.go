@@ -87,8 +87,8 @@ func (p *ProviderConfig) missingClaims(c claims) (groups, email bool) {
 	return groups, email
 }
 
-// merge adds the UserInfo claims that the ID token lacks. The email address and its verification claim, named by
-// vouching, always come from the same source.
+// merge adds the claims from the UserInfo response that the ID token lacks. vouching names the claim that marks the
+// email address as verified. That claim and the address are always taken from the same source.
 func (c claims) merge(info claims, vouching string) {
 	if c["email"] == nil || c[vouching] == nil {
 		delete(c, "email")

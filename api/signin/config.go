@@ -100,8 +100,8 @@ type Config struct {
 	Now func() time.Time
 	// Timeout limits provider requests. Zero means DefaultTimeout.
 	Timeout time.Duration
-	// UsedStates is the capacity of the replay cache. Zero means DefaultUsedStates. If the cache fills within ten
-	// minutes, further sign-ins are rejected instead of evicting entries.
+	// UsedStates is the capacity of the cache of used OAuth state values, which prevents replays. Zero means
+	// DefaultUsedStates. Unexpired entries are never evicted, so sign-ins are rejected while the cache is full.
 	UsedStates int
 }
 

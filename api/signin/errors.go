@@ -15,7 +15,8 @@ const Detail = "sign-in failed; start again"
 
 const detailUnavailable = "the identity provider is unavailable"
 
-// detailGroups can be specific because the provider has already authenticated the user.
+// detailGroups is the message for a sign-in whose groups claim was omitted. Unlike Detail, it may reveal the cause,
+// because the provider has already authenticated the user.
 const detailGroups = "the identity provider omitted the groups claim because the user is in too many groups; " +
 	"configure it to send application roles, and set groups_claim to that claim"
 
@@ -53,7 +54,7 @@ const (
 	CauseFull      fault.Cause = "full"     // too many sign-ins in the last ten minutes
 )
 
-// denied returns the error for a failed sign-in, which is the same to the user for every cause.
+// denied returns the error for a failed sign-in. The user sees the same message for every cause.
 func denied(cause fault.Cause) error { return fault.Wrap(fault.Unauthenticated, op, Detail, cause) }
 
 // unavailable returns the error for a provider that gave no usable response. It preserves connection, certificate and

@@ -111,7 +111,8 @@ func (o *openID) discover(ctx context.Context) (*metadata, error) {
 			return nil, unavailable(CauseDiscovery, nil)
 		}
 	}
-	// Set the style explicitly, because auto-detection would send the code twice. Basic is the standard's default.
+	// Set the client authentication style explicitly, because auto-detection could send the authorization code twice.
+	// HTTP Basic is the standard's default.
 	endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	if len(document.Methods) > 0 && !slices.Contains(document.Methods, "client_secret_basic") {
 		endpoint.AuthStyle = oauth2.AuthStyleInParams
@@ -165,7 +166,8 @@ func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token,
 	if claim := o.config.GroupsClaim; claim != "" {
 		groups := idClaims.lookup(claim)
 		if groups == nil && idClaims.isDistributed(claim) {
-			// Treating this as an empty list would strip roles from users who are in many groups.
+			// The provider omitted the groups claim, as it does for users who are in many groups. Reject the sign-in,
+			// because treating the claim as empty would strip the user's roles.
 			return nil, fault.Wrap(fault.Unauthenticated, op, detailGroups, CauseGroups)
 		}
 		found.groups = parseGroups(groups, func(group string) bool { return len(o.config.RoleMapping[group]) > 0 })

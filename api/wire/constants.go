@@ -13,8 +13,9 @@ const (
 	StateFailed        = "failed"   // not serving
 )
 
-// PlanHeader is the optional request header with the digest of the plan that the caller reviewed. If the plan has
-// changed, the server rejects the operation and returns the new plan.
+// PlanHeader is an optional request header for destructive operations. It carries the digest of the plan, the preview
+// of the operation's effects, that the caller reviewed. If the effects have changed, the server rejects the operation
+// and returns the new plan.
 const PlanHeader = "Act-Plan"
 
 // NoCustodians is the setup answer that declines a recovery key. Without one, losing all HSMs makes the cluster

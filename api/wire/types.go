@@ -19,7 +19,8 @@ type SetupAccess struct {
 	PIN         bool   `json:"pin,omitempty"`   // the sealed node already has its HSM PIN
 }
 
-// ResumeRequest unblocks a quorum that cannot rule out a rollback. It is accepted on the local socket only.
+// ResumeRequest tells a cluster to resume when its nodes have a quorum but do not serve, because they cannot rule out
+// that their data was rolled back. It is accepted on the local socket only.
 type ResumeRequest struct {
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"` // even if a node is known to be rolled back
 }

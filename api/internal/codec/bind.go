@@ -72,8 +72,8 @@ var maxLengths = map[string]int{
 }
 
 // DecodeInto decodes body into the wire type that to points to. It may modify body. It returns the same errors as
-// DecodeFields, naming nested fields by path, such as keys[2].version. Decoded byte strings point into the decoder's
-// arena.
+// DecodeFields, naming nested fields by path, such as keys[2].version. Decoded byte strings point into a buffer that
+// the decoder owns and Wipe zeroizes.
 func (d *Decoder) DecodeInto(body []byte, to any) error {
 	if err := d.begin(body); err != nil {
 		return err
@@ -84,7 +84,8 @@ func (d *Decoder) DecodeInto(body []byte, to any) error {
 	return d.end()
 }
 
-// bind reads the value of a member. In an optional object no member is required.
+// bind decodes the value of the named member into v. If optional is true and the value is an object, none of its
+// members is required.
 func (d *Decoder) bind(v reflect.Value, name string, optional bool) error {
 	switch v.Kind() {
 	case reflect.String:

@@ -6,10 +6,12 @@ import (
 )
 
 const (
-	// MaxRetainedBytes is the capacity of the largest buffer that a pooled request keeps. A slow client can pin that
-	// much memory, so it must stay within a request's base reservation.
+	// MaxRetainedBytes is the capacity of the largest buffer that a pooled request object keeps for its next request. A
+	// slow client can keep that buffer in use, so the size must not exceed the memory quota that every request reserves
+	// (quota.RequestBytes).
 	MaxRetainedBytes = 16 << 10
-	// MaxPooledBytes is the capacity of the largest buffer that is reused at all.
+	// MaxPooledBytes is the capacity of the largest buffer that is returned to the shared buffer pools. Larger buffers
+	// are not reused.
 	MaxPooledBytes = 1 << maxSizeClass
 	maxSizeClass   = 21
 )

@@ -81,7 +81,8 @@ func (d *Decoder) DecodeFields(body []byte, fields []Field) error {
 func (d *Decoder) begin(body []byte) error {
 	d.source = *bytes.NewBuffer(body)
 	d.reader.Reset(&d.source)
-	// Decoded byte strings are shorter than their encoding, so the arena is never reallocated.
+	// Decoded byte strings are shorter than their encoding, so an arena as large as the body holds them all without
+	// being reallocated.
 	d.arena = Grow(d.arena, len(body))
 
 	if d.reader.PeekKind() == '{' {
@@ -172,7 +173,7 @@ func (d *Decoder) readValue(f *Field, v *Value) (err error) {
 	return err
 }
 
-// storeSecret copies a secret into the arena, which Wipe zeroizes.
+// storeSecret copies a secret into the arena, the decoder's buffer for decoded values, which Wipe zeroizes.
 func (d *Decoder) storeSecret(content []byte) []byte {
 	start := len(d.arena)
 	d.arena = append(d.arena, content...)

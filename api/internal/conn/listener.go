@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// listener enforces a connection quota. When the quota is exhausted, it closes the longest-idle connection of the
-// network with the most connections, to make room for new clients. Close is idempotent, because both Shutdown and
-// http.Server call it.
+// listener enforces a connection quota. When the quota is exhausted, it makes room for new clients: it finds the client
+// network with the most connections and closes that network's longest-idle connection. Close is idempotent, because
+// both Shutdown and http.Server call it.
 type listener struct {
 	net.Listener
 	connections *quota.Pool // shared by the listeners of a server

@@ -12,17 +12,20 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// stallThreshold is how long a client may stop reading before the rest of its stream is read ahead. Some clients, such
-// as the Python and Java standard libraries, write the whole request before reading and would deadlock without
-// read-ahead.
+// stallThreshold is how long a client may stop reading the response before the server starts to spool the rest of the
+// request body to disk. Some clients, such as the Python and Java standard libraries, write the whole request before
+// reading and would otherwise deadlock.
 const stallThreshold = time.Second
 
-// fullSpoolTimeout is how long a stalled client has to start reading once the spool is full.
+// fullSpoolTimeout is how long a stalled client has to start reading the response once there is no more disk space for
+// spooling its request body.
 const fullSpoolTimeout = 5 * time.Second
 
 // ReadAhead is the request body of a stream. It reads directly from the connection as long as the client keeps reading
-// the response. If the client stalls, the rest of the body is spooled to disk and read from there. Spooling input
-// rather than output ensures that the engine's per-segment checks are still current when each segment is sent.
+// the response. If the client stalls, the rest of the body is spooled to disk and read from there.
+//
+// The engine repeats its checks for each segment that it processes. Spooling the input rather than the output means
+// that each segment is checked just before it is sent, not long before.
 type ReadAhead struct {
 	Source          io.Reader
 	Store           *spool.Store // nil disables read-ahead

@@ -9,7 +9,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPlanEntries limits how many entries of one kind a plan lists. Count has their full number.
+// maxPlanEntries limits how many entries of one kind are listed in a plan, the preview of an operation's effects. The
+// Count field still reports the full number.
 const maxPlanEntries = 100
 
 // IncidentPlan converts an incident plan to its wire type, for a response or a problem document.
