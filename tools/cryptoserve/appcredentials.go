@@ -92,7 +92,8 @@ func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forS
 }
 
 // issueTokens requests application tokens and prints or saves them. The tokens callback returns the application and
-// pointers to the token fields of the response, which are cleared once saved.
+// pointers to the token fields of the response. If issueTokens saves the tokens, it clears those fields so that the
+// tokens are not also printed.
 func issueTokens[T any](
 	cmd *cobra.Command, a *app, o *credentialsOption, forSDK bool, request func(*client.Client, context.Context) (T, error),
 	tokens func(answer *T) (of credentials.App, access, refresh *string), view func(T) table,

@@ -29,7 +29,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// auditWatch configures a standalone witness. It should run on a host where appliance operators cannot modify its state.
+// auditWatch configures a standalone witness, which cosigns the checkpoints of the audit logs. The witness should run
+// on a host where appliance operators cannot modify its state.
 type auditWatch struct {
 	dir, listen, name string
 	certFile, keyFile string

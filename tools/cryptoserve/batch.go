@@ -21,7 +21,7 @@ const (
 	// batchItems and batchBytes limit one batch request. The server accepts 1,000 items and 16 MiB.
 	batchItems = 1000
 	batchBytes = 8 << 20
-	// lineBytes limits an input line to the largest frame that fits in a request.
+	// lineBytes limits an input line to the size of the largest ciphertext that fits in a request.
 	lineBytes = 15 << 20
 )
 

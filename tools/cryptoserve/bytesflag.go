@@ -44,7 +44,7 @@ func (o *bytesOption) explain(err error) error {
 		"same bytes", o.file, o.formatWarning, o.description)}
 }
 
-// readRequestInput reads the given options, then the input as a.input does.
+// readRequestInput reads the values of options. It then reads the file that args names, or standard input, into *input.
 func (a *app) readRequestInput(ctx context.Context, args []string, input *[]byte, options ...*bytesOption) (err error) {
 	for _, o := range options {
 		if err := o.read(); err != nil {

@@ -53,8 +53,9 @@ func (a *app) requireConfirmation(act string, must bool, target targetResolver, 
 	return cmd
 }
 
-// confirmOperation prints an operation's plan and asks for confirmation. It attaches the plan to the command's context,
-// so that the server rejects the request if the plan has changed.
+// confirmOperation prints an operation's plan, the effects that the node predicts, and asks for confirmation. It
+// attaches the plan's digest to the command's context, so that the server rejects the request if the effects have
+// changed since.
 func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target targetResolver, args []string) error {
 	if yes, _ := cmd.Flags().GetBool("yes"); yes {
 		return nil
@@ -91,10 +92,12 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 	return nil
 }
 
-// levelTypeName is the lowest impact level at which the user must type the target's name.
+// levelTypeName is the lowest impact level of a planned operation at which the user must confirm by typing the target's
+// name.
 const levelTypeName = 2
 
-// plansUnsupported reports whether the node predates the plan endpoint. The matched text is part of the protocol.
+// plansUnsupported reports whether err comes from a node that is too old to preview operations. The error text that it
+// matches is part of the protocol and must not change.
 func plansUnsupported(err error) bool {
 	refused, ok := errors.AsType[*client.Error](err)
 	return ok && refused.Status == http.StatusNotFound && refused.Detail == "there is no such route"

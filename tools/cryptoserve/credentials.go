@@ -45,8 +45,8 @@ func (a *app) loadSession() (*credentials.Session, error) {
 	return session, nil
 }
 
-// scrubHome removes secrets from the CA member of the saved session and application files, once per process. Previous
-// versions stored the whole file that --ca named there.
+// scrubHome removes secrets from the "ca" member of the saved session and of the application token files, once per
+// process. Previous versions copied the whole --ca file into that member, including any secrets in the file.
 func (a *app) scrubHome() {
 	if a.scrubbed.Swap(true) {
 		return
@@ -98,8 +98,8 @@ func (a *app) hasExplicitToken() bool {
 }
 
 // saveForUpstreamSDK writes application tokens where the upstream SDK looks for them. It requests a separate refresh
-// token family: that SDK keeps reusing its first refresh token, which would revoke the family once another client used
-// a later one.
+// token family for that SDK, which keeps reusing its first refresh token. In a shared family, that reuse would revoke
+// all tokens as soon as another client had used a newer refresh token.
 func (a *app) saveForUpstreamSDK(ctx context.Context, dir string, of credentials.App) error {
 	name := of.UpstreamFileName()
 	if name == "" {

@@ -46,8 +46,8 @@ func (o *planOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.plan, "plan", "", "execute the plan with this `digest` from --dry-run, without prompting")
 }
 
-// runIncidentAction shows the plan for an incident response and executes it. request returns the plan when called
-// without a digest and executes it when called with one.
+// runIncidentAction shows the predicted effects (the plan) of an incident response and then executes it. It calls
+// request without a digest to fetch the plan, and with the plan's digest to execute it.
 func (a *app) runIncidentAction(
 	cmd *cobra.Command, o *planOptions, request func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error),
 ) error {

@@ -141,8 +141,8 @@ func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wi
 // shareCountPattern matches a custodians setting that asks setup to generate shares, such as "3 of 5".
 var shareCountPattern = regexp.MustCompile(`^\d+ of (\d+)$`)
 
-// readCeremony replaces a file name in in.Custodians with the ceremony from that file. Any shares in the file are never
-// sent.
+// readCeremony checks whether in.Custodians names the output file of a recovery key ceremony. If so, it replaces the
+// name with the ceremony data from that file. Any recovery shares in the file are left out, so they are never sent.
 func readCeremony(in *wire.FirstRun) error {
 	name := in.Custodians
 	if name == "" || name == wire.NoCustodians || strings.Contains(name, "\n") || shareCountPattern.MatchString(name) {
@@ -178,7 +178,8 @@ func readSetupInput(ctx context.Context, name string) (in wire.FirstRun, err err
 	return in, nil
 }
 
-// provision sets up the node and confirms the setup only after the record is stored.
+// provision sets up the node. It confirms the setup only after it has stored the setup record, which holds the initial
+// secrets.
 func provision(
 	ctx context.Context, c *client.Client, in wire.FirstRun, typed string, out recordOutput,
 ) (wire.FirstRunRecord, error) {
@@ -193,7 +194,8 @@ func provision(
 		out.Discard()
 		return made, err
 	}
-	// Keep the record even if this fails: the node may have committed before the response was lost.
+	// Keep the setup record even if the confirmation fails: the node may have committed the setup before the response
+	// was lost.
 	if err := c.ConfirmRecord(ctx, made); err != nil {
 		return made, &hintError{err: err, hint: "run 'cryptoserve status': if the node is still unprovisioned, " +
 			"discard the record and run init again; otherwise the record is valid"}

@@ -31,8 +31,8 @@ func (a *app) input(ctx context.Context, args []string) ([]byte, error) {
 	return data, nil
 }
 
-// read reads at most limit bytes from a file, or from standard input for "-". It leaves no extra copies in memory, and
-// its errors omit the name.
+// read reads at most limit bytes from a file, or from standard input for "-". It leaves no extra copies of the data in
+// memory, and its errors omit the file name.
 func (a *app) read(ctx context.Context, name string, limit int) ([]byte, error) {
 	if name == "-" {
 		return userfile.ReadAll(ctx, a.stdin, limit)
@@ -100,7 +100,8 @@ type inputSource struct {
 const headBytes = 64
 
 // open opens the file named by args, or standard input if the name is absent or "-". An input of at most limit bytes is
-// read into memory. A pipe is read up to the limit.
+// read into memory. The size of a pipe is not known in advance, so open reads from a pipe until it ends or exceeds the
+// limit.
 func (a *app) open(ctx context.Context, args []string, limit int64) (*inputSource, error) {
 	name := argument(args, 0)
 	m := &inputSource{size: -1, rest: a.stdin}

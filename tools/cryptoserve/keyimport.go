@@ -66,8 +66,8 @@ restricted to one hash function signs only with that function.`,
 	return cmd
 }
 
-// importKey wraps a key under a new import key pair and uploads it. If the import fails, the key pair is deleted
-// immediately.
+// importKey has the appliance generate a wrapping key pair, wraps the key in file under its public key, and uploads the
+// result. If the import fails, importKey deletes the wrapping key pair immediately.
 func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, file, public string) (wire.Key, error) {
 	key, err := a.read(ctx, file, keyFileBytes)
 	if err != nil {
@@ -121,9 +121,9 @@ func pkcs8(file []byte) ([]byte, error) {
 	return file[:n], nil
 }
 
-// publicPEM returns the public key of a PKCS#8 private key if the HSM cannot fully derive it, and "" otherwise. This
-// applies to elliptic-curve keys and to RSA-PSS keys, whose restrictions are stored in the algorithm identifier (RFC
-// 4055 section 1.2).
+// publicPEM returns the public key of a PKCS#8 elliptic-curve or RSA-PSS private key, and "" for other keys. The HSM
+// cannot fully derive the public key for these two types. An RSA-PSS key, for example, stores its restrictions in the
+// algorithm identifier (RFC 4055 section 1.2).
 func publicPEM(key []byte) string {
 	if spki := pssPublic(key); spki != nil {
 		return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}))

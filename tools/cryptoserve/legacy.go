@@ -35,8 +35,8 @@ type legacyImport struct {
 	keys, checks         []string
 	dryRun               bool
 
-	// master is derived from the master key string and salt, and defaultMaster from the same string and the default
-	// salt. Both are nil with --master-number.
+	// master is the upstream master key, derived from the master key string and salt. defaultMaster is derived from the
+	// same string and upstream's default salt, to detect a wrong salt. Both are nil with --master-number.
 	master, defaultMaster *upstream.Master
 }
 
@@ -205,8 +205,8 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	return found, nil
 }
 
-// verifyMasterKey returns an error if row does not match the master key. The hint mentions the default salt if that
-// would match.
+// verifyMasterKey returns an error if the key in row does not belong to the given master key. If it would match with
+// upstream's default salt, the error's hint says so.
 func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Ciphertext, found *legacySurvey) error {
 	with := func(m *upstream.Master) (upstream.Verdict, error) {
 		if row.pair != nil {
@@ -375,7 +375,8 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 	return total, err
 }
 
-// importLegacyBatch sends one batch, including the wrapped master key if req has no master number yet.
+// importLegacyBatch sends one batch of keys. If req does not yet have the number of an imported master key, the batch
+// includes the wrapped master key.
 func (a *app) importLegacyBatch(
 	ctx context.Context, c *client.Client, req wire.LegacyImportRequest, master *upstream.Master,
 ) (wire.LegacyImportResponse, error) {

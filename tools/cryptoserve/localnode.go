@@ -19,8 +19,10 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// setupPath returns the path of the local node's setup.json. It uses named (the value of --setup) unless that is the
-// default, then CRYPTOSERVE_SETUP, then the data directory in the packaged configuration file.
+// setupPath returns the path of the local node's setup.json. It tries, in order:
+//   - named, the value of --setup, unless it is the default path
+//   - $CRYPTOSERVE_SETUP
+//   - the data directory that the packaged configuration file names
 func (a *app) setupPath(ctx context.Context, named string) string {
 	if named != "" && named != defaultSetupPath {
 		return named
@@ -69,8 +71,8 @@ func noServerError(local error) error {
 	return &hintError{err: usagef("no server specified"), hint: hint}
 }
 
-// nodeState returns the state of the selected node. An unprovisioned or sealed node has a temporary certificate that no
-// CA file covers, so the local node is queried directly if it is the selected one.
+// nodeState returns the state of the selected node. If that is the node on this host, nodeState queries it directly,
+// because an unprovisioned or sealed node has a temporary certificate that no CA file covers.
 func (a *app) nodeState(ctx context.Context, to connection) (wire.State, error) {
 	c, err := a.connect(to)
 	if err != nil {
@@ -85,8 +87,9 @@ func (a *app) nodeState(ctx context.Context, to connection) (wire.State, error) 
 	return state, err
 }
 
-// setupClient returns a client for the node of a setup.json, with its setup code as the token. It connects directly if
-// it can; otherwise the file may have been copied from another host, so it uses the node's URL.
+// setupClient returns a client for the node that wrote a setup.json, with the file's setup code as the token. It first
+// tries a direct connection to the node on this host. If that fails, the file may have been copied from another host,
+// so the client uses the URL in the file.
 func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*client.Client, error) {
 	config := client.Config{
 		Server: access.Server, CA: []byte(access.Certificate), UserAgent: "cryptoserve/" + version, Timeout: setupTimeout,
@@ -103,8 +106,8 @@ func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*clien
 	return client.New(config)
 }
 
-// awaitUnsealed waits until the node described by a setup.json is serving. known, if not nil, is used to reach the node
-// until the file is updated, which never happens if the file is a copy.
+// awaitUnsealed waits until the node that wrote the setup.json at path setup is serving. If known is not nil, it is
+// used to reach the node until the node updates the file. A copy of the file on another host is never updated.
 func (a *app) awaitUnsealed(ctx context.Context, setup string, known *wire.SetupAccess) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()

@@ -15,7 +15,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// recordDir writes the setup record as one file per recipient. It never overwrites a file.
+// recordDir writes the setup record, which holds the initial secrets of a new cluster, to a directory with one file per
+// recipient. It never overwrites a file.
 type recordDir struct {
 	app     *app
 	dir     string
@@ -31,13 +32,16 @@ type recordPart struct {
 const (
 	publicMode = 0o644
 	secretMode = 0o600
-	// probeBytes is more than any part needs.
+	// probeBytes is the size of the placeholder files that openRecordDir writes to test the directory. It exceeds the
+	// size of any real file.
 	probeBytes = 8 << 10
-	// maxShares bounds the probe. The node rejects larger ceremonies.
+	// maxShares limits how many placeholder files openRecordDir writes for recovery shares. The node rejects a setup
+	// with more shares.
 	maxShares = 255
 )
 
-// openRecordDir verifies that every file for these answers can be created in dir, by writing and removing placeholders.
+// openRecordDir checks before setup that dir can hold the setup record. It writes and removes a placeholder for every
+// file that the setup answers in would produce.
 func (a *app) openRecordDir(dir string, in *wire.FirstRun) (*recordDir, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory %s: %w", dir, withoutPath(err))
@@ -83,7 +87,8 @@ func recordParts(r *wire.FirstRunRecord, typed string) []recordPart {
 	return parts
 }
 
-// unsafeInFileName matches the characters of a user name that Linux or FAT file names cannot hold, and the escape.
+// unsafeInFileName matches the characters of a user name that must be percent-encoded in a file name: those that Linux
+// or FAT do not allow, and "%" itself.
 var unsafeInFileName = regexp.MustCompile(`[%/\\:*?"<>|\x00-\x1f]`)
 
 func percentEncode(character string) string { return fmt.Sprintf("%%%02X", character) }

@@ -193,7 +193,8 @@ func (o *proofOption) register(cmd *cobra.Command, name, what string) {
 	markRequired(cmd, name)
 }
 
-// read reads the signature or MAC. args names the message file, because both cannot come from standard input.
+// read reads the signature or MAC. It uses args, which names the message file, only to reject a command line that would
+// read both inputs from standard input.
 func (o *proofOption) read(cmd *cobra.Command, a *app, what string, args []string) ([]byte, error) {
 	if o.file == "-" && argument(args, 0) == "-" {
 		return nil, commandUsageError(cmd, "only one input can come from standard input; pass the message as FILE")

@@ -28,8 +28,8 @@ const progressInterval = 10 * time.Second
 // errUnhealthy means that an upgrade cannot continue without operator action.
 var errUnhealthy = errors.New("the upgrade has stopped")
 
-// upgrade restarts nodes into their installed version. It derives all progress from the nodes, so an interrupted
-// upgrade can be resumed by running it again.
+// upgrade restarts nodes so that they run the version installed on their hosts. It keeps no state of its own and reads
+// its progress from the nodes, so running the command again resumes an interrupted upgrade.
 type upgrade struct {
 	app       *app
 	interrupt bool
@@ -88,7 +88,7 @@ upgrade the remaining nodes. It is safe to run on several hosts concurrently.`,
 	return cmd
 }
 
-// upgradeCluster upgrades every node, or a single node if only is its ID.
+// upgradeCluster upgrades every node or, if only is not empty, the node with that ID.
 func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only string) error {
 	for {
 		s, err := callWithTimeout(ctx, u.app, c, (*client.Client).Cluster)
@@ -122,8 +122,8 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 	}
 }
 
-// restartBlocker returns the reason why no node can safely restart now, or "" if there is none. An unknown installed
-// version blocks only if that node is selected for the upgrade.
+// restartBlocker returns the reason why no node can safely restart now, or "" if there is none. A node whose installed
+// version is unknown blocks the upgrade only if it is one of the nodes to be upgraded.
 func restartBlocker(s *wire.Cluster, only string) string {
 	for i := range s.Members {
 		m := &s.Members[i]
