@@ -69,7 +69,8 @@ type Config struct {
 
 	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitToken.
 	soPIN secret.Bytes
-	// noKeyCheck keeps the health check from consuming the faults that a test injects for another call.
+	// noKeyCheck disables the key verification in the health check. Tests set it so that a health check does not
+	// consume a fault that was injected for another call.
 	noKeyCheck bool
 	// wrapModule lets tests insert a fault injector between the Token and its module.
 	wrapModule func(p11.Module) p11.Module

@@ -173,7 +173,7 @@ func toFault(op string, err error) error {
 }
 
 // operatorError returns err as a fault whose detail names the failed step and its cause, including the CKR code. Use it
-// only for operations that an operator starts; other callers must see only publicDetails.
+// only for operations that an operator starts. Other API callers must see only the generic messages in publicDetails.
 func operatorError(op, step string, err error) *fault.Error {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Detail != "" && f.Detail != publicDetails[f.Kind] {
 		return fault.Wrap(f.Kind, op, step+": "+f.Detail, err)

@@ -95,7 +95,8 @@ func (t *Token) Held() []uint32 {
 	return slices.SortedFunc(maps.Keys(loaded), func(a, b uint32) int { return cmp.Compare(b, a) })
 }
 
-// wrapKey wraps a key under the tenant's active generation and prefixes the result with the generation marker.
+// wrapKey wraps a key under the wrapping key of the tenant's active generation. After generation 1, the result starts
+// with a marker that identifies the generation.
 func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *keyKind, made pkcs11.ObjectHandle) ([]byte, error) {
 	generation := t.Generation(tenant)
 	of, err := t.generation(op, held, generation)
@@ -164,7 +165,8 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	return slices.Compact(list), nil
 }
 
-// unloadGeneration removes a generation from the loaded keys, so that its absence does not count as a key change.
+// unloadGeneration removes a generation from the loaded keys, so that the next reconnection does not mistake its
+// absence for a replaced key.
 func (t *Token) unloadGeneration(generation uint32) {
 	for {
 		before := t.keys.Load()
@@ -204,11 +206,12 @@ func (t *Token) findGeneration(s *session, generation uint32) (*masterKeys, KCVs
 	return &keys, kcvs, err
 }
 
-// MakeGeneration generates the keys of a later generation and returns their check values. It adopts existing keys that
-// a vendor utility or an interrupted call created, but not those of another cluster. Incomplete or invalid keys are
-// replaced only if this cluster created them. Other operations wait while the HSM connection is reopened.
+// MakeGeneration generates the master and wrapping keys of generation 2 or later and returns their check values. It
+// must not be called for a generation that may already protect data.
 //
-// It must not be called for a generation that may already protect data.
+// If a vendor utility or an interrupted call already created the keys, MakeGeneration uses them, unless they belong to
+// another cluster. It replaces incomplete or invalid keys only if this cluster created them. It reconnects to the HSM,
+// and other operations wait meanwhile.
 func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, error) {
 	const op = "hsm.MakeGeneration"
 	return t.addGeneration(ctx, op, generation, nil, func(s *session) error {
@@ -222,8 +225,8 @@ func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, er
 	})
 }
 
-// CanMakeGeneration returns the error with which MakeGeneration would fail because of the profile or of existing
-// objects. It changes nothing.
+// CanMakeGeneration is a dry run of MakeGeneration. It returns an error if the module's profile or existing HSM objects
+// would prevent generating the keys.
 func (t *Token) CanMakeGeneration(ctx context.Context, generation uint32) error {
 	const op = "hsm.MakeGeneration"
 	return t.doSearch(ctx, op, func(s *session) error {
@@ -367,8 +370,9 @@ func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 		"delete the keys of this generation with the vendor utility so that they are transferred again", ErrOtherMaster)
 }
 
-// replaced returns the label of a later-generation key that was replaced by a different key. A missing generation does
-// not make the HSM unusable: the other generations still work, and another node may be able to supply it.
+// replaced compares two identities and returns the label of a key, of generation 2 or later, that differs between them.
+// A missing generation does not count as a difference, because the other generations still work and another node may be
+// able to supply the missing keys.
 func (id *keyIdentity) replaced(other *keyIdentity) (label string, replaced bool) {
 	for generation, now := range other.later {
 		before, known := id.later[generation]

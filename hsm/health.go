@@ -246,7 +246,8 @@ func (t *Token) recoverHSM(ctx context.Context) {
 	cancel()
 }
 
-// killStuck kills the helper process every Config.Wait to abort hung calls, until ctx is canceled.
+// killStuck aborts hung calls by killing the PKCS#11 helper process each time the Config.Wait timeout elapses, until
+// ctx is canceled.
 func (t *Token) killStuck(ctx context.Context) {
 	ticker := time.NewTicker(t.cfg.Wait)
 	defer ticker.Stop()
@@ -294,7 +295,8 @@ func (t *Token) reopen(ctx context.Context, all []*session) error {
 	}
 }
 
-// tryReopen makes one reconnection attempt. It compares keys only if they were loaded before.
+// tryReopen makes one reconnection attempt. If keys were loaded before the outage, it also checks that the HSM still
+// holds the same keys.
 func (t *Token) tryReopen(all []*session) error {
 	if err := t.reconnect(all); err != nil {
 		return toFault("hsm.recover", err)

@@ -9,8 +9,9 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// probe is the periodic health check. It calls checkHealth and verifies one key generation per call, in rotation. A
-// missing later generation is unloaded, which the node reports. If generation 1 is missing, the HSM is marked down.
+// probe is the periodic health check. It calls checkHealth and then verifies one generation of the master and wrapping
+// keys; successive calls cycle through the generations. If generation 1 is missing, the HSM is marked down. A missing
+// later generation is only unloaded, and the node reports it as missing.
 func (t *Token) probe(s *session) error {
 	if err := t.checkHealth(s); err != nil {
 		return err
@@ -61,8 +62,9 @@ func (t *Token) lostKey(s *session, keys *keySet, generation uint32) (string, er
 	return "", nil
 }
 
-// missingObject returns label if a search no longer finds an object whose handle failed, else "". Modules differ in the
-// code that they return for a deleted object, so the error alone proves nothing.
+// missingObject is called after an operation on an object failed. It returns label if a search confirms that the object
+// no longer exists, and "" otherwise. The search is needed because modules return different error codes for a deleted
+// object.
 func (t *Token) missingObject(s *session, h pkcs11.ObjectHandle, label string) (string, error) {
 	found, err := t.findLabel(s, label)
 	if err != nil || slices.Contains(found, h) {

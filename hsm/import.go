@@ -228,8 +228,9 @@ func (t *Token) unwrapImported(ctx context.Context, op string, s *session, pairB
 	return received, err
 }
 
-// unwrapTransport tries each OAEP hash, because the import key pair may come from an HSM with a different strongest
-// hash. A wrong hash is indistinguishable from an invalid block.
+// unwrapTransport unwraps the ephemeral AES key of an import. It tries each OAEP hash, because the import key pair may
+// have been generated on an HSM that supports a different one, and the HSM's error does not distinguish a wrong hash
+// from invalid input.
 func (t *Token) unwrapTransport(s *session, pair pkcs11.ObjectHandle, block []byte) (h pkcs11.ObjectHandle, err error) {
 	for _, o := range importOAEP {
 		h, err = t.module.UnwrapKey(s.handle, o.mechanism(nil), pair, block, transportTemplate())
@@ -306,10 +307,12 @@ func (t *Token) checkLength(s *session, k *keyKind, h pkcs11.ObjectHandle) error
 
 // secretKeyLength determines the length of a secret key by wrapping it with a temporary key and measuring the result.
 //
-// AES key wrap (RFC 3394) accepts only multiples of 8 bytes and adds 8, which gives the exact length. The fallback,
-// AES-KWP (RFC 5649), pads the key first and so gives only a range. If the HSM rejected the unpadded wrap, the minimum
-// of the range is returned. If the HSM lacks that mechanism, the maximum is returned, so an HMAC key up to 7 bytes too
-// short is accepted. Such a key is equivalent to its zero-padded form, and no AES key has such a length.
+// It first tries AES key wrap (RFC 3394), which accepts only multiples of 8 bytes and adds 8, and so gives the exact
+// length. It falls back to AES-KWP (RFC 5649), which pads the key and so gives only a range of lengths. If the HSM
+// rejected the RFC 3394 wrap, secretKeyLength returns the minimum of that range.
+//
+// If the HSM lacks RFC 3394, it returns the maximum, so an HMAC key that is up to 7 bytes too short is accepted. HMAC
+// treats such a key like its zero-padded form, and AES keys are not affected because their lengths are multiples of 8.
 func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err error) {
 	wrapping, err := t.module.GenerateKey(s.handle, p11.Mechanism{Type: pkcs11.CKM_AES_KEY_GEN},
 		append(encodeAttributes(unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY)), append(encodeAttributes(usages(secretUsages, pkcs11.CKA_WRAP)),

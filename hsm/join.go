@@ -201,7 +201,8 @@ func (t *Token) testJoinKey(s *session, label string, pair pkcs11.ObjectHandle, 
 			"--method preloaded")
 }
 
-// joinTestTemplate returns the attributes that the cs-join unwrap template requires, with the attribute wrong negated.
+// joinTestTemplate returns a template that violates the unwrap template of cs-join. It has the required attributes,
+// except that the attribute given in wrong is negated.
 func joinTestTemplate(label string, wrong uint) []*pkcs11.Attribute {
 	rows := receivedKeyAttributes()
 	for i := range rows {
@@ -242,8 +243,9 @@ func (t *Token) nodeSpec() *keySpec {
 // sharedLabels returns the labels of the keys that all nodes of a cluster share.
 func sharedLabels() []string { return []string{LabelMaster, LabelWrapPrivate, LabelWrapSecret} }
 
-// clearJoin cleans up after an incomplete join. It deletes the received keys before cs-join, which marks them as
-// incomplete. Without cs-join, existing cluster keys are never deleted.
+// clearJoin cleans up after an incomplete join. It deletes the received cluster keys first and the cs-join key pair
+// last, because the presence of cs-join is what marks the join as incomplete. If there is no cs-join, it never deletes
+// cluster keys.
 func (t *Token) clearJoin(op string, s *session) error {
 	present, _, joining, err := t.inventory(s)
 	if err != nil {

@@ -16,7 +16,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// cachedKey is an unwrapped key in the HSM. The key session owns the object, and all other sessions use it.
+// cachedKey is an unwrapped key in the HSM. The object belongs to the key session, the reserved session in which keys
+// are unwrapped, but every session can use it.
 type cachedKey struct {
 	id        [sha256.Size]byte
 	handle    pkcs11.ObjectHandle
@@ -52,9 +53,10 @@ func (k *cachedKey) public(der []byte) (crypto.PublicKey, error) {
 // keyring is an LRU cache of unwrapped keys. Unwrapping costs as much as ten P-256 signatures. An evicted key is
 // destroyed when its last user releases it.
 //
-// All keys of a cache generation are unwrapped in one session, the key session, and are destroyed with it. If that
-// session or one of its keys is lost, the whole generation is invalidated. The next unwrap waits until the old keys are
-// released and then opens a new session. This prevents a call from using the wrong key when the HSM reuses a handle.
+// All keys are unwrapped in one reserved session, the key session, and are destroyed when it closes. The keys of one
+// key session form a cache generation, which is unrelated to master key generations. If the HSM loses that session or
+// one of its keys, the whole cache generation is invalidated. The next unwrap waits until the old keys are released and
+// then opens a new session. Waiting prevents a call from using the wrong key if the HSM reuses a handle.
 type keyring struct {
 	mu              sync.Mutex
 	capacity        int
@@ -225,7 +227,8 @@ func checkBlob(op string, blob []byte) error {
 	return nil
 }
 
-// blobID returns the cache key for a blob and its use. Each use of the same blob gets a separate HSM object.
+// blobID returns the cache key for a wrapped key and its purpose, such as an algorithm. A wrapped key that serves two
+// purposes is unwrapped into two HSM objects.
 func blobID(use string, parts ...[]byte) (id [sha256.Size]byte) {
 	h := sha256.New()
 	h.Write([]byte(use))
@@ -236,9 +239,11 @@ func blobID(use string, parts ...[]byte) (id [sha256.Size]byte) {
 	return [sha256.Size]byte(h.Sum(id[:0]))
 }
 
-// acquireKey returns a reference to the key, unwrapping it on a cache miss. The key session doubles as the unwrap lock,
-// so concurrent misses unwrap a key only once. Waiting for it while holding another session cannot deadlock, because
-// exclusively acquires the key session last.
+// acquireKey returns a reference to the key, unwrapping it on a cache miss.
+//
+// Unwrapping requires the single key session, so concurrent misses unwrap a key only once. The caller waits for the key
+// session while it holds another session. That cannot deadlock with Token.exclusively, which acquires the key session
+// last.
 func (t *Token) acquireKey(ctx context.Context, op string, s *session, id [sha256.Size]byte, unwrap unwrapper) (*cachedKey, error) {
 	if k := t.ring.find(id); k != nil {
 		return k, nil

@@ -26,10 +26,12 @@ var legacyKeyKind = func() *keyKind {
 // LabelLegacy returns the HSM label of an imported deployment's master key.
 func LabelLegacy(n uint32) string { return fmt.Sprintf("cs-legacy-%d", n) }
 
-// legacyObject describes the persistent object for an imported deployment's master key. It is like the master key but
-// non-extractable. It omits CKA_VALUE_LEN, which some modules reject in C_UnwrapKey and SoftHSM2 does not report
-// afterward; the length is checked beforehand. CKA_MODIFIABLE comes last because SoftHSM2 rejects attributes that
-// follow it.
+// legacyObject describes the persistent object for an imported deployment's master key. It has the attributes of the
+// appliance's master key, but is non-extractable.
+//
+// CKA_VALUE_LEN is omitted, because some modules reject it in C_UnwrapKey and SoftHSM2 does not report it for unwrapped
+// keys. The key's length is checked before the object is created. CKA_MODIFIABLE comes last because SoftHSM2 rejects
+// attributes that follow it.
 func legacyObject() object {
 	o := secretKey(pkcs11.CKK_GENERIC_SECRET, pkcs11.CKM_SHA256_HMAC, nil, pkcs11.CKA_SIGN)
 	var last attribute
@@ -66,7 +68,8 @@ func (t *Token) UnwrapLegacy(ctx context.Context, tenant string, pairBlob, wrapp
 // KeepLegacy stores a key accepted by UnwrapLegacy in this HSM as cs-legacy-<n>, a non-extractable object restricted to
 // CKM_SHA256_HMAC. It is idempotent.
 //
-// It returns fault.Conflict if a different key has that label. LegacyExpand then uses the blob.
+// It returns fault.Conflict if a different key has that label. In that case, LegacyExpand still works by unwrapping the
+// blob from UnwrapLegacy.
 func (t *Token) KeepLegacy(ctx context.Context, n uint32, kcv, pairBlob, wrapped []byte) error {
 	const op = "hsm.KeepLegacy"
 	return t.doLegacy(ctx, op, func(s *session) error { return t.storeLegacy(ctx, op, s, n, kcv, pairBlob, wrapped) })

@@ -313,8 +313,8 @@ func (t *Token) verifyGeneration(s *session, keys *masterKeys, generation uint32
 // kcvBytes is the length of a key check value.
 const kcvBytes = 8
 
-// absentKeyKCV is the check value reported for the wrapping keys of a derive-only HSM. It makes the check values of
-// nodes with and without wrapping keys differ.
+// absentKeyKCV is the check value reported for the wrapping keys of a derive-only HSM, which has no such keys. It
+// ensures that a node without wrapping keys never has the same check values as a node with them.
 var absentKeyKCV = make([]byte, kcvBytes)
 
 // hmacKCV computes the check value of an HMAC key.

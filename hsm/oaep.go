@@ -168,10 +168,12 @@ func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k
 	return nil
 }
 
-// causedByInput reports whether err was caused by the input rather than the HSM. A rejection after a successful
-// C_DecryptInit or similar call is attributed to the input. Some modules report bad input with a generic code such as
-// CKR_GENERAL_ERROR. In that case the input is at fault if good, which uses a valid input, succeeds and again, which
-// repeats the call, fails.
+// causedByInput reports whether err was caused by the caller's input rather than by an HSM failure. If C_DecryptInit or
+// a similar call succeeded and the HSM then rejected the data, the input is at fault.
+//
+// Some modules report bad input with a generic code such as CKR_GENERAL_ERROR. causedByInput then makes two more calls:
+// good, which uses a valid input, and again, which repeats the failed call. The input is at fault if good succeeds and
+// again fails.
 func causedByInput(err error, good, again func() error) bool {
 	var early *p11.InitError
 	switch {

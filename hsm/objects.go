@@ -229,8 +229,11 @@ func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, lab
 	return attributeError(label, "CKA_UNWRAP_TEMPLATE", err)
 }
 
-// wasUnwrapped reports whether CKA_LOCAL is false. For an unwrapped key, SoftHSM2 reports CKA_VALUE_LEN as zero and
-// rejects that attribute in C_UnwrapKey. The key's check value was verified when it was received.
+// wasUnwrapped reports whether a key was unwrapped rather than generated in this HSM, that is, whether CKA_LOCAL is
+// false.
+//
+// SoftHSM2 reports CKA_VALUE_LEN as zero for such a key and does not allow setting it in C_UnwrapKey. Skipping the
+// length check is safe, because the key's check value was verified when the key was received.
 func wasUnwrapped(m p11.Module, s *session, h pkcs11.ObjectHandle) bool {
 	local, err := readAttribute(m, s, h, pkcs11.CKA_LOCAL)
 	return err == nil && attributeEquals(attribute{want: false}, local)

@@ -19,7 +19,8 @@ type Cluster struct {
 	ID string
 	// Untagged leaves the ID out of new objects. Releases before protocol version 4 require CKA_ID to equal the label.
 	Untagged bool
-	// Inherited means that the cluster started with another cluster's keys, so untagged objects may be that cluster's.
+	// Inherited means that this cluster started with another cluster's keys, so objects without a cluster ID may belong
+	// to the other cluster.
 	Inherited bool
 }
 

@@ -62,9 +62,10 @@ func (c Config) markPINAccepted(pin secret.Bytes) {
 	triedPINs.pins[digest] = pinState{accepted: true}
 }
 
-// checkPINAttempt fails if the HSM rejected the PIN or may have. The outcome is unknown if the helper process exited
-// during a login. The PIN may then be retried only if it was accepted before and countLow, the token's PIN_COUNT_LOW
-// flag, is zero.
+// checkPINAttempt fails if a login with the PIN must not be attempted, because the HSM rejected it before or may have.
+//
+// If the helper process exited during the last login, the outcome of that login is unknown. The PIN may then be retried
+// only if the HSM accepted it earlier and countLow, the token's CKF_USER_PIN_COUNT_LOW flag, is zero.
 func (c *Config) checkPINAttempt(op string, countLow uint) error {
 	s := c.pinState()
 	switch {

@@ -35,7 +35,8 @@ type Verdict struct {
 // labelProbe is the label of test keys, which are deleted immediately after use.
 const labelProbe = "cs-probe"
 
-// prober generates and uses the keys of objects.go, and adapts a profile to what the HSM rejects.
+// prober tests an HSM by generating and using each key defined in objects.go. When the HSM rejects a key, prober
+// adjusts the profile and tries again.
 type prober struct {
 	t          *Token
 	s          *session
@@ -246,7 +247,8 @@ func attributeGroups(sp *keySpec) []attributeGroup {
 	return all
 }
 
-// tryWithAttribute generates the key with all optional attributes omitted except name in the group in.
+// tryWithAttribute tests whether the HSM accepts one optional attribute. It generates the key with that attribute and
+// without all other optional ones. name is the attribute, and in is its object group, as in Profile.Omit.
 func (x *prober) tryWithAttribute(sp *keySpec, in, name string) error {
 	kept := x.profile.Omit
 	defer func() { x.profile.Omit = kept }()

@@ -70,7 +70,7 @@ func (t *Token) provision(all []*session) error {
 		t.keys.Store(nil)
 		return t.leftoverObjectsError(err)
 	}
-	// load compares the keys with those loaded before the reconnection.
+	// Token.load also checks that the keys equal those loaded before the reconnection.
 	if err := t.load(s); err != nil {
 		t.keys.Store(nil)
 		return t.leftoverObjectsError(err)

@@ -51,8 +51,8 @@ func (t *Token) DiscardGeneration(ctx context.Context, generation uint32) error 
 	})
 }
 
-// removeGeneration unloads a generation and calls remove with its labels. The master key is last, so that a retry
-// still finds the generation.
+// removeGeneration unloads a generation and calls remove with the labels of its keys. The master key's label comes
+// last, because generations are found by their master key, and a retry after an interruption must still find this one.
 func (t *Token) removeGeneration(
 	ctx context.Context, op string, generation uint32, remove func(s *session, labels []string) error,
 ) error {

@@ -25,10 +25,11 @@ type pool struct {
 	idle       chan *session
 	probe      chan *session
 	keySession chan *session
-	// exclusive is the semaphore that serializes calls to exclusively.
+	// exclusive is a semaphore that allows only one Token.exclusively call at a time.
 	exclusive chan struct{}
-	// held is set while exclusively acquires or holds every session. Operations then wait beyond Config.Wait, which is
-	// safe because every module call has a timeout.
+	// held is set while Token.exclusively is acquiring or holding every session. Meanwhile, operations keep waiting for
+	// a session even after the Config.Wait timeout. The wait is still bounded, because every module call has its own
+	// timeout.
 	held atomic.Bool
 }
 
@@ -94,7 +95,8 @@ func (t *Token) borrow(ctx context.Context, op string) (*session, error) {
 		}
 	}
 	taken := s != nil
-	// Recheck the health. If the HSM is up now, the session is safe to use, because recovery must acquire it first.
+	// Check the health again, since it may have changed during the wait. If the HSM is up, the session is safe to use:
+	// recovery cannot reinitialize the module until the session is returned.
 	if err := t.health.Load().downError(op); err != nil {
 		if taken {
 			s.release()

@@ -89,18 +89,19 @@ func parseJoinKey(op string, public []byte) (*rsa.PublicKey, error) {
 // canceled.
 const deleteTimeout = 30 * time.Second
 
-// TransferKeys wraps the master key and the wrapping keys, inside the HSM, under another HSM's join key. It deletes
-// join keys left by a crash, imports join, calls trust to set CKA_TRUSTED on it, wraps the keys and always deletes the
-// join key again. Only the security officer can set CKA_TRUSTED, from a separate process; see Trust.
+// TransferKeys wraps the master key and the wrapping keys, inside this HSM, under join, the public key of a joining
+// node's HSM. It deletes join keys left by a crash, imports join, calls trust to set CKA_TRUSTED on the imported key,
+// and wraps the keys. It always deletes the imported key afterward.
 //
-// The caller must already have approved the join, because trust receives only the label. If Config.AfterLogin is set,
-// all operations are blocked while trust runs, and trust must not use the Token.
+// Only the security officer can set CKA_TRUSTED, from a separate process; see Trust. The trust callback receives only
+// the key's label, so the caller must approve the join before calling TransferKeys. If Config.AfterLogin is set, all
+// operations are blocked while trust runs, and trust must not use the Token.
 //
-// oaepHash is JoinKeys.OAEPHash. If this HSM does not support it, the next weaker hash is used and recorded in the
-// Transfer.
+// oaepHash is the joining node's JoinKeys.OAEPHash. If this HSM does not support that hash, the next weaker one is used
+// and recorded in the Transfer.
 //
-// TransferKeys returns fault.Malformed for the field join_key or oaep_hash, and fault.Conflict if the HSM does not
-// enforce CKA_WRAP_WITH_TRUSTED.
+// TransferKeys returns fault.Malformed if the field join_key or oaep_hash is invalid, and fault.Conflict if the HSM
+// does not enforce CKA_WRAP_WITH_TRUSTED.
 func (t *Token) TransferKeys(ctx context.Context, join []byte, oaepHash algs.Name,
 	trust func(ctx context.Context, label string) error) (transfer Transfer, err error) {
 	return t.TransferGeneration(ctx, 1, join, oaepHash, trust)
@@ -149,9 +150,11 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	return transfer, err
 }
 
-// withOfficerLogin calls f, during which another process logs in to the HSM. It normally holds no session, so f may be
-// slow. If logins rewrite local files (AfterLogin is set), it blocks all other HSM calls, because SoftHSM2 would fail
-// some of them with CKR_GENERAL_ERROR and cause an outage.
+// withOfficerLogin calls f, during which another process logs in to the HSM as the security officer. Normally no
+// session is held meanwhile, so f may be slow.
+//
+// If Config.AfterLogin is set, the token is file-backed and the login rewrites its files. All other HSM calls are then
+// blocked, because SoftHSM2 would fail some of them with CKR_GENERAL_ERROR and the HSM would be marked down.
 func (t *Token) withOfficerLogin(ctx context.Context, op string, f func() error) error {
 	if t.cfg.AfterLogin == nil {
 		return f()
@@ -159,9 +162,9 @@ func (t *Token) withOfficerLogin(ctx context.Context, op string, f func() error)
 	return t.exclusively(ctx, op, func([]*session) error { return f() })
 }
 
-// DeleteJoinKeys deletes other HSMs' join keys that a crash in TransferKeys left behind. Until then, anyone with the
-// matching private key and this HSM's PIN could extract the cluster keys. Nodes that share an HSM must not run
-// DeleteJoinKeys or TransferKeys concurrently.
+// DeleteJoinKeys deletes any public keys of joining nodes that a crash in TransferKeys left in this HSM. While such a
+// key remains, an attacker with the matching private key and this HSM's PIN could extract the cluster keys. Nodes that
+// share an HSM must not run DeleteJoinKeys or TransferKeys concurrently.
 func (t *Token) DeleteJoinKeys(ctx context.Context) error {
 	const op = "hsm.DeleteJoinKeys"
 	if err := t.lockKeygen(ctx, op); err != nil {

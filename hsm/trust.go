@@ -79,8 +79,9 @@ func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256
 	return err
 }
 
-// markTrusted sets CKA_TRUSTED. The standard specifies who may set it but not when (PKCS#11 v2.40 section 4.8).
-// SoftHSM2 allows it only at creation, so with TrustReplace the key is replaced by a trusted copy.
+// markTrusted sets CKA_TRUSTED on a join key. PKCS#11 specifies who may set the attribute but not when (v2.40 section
+// 4.8), and SoftHSM2 allows it only when an object is created. If the profile selects TrustReplace, markTrusted
+// therefore replaces the key with a trusted copy.
 func markTrusted(m *profiledModule, s *session, key pkcs11.ObjectHandle, label string, pub *rsa.PublicKey) error {
 	mark := encodeAttributes([]attribute{trustedAttribute(true)})
 	if m.profile.Trust != profile.TrustReplace {
@@ -136,7 +137,8 @@ func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha25
 // loginOfficer logs in as the security officer. It tries a PIN at most once, and not at all if another wrong PIN would
 // lock the security officer out, which cannot be undone.
 func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) error {
-	// The suffix, which no real label contains, keeps this PIN's history separate from the user PIN's.
+	// Login history is recorded per token label. Add a suffix that no real label contains, to keep the security
+	// officer's history separate from the user's.
 	officer := Config{Module: c.Module, Env: c.Env, TokenLabel: c.TokenLabel + "\x00officer", PIN: c.PIN}
 	switch {
 	case flags&pkcs11.CKF_SO_PIN_LOCKED != 0:

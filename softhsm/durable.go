@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// tokenObject is the file that a token needs to decrypt its other files. SoftHSM2 truncates and rewrites it at
-	// every login.
+	// tokenObject is the name of the file that SoftHSM2 needs to decrypt a token's other files. SoftHSM2 truncates and
+	// rewrites it at every login.
 	tokenObject = "token.object"
 	copiesName  = "copies"
 )

@@ -35,7 +35,8 @@ type keySelection struct {
 
 var (
 	allKeys = keySelection{longRSA: true, secrets: 600}
-	// fewKeys is for proxy modules, whose backend is tested separately with allKeys.
+	// fewKeys is a reduced selection for modules that forward calls to another module, which is tested separately with
+	// allKeys.
 	fewKeys = keySelection{secrets: 20}
 )
 

@@ -35,8 +35,9 @@ func InProcess(tb testing.TB, c hsm.Config) hsm.Config {
 	return c
 }
 
-// Vendor simulates an HSM with SoftHSM2 behind a Shim that applies the restrictions in the vendor's documentation or
-// source code. No simulation has been compared with real hardware. hsm/profile/profiles.yaml lists the sources.
+// Vendor simulates a vendor's HSM. It puts a Shim in front of SoftHSM2 to apply the restrictions found in the vendor's
+// documentation or source code, which hsm/profile/profiles.yaml lists. No simulation has been compared with real
+// hardware.
 type Vendor struct {
 	// Name is the profile name.
 	Name  string

@@ -1,6 +1,7 @@
 package profile
 
-// customProfile is a profile file. It also accepts the keys that released versions used.
+// customProfile is the YAML form of an operator's profile file. For compatibility, it also accepts the field names that
+// earlier releases used.
 type customProfile struct {
 	Profile      `yaml:",inline"`
 	FormerAdvice string `yaml:"mend"`

@@ -99,10 +99,11 @@ const (
 	// MaxSessions is the upper limit of Profile.Sessions.
 	MaxSessions = 1024
 
-	// standard names the profile of an unknown module.
+	// standard is the name of the profile that is used for unrecognized modules.
 	standard = "standard"
 
-	// KeyWrapKWP is CKM_AES_KEY_WRAP_KWP of PKCS#11 v3.1: RFC 5649, KWP of SP 800-38F section 6.3.
+	// KeyWrapKWP is the PKCS#11 v3.1 mechanism CKM_AES_KEY_WRAP_KWP, AES key wrap with padding (RFC 5649, SP 800-38F
+	// section 6.3).
 	KeyWrapKWP = 0x210B
 )
 

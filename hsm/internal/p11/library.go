@@ -25,9 +25,10 @@ var loaded = struct {
 	byPath map[string]*Library
 }{byPath: map[string]*Library{}}
 
-// Load opens the shared library at path, once per process. A library is never unloaded, because the exit code of
-// several modules is unsafe while other threads run. parameters, if not empty, is passed in pReserved of
-// CK_C_INITIALIZE_ARGS, as NSS softokn requires.
+// Load opens the shared library at path, once per process. A library is never unloaded, because the cleanup routines of
+// several modules are unsafe while other threads run.
+//
+// parameters, if not empty, is passed in pReserved of CK_C_INITIALIZE_ARGS, as NSS softokn requires.
 func Load(path, parameters string) (*Library, error) {
 	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {

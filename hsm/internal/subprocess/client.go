@@ -20,8 +20,9 @@ type Config struct {
 	Parameters string // for p11.Load
 	// Env holds environment variables, as KEY=value, that override or extend those the child inherits.
 	Env []string
-	// Timeout limits each call. When a call times out, the process is killed and all running calls fail. Slow calls get
-	// slowFactor times as long, and other calls wait for them.
+	// Timeout limits each call. When a call times out, the helper process is killed and all running calls fail. Slow
+	// calls, such as login and key pair generation, may take slowFactor times as long, and other calls do not time out
+	// while one is running.
 	Timeout time.Duration
 	// Log receives what the module writes to its standard output and error.
 	Log *slog.Logger
@@ -115,8 +116,8 @@ func (c *Client) Kill(cause error) {
 	}
 }
 
-// Busy reports whether a slow call is running or finished less than d ago. Many modules block other calls during a slow
-// one.
+// Busy reports whether a slow call, such as login or key pair generation, is running or finished less than d ago. Many
+// modules block all other calls during a slow one.
 func (c *Client) Busy(d time.Duration) bool {
 	p := c.process.Load()
 	if p == nil {

@@ -17,13 +17,15 @@ var arguments = []string{"hsm", "serve-module"}
 // socket is the helper's file descriptor for the connection to the daemon.
 const socket = 3
 
-// init turns any binary that imports this package into the helper when it is started with arguments. It runs before the
-// daemon's packages are initialized, which would take ten times as long and several times as much memory.
+// init runs the PKCS#11 helper instead of main if the command line is "hsm serve-module", so any binary that imports
+// this package can act as the helper. It runs before the daemon's packages are initialized. Initializing them would
+// make the helper take ten times as long to start and use several times as much memory.
 func init() {
 	if len(os.Args) != 3 || !slices.Equal(os.Args[1:], arguments) {
 		return
 	}
-	// The main goroutine is locked to its thread during initialization, which would slow every call.
+	// The main goroutine is locked to its thread during package initialization, which would slow every call, so serve
+	// from a new goroutine.
 	go func() { os.Exit(run()) }()
 	select {}
 }

@@ -40,9 +40,11 @@ type process struct {
 	cause        error                   // why the process exited
 }
 
-// pendingCall is a call that awaits its reply. One waiting caller acts as the reader for all calls and then hands that
-// role to another. The read blocks an OS thread, like an in-process module call, which takes a third of the time of
-// using Go's network poller.
+// pendingCall is a call that awaits its reply from the helper process.
+//
+// There is no dedicated reader goroutine. One waiting caller reads the replies for all calls until its own arrives, and
+// then hands that role to another caller. The read blocks an OS thread, as an in-process module call would, and takes
+// about a third of the time of a read through Go's network poller.
 type pendingCall struct {
 	number  uint64
 	waiting bool        // ready to become the reader

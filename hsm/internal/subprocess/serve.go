@@ -55,8 +55,8 @@ func (s *server) work() {
 	}
 }
 
-// inlineCallLimit is the longest call that the reader runs inline. Waking another goroutine to take over reading costs
-// about as much.
+// inlineCallLimit is the maximum duration of a call that the reading goroutine runs itself instead of handing off the
+// read. Waking another goroutine to take over reading takes about this long.
 const inlineCallLimit = 50 * time.Microsecond
 
 // next reads and handles one request. Another worker takes over reading while the call runs.
@@ -84,9 +84,11 @@ func (s *server) next() error {
 	return s.out.send(number, a)
 }
 
-// read returns the next request, which aliases message, after handling any fast signature requests inline. It returns a
-// nil request if replies cannot be flushed without blocking. The reader must never block on a write, so that the daemon
-// can always send.
+// read returns the next request, which aliases message. It handles fast signature requests itself and sends their
+// replies in a batch.
+//
+// If sending those replies would block, read returns a nil request. The reading goroutine must never block on a write,
+// or the daemon could be unable to send and the two processes could deadlock.
 func (s *server) read() (number uint64, r *request, message []byte, err error) {
 	added := false
 	for {

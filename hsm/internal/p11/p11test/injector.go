@@ -34,8 +34,8 @@ func NewInjector(next p11.Module) *Injector {
 
 var _ p11.Module = (*Injector)(nil)
 
-// Set adds a fault to a call. Names are those of the C_ functions ("C_Sign"); Find is "C_FindObjects"; Sign is
-// "C_SignInit" and "C_Sign", Encrypt and Decrypt likewise.
+// Set injects a fault into the named PKCS#11 function, such as "C_Sign". For Module.Find, use "C_FindObjects". Sign,
+// Encrypt and Decrypt each consist of two functions that can fail separately, such as "C_SignInit" and "C_Sign".
 func (i *Injector) Set(call string, f Fault) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -103,7 +103,7 @@ func run1[T any](i *Injector, call string, f func() (T, error)) (T, error) {
 	return f()
 }
 
-// The methods of Module follow, one line each.
+// The following methods implement p11.Module.
 
 func (i *Injector) Initialize() error { return run0(i, "C_Initialize", i.next.Initialize) }
 
