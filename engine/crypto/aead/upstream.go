@@ -149,9 +149,9 @@ const xtsMaxBytes = 1 << 20 * blockBytes
 // decryptXTS decrypts one XTS data unit of at least 16 bytes (IEEE 1619-2018 section 5.4) and appends the plaintext to
 // dst.
 //
-// x/crypto/xts supports neither 16-byte tweaks nor ciphertext stealing. The tweak is injected through tweakBlock.
-// Stealing requires decrypting the last full block with the next block's tweak, which is done by placing it at the end
-// of a data unit that is one block longer.
+// It works around two limitations of x/crypto/xts. That package does not accept a 16-byte tweak, so tweakBlock supplies
+// it. The package also lacks ciphertext stealing, which decrypts the last full block with the next block's tweak.
+// decryptXTS gets that tweak by placing the block at the end of a data unit that is one block longer.
 func decryptXTS(dst, key, tweak, ciphertext []byte) ([]byte, error) {
 	if len(ciphertext) < blockBytes || len(ciphertext) > xtsMaxBytes {
 		return nil, ErrOpen

@@ -41,7 +41,8 @@ func ParseMode(s string) (Mode, error) {
 // sourceModule is the version that crypto/fips140 reports for the toolchain's own, unfrozen module source.
 const sourceModule = "latest"
 
-// FrozenModule reports whether a version of the Go Cryptographic Module is one that was frozen for validation.
+// FrozenModule reports whether version names a snapshot of the Go Cryptographic Module that was frozen for FIPS 140
+// validation, rather than the toolchain's current source.
 func FrozenModule(version string) bool { return version != sourceModule && version != "" }
 
 // Validated reports whether the algorithm runs entirely in a frozen Go Cryptographic Module with FIPS mode enabled. It
@@ -73,8 +74,8 @@ func (m Mode) Allows(r Row, u Use) bool {
 	}
 }
 
-// Choose returns the algorithm to use in place of the default name. Unless the mode is Disabled, it substitutes an
-// approved algorithm if one is defined.
+// Choose returns the algorithm to use when name is the default. Unless FIPS mode is Disabled, it replaces name with its
+// approved substitute (Row.Instead), if there is one.
 func (m Mode) Choose(name Name) Name {
 	if r, ok := Lookup(name); ok && m != Disabled && r.Approval != Approved && r.Instead != "" {
 		return r.Instead

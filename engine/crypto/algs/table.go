@@ -4,7 +4,8 @@ package algs
 
 import "strings"
 
-// Row describes one algorithm. Approval applies to the algorithm itself, whereas Runs identifies its implementation.
+// Row describes one algorithm in the algorithm table. Its Approval field records whether FIPS approves the algorithm
+// itself, and its Runs field records which library implements it here.
 type Row struct {
 	Name         Name
 	Class        Class

@@ -39,12 +39,12 @@ type signInKey struct{}
 // ForSignIn returns a context whose password computations use the queue reserved for user logins.
 func ForSignIn(ctx context.Context) context.Context { return context.WithValue(ctx, signInKey{}, true) }
 
-// Acquire reserves capacity for a password computation that uses memoryBytes, at most DefaultMemoryBytes. The caller
-// must call release when the computation finishes. Derive calls Acquire itself; call it directly only for algorithms
-// that Derive does not implement. Waiting is attributed to the caller set by quota.WithCaller.
+// Acquire waits until there is capacity for a password computation that uses memoryBytes, at most DefaultMemoryBytes.
+// The caller must call release when the computation finishes. Derive calls Acquire itself, so call it directly only for
+// algorithms that Derive does not implement.
 //
-// Acquire returns fault.RateLimited if the caller has too many queued computations, and fault.Unavailable if ctx is
-// canceled or 10 seconds pass.
+// Queued computations are counted per API caller, which quota.WithCaller stores in ctx. Acquire returns
+// fault.RateLimited if that caller has too many queued, and fault.Unavailable if ctx is canceled or 10 seconds pass.
 func Acquire(ctx context.Context, memoryBytes int64) (release func(), err error) {
 	return shared.acquire(ctx, memoryBytes, maxWait)
 }

@@ -55,7 +55,7 @@
 //
 // # Public-key encryption
 //
-//	HPKE     enc || ciphertext || tag (16)                    RFC 9180 base mode, single shot; info and aad as there
+//	HPKE     enc || ciphertext || tag (16)                    RFC 9180 base mode, single shot; info and aad as in the RFC
 //	ECIES    ephemeral public key || nonce (12) || ciphertext || tag (16)
 //	RSA-OAEP as long as the modulus                           RFC 8017 section 7.1, SHA-256 and MGF1 with SHA-256
 //
@@ -67,7 +67,8 @@
 // where lp(x) is x with a two-byte length prefix (package lp). This binds the key to both public keys, the algorithm
 // and info, which is SharedInfo1 in SEC 1 section 5.1.
 //
-// RSA-OAEP does not support info and uses aad as its label. Its plaintext is limited to 190, 318 or 446 bytes.
+// RSA-OAEP does not support info and uses aad as its label. Its plaintext is limited to 190, 318 or 446 bytes
+// for a 2048-, 3072- or 4096-bit key.
 //
 // Every decryption failure returns fault.DecryptFailed with the same message. The cause is only for the audit log.
 package kem

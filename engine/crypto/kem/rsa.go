@@ -40,7 +40,8 @@ func (s oaep) check(key *rsa.PublicKey) error {
 	return nil
 }
 
-// parsePublic re-encodes the key and compares, because crypto/x509 ignores trailing fields.
+// parsePublic parses an RSA public key. It re-encodes the key and compares the result with the input, because
+// crypto/x509 ignores trailing fields.
 func (s oaep) parsePublic(b []byte) (publicKey, error) {
 	const notDER reason = "not a DER-encoded RSAPublicKey"
 	if len(b) > s.bits/8+64 {

@@ -12,7 +12,7 @@
 //	ML-DSA                               FIPS 204 algorithm 22      RFC 9881                  AKP, RFC 9964
 //	SLH-DSA                              PK.seed || PK.root         RFC 9909                  none yet
 //	ML-KEM                               FIPS 203 section 7.1       RFC 9935                  none yet
-//	Ed25519+ML-DSA-65, X-Wing, hybrid    as their packages say      none                      none
+//	Ed25519+ML-DSA-65, X-Wing, hybrid    see kem and signature      none                      none
 //	HPKE
 //
 // Each key has exactly one encoding, and parsing accepts only that encoding, apart from PEM line breaks. It rejects

@@ -13,8 +13,8 @@ type cmac struct {
 	last  *prf.AESCMACPRF
 	chain cipher.BlockMode // CBC with a zero IV over everything before tail
 	state [aes.BlockSize]byte
-	// tail buffers the end of the message. It holds the whole message up to two blocks, and more than one block after
-	// that.
+	// tail buffers the end of the message. While the message is at most two blocks long, tail holds all of it. After
+	// that, it always holds more than one block.
 	tail [2 * aes.BlockSize]byte
 	n    int
 	// scratch receives the CBC output, of which only the last block is used. It is allocated on first use.
@@ -69,7 +69,8 @@ func (c *cmac) encrypt(blocks []byte) {
 }
 
 func (c *cmac) sum() []byte {
-	// Before the first step of the chain the state is zero and the tail is the whole message.
+	// Fold the CBC state into the first block of the tail. For a message of at most two blocks, the state is still zero
+	// and this changes nothing.
 	subtle.XORBytes(c.tail[:aes.BlockSize], c.tail[:aes.BlockSize], c.state[:])
 	tag, _ := c.last.ComputePRF(c.tail[:c.n], aes.BlockSize) // fails only if the output exceeds one block
 	return tag

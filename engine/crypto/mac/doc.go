@@ -1,6 +1,6 @@
 // Package mac computes the message authentication codes in the algorithm table.
 //
-//	HMAC-SHA256, -SHA384, -SHA512, -SHA3-256    key 32, 48, 64, 32 bytes    tag 32, 48, 64, 32 bytes, or its first 16 and more
+//	HMAC-SHA256, -SHA384, -SHA512, -SHA3-256    key 32, 48, 64, 32 bytes    tag 32, 48, 64, 32 bytes, truncatable to 16
 //	                                            FIPS 198-1 (truncation: SP 800-107r1 section 5.3.3), crypto/hmac
 //	AES-128-CMAC, AES-256-CMAC                  key 16, 32 bytes            tag 16 bytes
 //	                                            SP 800-38B, RFC 4493, tink-go and crypto/aes

@@ -35,13 +35,13 @@ func (m kmac) sum() []byte {
 	return tag
 }
 
-// leftEncode appends SP 800-185 section 2.3.1's left_encode.
+// leftEncode appends left_encode(n) to dst (SP 800-185 section 2.3.1).
 func leftEncode(dst []byte, n uint64) []byte {
 	b := significant(n)
 	return append(append(dst, byte(len(b))), b...) //nolint:gosec // G115: 1 to 8
 }
 
-// rightEncode appends right_encode of the same section.
+// rightEncode appends right_encode(n) to dst (SP 800-185 section 2.3.1).
 func rightEncode(dst []byte, n uint64) []byte {
 	b := significant(n)
 	return append(append(dst, b...), byte(len(b))) //nolint:gosec // G115: 1 to 8

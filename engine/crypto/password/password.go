@@ -73,7 +73,8 @@ func Identify(hash string) (algs.Name, error) {
 	return e.algorithm, nil
 }
 
-// Row returns the row of an algorithm that Identify named. Those missing from the table (bcrypt, Argon2i) count as not approved.
+// Row returns the algorithm table entry for a name returned by Identify. Algorithms that are not in the table, such as
+// bcrypt and Argon2i, are reported as not FIPS-approved.
 func Row(name algs.Name) algs.Row {
 	row, _ := algs.Lookup(name)
 	row.Name = name

@@ -25,7 +25,8 @@ type importer interface {
 	scheme
 	// oids returns the accepted algorithm identifiers.
 	oids() []asn1.ObjectIdentifier
-	// fromPKCS8 returns the canonical private key. whole is the OneAsymmetricKey, inner its privateKey.
+	// fromPKCS8 returns the canonical private key. whole is the complete OneAsymmetricKey structure, and inner is its
+	// privateKey field.
 	fromPKCS8(whole, inner []byte) ([]byte, error)
 }
 

@@ -11,7 +11,7 @@
 //
 //	header = {"v":4,"ctx":C,"kid":K,"alg":A,"salt":base64(32),"kc":base64(32)}
 //	okm    = HKDF-Expand-SHA256(DEK (32), lp("cryptoserve/4") lp(A) lp(salt), key bytes of A + 32)    RFC 5869 section 2.3
-//	body   = nonce || ciphertext || tag, as package aead makes it under the first bytes of okm
+//	body   = nonce || ciphertext || tag, encrypted by package aead with the first bytes of okm as key
 //	kc     = the last 32 bytes of okm, compared in constant time before anything is decrypted
 //	AAD    = header length || header || associated data of the caller
 //
@@ -59,7 +59,7 @@
 // variants to the table above:
 //
 //	v 1, 2               the header has no kc and no aad; v 1 has no mode either and is GCM or ChaCha20-Poly1305
-//	v 3                  kc must be there; "aad" is there only as true
+//	v 3                  kc is required; "aad" is present only if true
 //	AES-256-GCM-SIV      mode gcm-siv: the bytes are plain AES-256-GCM
 //	ChaCha20-Poly1305    mode ctr: the nonce has 16 bytes, of which the first 12 are used
 //	AES-128-GCM          modes cbc, ccm and gcm-siv: the mode decides the construction, the name the size of the key

@@ -108,7 +108,8 @@ func (f *Frame) open4(dst, dek, associated []byte) ([]byte, error) {
 	return out, tagError(err)
 }
 
-// messageKeys returns keys (keyBytes) || commitment (32) of one format 4 message.
+// messageKeys derives the keys of one format 4 message from the data key. It returns keyBytes bytes of key material
+// followed by the 32-byte key commitment.
 func messageKeys(dek []byte, alg algs.Name, encapsulated []byte, salt *[SaltBytes]byte, keyBytes int) ([]byte, error) {
 	var buf [96]byte
 	info := lp.Append(buf[:0], "cryptoserve/4")

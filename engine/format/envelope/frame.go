@@ -21,7 +21,7 @@ const (
 	maxNonce = 16
 )
 
-// ErrFrame means that the input is not a frame that this package or upstream CryptoServe could have written.
+// ErrFrame means that the input is not in a ciphertext format that this package or upstream CryptoServe writes.
 var ErrFrame = errors.New("envelope: not a ciphertext frame")
 
 // Frame is a parsed ciphertext. Its slices alias the input. The header fields are untrusted until Open succeeds, and
@@ -137,8 +137,9 @@ func (f *Frame) Attach(body []byte) error {
 // Prefix returns header length || header, the first part of the format 4 associated data. The caller must not modify it.
 func (f *Frame) Prefix() []byte { return f.prefix }
 
-// LegacyKeyBytes returns the length of the frame's upstream data key: 16, 24, 32 or 64, or the KEM secret length for a
-// hybrid frame. For any other frame it returns 32, so that the caller can still derive a key and fail uniformly.
+// LegacyKeyBytes returns the length of the key that decrypts a frame written by upstream CryptoServe: 16, 24, 32 or 64
+// bytes, or the KEM secret length for a hybrid frame. For any other frame it returns 32, so that the caller can still
+// derive a key and decryption fails just as it does for a wrong key.
 func (f *Frame) LegacyKeyBytes() int {
 	if s := f.scheme; s != nil {
 		return s.dek

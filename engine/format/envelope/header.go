@@ -105,8 +105,8 @@ func (f *Frame) restHybrid1(s *scanner) {
 	s.expect(`}`)
 }
 
-// restSDK parses the rest of a header written by local encryption in the upstream SDK, which uses the context's data
-// key. Despite its version number, the frame is format 1.
+// restSDK parses the rest of a header that the upstream CryptoServe SDK wrote when encrypting locally with the
+// context's data key. Such a header claims version 4, but the frame has the layout of format 1.
 func (f *Frame) restSDK(s *scanner) {
 	f.Format = 1
 	f.nonceField(s)

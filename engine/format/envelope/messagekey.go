@@ -24,7 +24,8 @@ func HasMessageKeys(alg algs.Name) bool {
 	return l != nil && strings.HasSuffix(string(l.body), "-GCM")
 }
 
-// NewMessageKey returns a new message key and the head shared by its frames. dek is as for Seal.
+// NewMessageKey derives a new message key from dek, the data key that Seal takes. It also returns the head, the bytes
+// that precede the nonce in every ciphertext under that key.
 func NewMessageKey(p Params, dek []byte) (head, key []byte, err error) {
 	var salt [SaltBytes]byte
 	_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error
@@ -64,15 +65,15 @@ func NewMessages(p Params, dek []byte) (*Messages, error) {
 	return &Messages{head, gcm}, err
 }
 
-// Seal encrypts a message and appends its frame to dst, which must not overlap the other arguments. Frames under one
-// message key share a head and are therefore linkable.
+// Seal encrypts a message and appends the ciphertext frame to dst, which must not overlap the other arguments. All
+// frames under one message key have the same header, so an observer can tell that they belong together.
 func (m *Messages) Seal(dst, plaintext, associated []byte) []byte {
 	dst = append(slices.Grow(dst, len(m.head)+len(plaintext)+aeadRoom), m.head...)
 	return m.gcm.Seal(dst, nil, plaintext, concat(m.head, associated)) //nolint:gosec // G407: the AEAD generates a random nonce
 }
 
-// ParseHead parses the head of a non-stream format 4 frame. It returns ErrFrame for any other input, including trailing
-// bytes.
+// ParseHead parses the head of a non-stream format 4 frame: the header length, the header and, for a hybrid algorithm,
+// the KEM ciphertext. It returns ErrFrame for any other input, including trailing bytes.
 func ParseHead(b []byte) (Frame, error) {
 	f, rest, err := ParseHeader(b)
 	if err != nil || f.Format != 4 || f.Stream || len(rest) != f.encapsulated {

@@ -16,7 +16,8 @@ var (
 	ErrTag        = errors.New("envelope: authentication failed")
 )
 
-// KeyBytes is the length of a data key of format 4, of the secret of a hybrid frame, and of most data keys of format 3.
+// KeyBytes is the length of a format 4 data key and of the shared secret in hybrid encryption. Most format 3 data keys
+// also have this length.
 const KeyBytes = 32
 
 // Params holds the header fields of a new frame.
@@ -25,7 +26,8 @@ type Params struct {
 	Context   string
 	KeyID     string
 	Algorithm algs.Name
-	// Encapsulated is the KEM ciphertext of a hybrid algorithm, MaxEncapsulated bytes at most; empty for every other.
+	// Encapsulated is the KEM ciphertext of a hybrid algorithm, at most MaxEncapsulated bytes. It is empty for other
+	// algorithms.
 	Encapsulated []byte
 }
 

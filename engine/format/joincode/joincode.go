@@ -49,8 +49,11 @@ type Code struct {
 	Fingerprint [32]byte // SHA-256 of the cluster CA's DER certificate
 	ClusterID   string
 	Secret      Secret
-	// Since4 means that the cluster has finalized protocol version 4. The node needs to know that before it creates its
-	// first HSM object. It is encoded as one trailing byte, which releases that cannot join such a cluster reject.
+	// Since4 means that the cluster has finalized cluster protocol version 4. The joining node must know this before it
+	// creates its first HSM object.
+	//
+	// The flag is encoded as one trailing byte. Releases that are too old to join such a cluster reject a code with
+	// that byte.
 	Since4 bool
 }
 

@@ -53,8 +53,8 @@ type KeyPair struct {
 	Algorithm string // hybrid algorithm name
 	Nonce     []byte
 	Encrypted []byte
-	// WrapInfo is the HKDF info of the wrapping key. If it is empty, the info for version 1 of the context without a
-	// tenant is used, as in later upstream releases.
+	// WrapInfo is the HKDF info that derives the wrapping key. If it is empty, Info uses the value of later upstream
+	// releases, which is the info for key version 1 of the context, without a tenant.
 	WrapInfo string
 }
 
@@ -110,7 +110,7 @@ const (
 	Inconclusive                    // decryption failed, but associated data may be missing and there is no key commitment
 )
 
-// Try reports whether a ciphertext was encrypted with the data key of a version.
+// Try reports whether ciphertext c was encrypted with the data key that m derives for key version v.
 func (m *Master) Try(c *Ciphertext, v *Version) (Verdict, error) {
 	size := c.frame.LegacyKeyBytes()
 	key, err := hkdf.Expand(sha256.New, m[:], string(v.Info(size)), size)

@@ -15,7 +15,7 @@ func Unsupported(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL)
 }
 
-// readOnlyError is an EROFS error together with its fix.
+// readOnlyError is an EROFS error with advice on how to fix it.
 type readOnlyError struct {
 	err error
 	dir string
@@ -29,7 +29,7 @@ func (e *readOnlyError) Error() string {
 		"kernel log for disk errors", e.err, e.dir)
 }
 
-// Explain adds the fix to an error caused by a read-only file system and returns every other error unchanged. The usual
+// Explain adds advice to an error caused by a read-only file system and returns every other error unchanged. The usual
 // cause is the service's sandbox, in which everything outside the state directory is read-only.
 func Explain(err error) error {
 	if _, explained := errors.AsType[*readOnlyError](err); explained || !errors.Is(err, syscall.EROFS) {

@@ -96,7 +96,8 @@ func (f *File) CopyOwnerAndMode(info fs.FileInfo) error {
 	return withPath(f.path, f.temp.Chmod(info.Mode().Perm()))
 }
 
-// SyncDirError is the error of a Commit that published the file but could not make its name durable.
+// SyncDirError means that Commit put the file in place but failed to sync its directory, so the change may not survive
+// a power failure.
 type SyncDirError struct{ Err error }
 
 func (e *SyncDirError) Error() string { return e.Err.Error() }
@@ -163,7 +164,8 @@ func (f *File) publish() error {
 		if f.fs.Link(f.tempPath, f.path) == nil {
 			return nil
 		}
-		// Not every file system has hard links, and those that don't report it in different ways.
+		// Some file systems lack hard links, and the resulting error varies between them. Fall back to
+		// checking that the destination does not exist.
 		if _, err := f.fs.Lstat(f.path); !errors.Is(err, fs.ErrNotExist) {
 			return cmp.Or[error](err, &fs.PathError{Op: "create", Path: f.path, Err: fs.ErrExist})
 		}

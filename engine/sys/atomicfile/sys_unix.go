@@ -30,7 +30,7 @@ func SyncOpenDir(dir interface{ Sync() error }) error {
 	return nil
 }
 
-// CheckWritable returns an explained error if dir is on a read-only mount, and nil in every other case.
+// CheckWritable returns an error with advice (see Explain) if dir is on a read-only mount, and nil in every other case.
 func CheckWritable(dir string) error {
 	const writeOK = 2 // W_OK
 	if err := syscall.Access(dir, writeOK); errors.Is(err, syscall.EROFS) {

@@ -165,8 +165,8 @@ func SplitLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
 	}
 }
 
-// FormatWarning describes a possibly unintended property of data that changes its bytes, such as a trailing line break.
-// It returns "" if there is none.
+// FormatWarning returns a warning if data has formatting that the user may not have intended, such as a trailing line
+// break. It returns "" otherwise.
 func FormatWarning(data []byte) string {
 	of, mark := detectEncoding(data)
 	switch {
