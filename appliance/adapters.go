@@ -34,7 +34,8 @@ var (
 	_ auth.Directory     = (*engine.Engine)(nil)
 )
 
-// clusterAdapter adapts a cluster node to usecase.Store, exposing its concrete views as interfaces.
+// clusterAdapter adapts a cluster node to usecase.Store. It returns the node's read-only views of the replicated state
+// as the interfaces that the engine expects.
 type clusterAdapter struct{ cluster *cluster.Node }
 
 func (a clusterAdapter) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {

@@ -22,7 +22,8 @@ var ErrPIN = hsm.ErrPIN
 // Version is the version of this build, set by the linker.
 var Version = "development"
 
-// Truncate Version: the cluster rejects a member record with a longer one, which would lock the node out.
+// init truncates Version, because the cluster rejects a member record whose version string is too long. That rejection
+// would lock the node out.
 func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
 
 // Serve runs a node until ctx is canceled. An unprovisioned node first waits for initial setup or a join. Serve writes

@@ -46,14 +46,15 @@ func localRecord() audit.Record {
 	return audit.Record{Kind: rbac.KindAppliance.String(), Source: "local"}
 }
 
-// peerRecord starts the audit record of an operation that another member requests. The member is trusted to name the
-// user that it has authorized.
+// peerRecord starts the audit record of an operation that another member requests on behalf of a user. That member has
+// authorized the user, and this node trusts it to report the user's identity.
 func (n *node) peerRecord(from, user string) audit.Record {
 	member, _ := n.peers.Members().Find(from)
 	return audit.Record{Subject: user, Kind: rbac.KindUser.String(), Source: member.Address}
 }
 
-// startSinks delivers the audit log to its sinks until the node closes, even while it is sealed. It is idempotent.
+// startSinks starts forwarding the audit log to the configured collectors. Forwarding continues until the node closes,
+// even while the node is sealed. startSinks is idempotent.
 func (n *node) startSinks() error {
 	if len(n.cfg.Audit.Sinks) == 0 || n.sinks != nil {
 		return nil
@@ -70,7 +71,8 @@ func (n *node) startSinks() error {
 	return nil
 }
 
-// openRetention prepares the retention of the audit log. It must follow startSinks.
+// openRetention prepares the worker that compresses and deletes old audit log segments. It must be called after
+// startSinks.
 func (n *node) openRetention() (err error) {
 	n.retention, err = auditing.NewRetention(auditing.RetentionConfig{
 		Audit: n.audit, Key: n.hsm.NodeSigner(), Clock: n.clock, Engine: n.engine, Sinks: n.sinks, Log: n.log,

@@ -37,7 +37,8 @@ type bootstrapState struct {
 	next      string          // the command to run
 }
 
-// serveBootstrap serves the API of a node that has no keys, until mode.done is closed or ctx is canceled.
+// serveBootstrap serves the limited API of an unprovisioned or sealed node, until mode.done is closed or ctx is
+// canceled.
 func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrapState) (err error) {
 	certificate, err := pki.TemporaryCertificate(n.cfg.CertificateNames())
 	if err != nil {
@@ -131,13 +132,14 @@ func (n *node) publishSetupCodes(
 	}
 }
 
-// publishAccess records in datadir.AccessFile how local commands reach the open node.
+// publishAccess writes datadir.AccessFile, which tells commands on this host how to reach the running node.
 func (n *node) publishAccess(access wire.SetupAccess) error {
 	access.Certificate = string(n.pki.Server().TrustPEM())
 	return n.cfg.Dir().WriteAccess(&access)
 }
 
-// exposeError makes an internal error visible to a caller with the setup code, who has access to this host anyway.
+// exposeError makes the details of an internal error visible to the caller. This is safe because the caller has
+// presented the setup code, which requires access to this host.
 func exposeError(err error, dir string) error {
 	if fault.Of(err) != fault.Internal {
 		return err

@@ -11,14 +11,18 @@ import (
 )
 
 const (
-	// clockFile holds the state of the clock guard in the data directory.
+	// clockFile is the file in the data directory that stores the state of the clock guard, which detects jumps of the
+	// system clock.
 	clockFile = "clock.json"
-	// clockInterval is how often the guard is checked. It is saved every periodicInterval.
+	// clockInterval is how often the clock guard is checked. The guard's state is saved less often, every
+	// periodicInterval.
 	clockInterval = 5 * time.Second
 )
 
-// openClock opens the clock guard. It must run before this process writes an audit record: a node without guard state
-// takes its reference from the last one. A node that has just joined has neither and learns it from the other nodes.
+// openClock opens the clock guard, which detects clock jumps by comparing the system clock with its own reference time.
+// openClock must run before this process writes an audit record, because a node without saved guard state takes the
+// reference time from its last audit record. A node that has just joined has no audit record either, and gets the
+// reference time from the other nodes.
 func (n *node) openClock() {
 	cfg := clock.Config{
 		File: n.cfg.Dir().Path(clockFile), Anchor: n.audit.LastWritten(),
@@ -39,7 +43,8 @@ func (n *node) openClock() {
 	}))
 }
 
-// logClockFile logs a failure to read or save the guard's state. It is not fatal: stale state only delays deletions.
+// logClockFile logs a failure to read or save the clock guard's state. Such a failure is not fatal, because stale state
+// only delays scheduled deletions.
 func (n *node) logClockFile(err error) {
 	if n.isNewFailure("clock file", err) {
 		n.log.Warn("failed to read or save clock guard state", "error", err)
@@ -57,7 +62,8 @@ func (n *node) syncClock(ctx context.Context) {
 	}
 }
 
-// watchClock saves the guard, synchronizes it and logs when the clock loses or regains trust, until ctx is canceled.
+// watchClock periodically saves the clock guard's state and synchronizes the guard with the other nodes, until ctx is
+// canceled. It logs when the system clock becomes untrusted or trusted again.
 func (n *node) watchClock(ctx context.Context) {
 	tick := time.NewTicker(clockInterval)
 	defer tick.Stop()
@@ -89,7 +95,7 @@ func (n *node) watchClock(ctx context.Context) {
 // clockFinding returns the finding for an untrusted clock, or nil.
 func (n *node) clockFinding() *fleet.Problem {
 	r := n.clock.Read()
-	// A member that was down, or has just joined, first asks the others whether the time has really passed.
+	// A member that was down or has just joined reports no finding until it has compared its time with the other nodes.
 	if r.Trusted() || n.identity.Joined && !n.clockSynced.Load() {
 		return nil
 	}

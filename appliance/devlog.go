@@ -19,13 +19,12 @@ func (n *node) peerLog() *slog.Logger {
 	return slog.New(startupHandler{n.log.Handler(), time.Now().Add(devStartupPeriod)})
 }
 
-// startupHandler lowers records about a peer to the info level until a deadline.
+// startupHandler is a slog.Handler that lowers the level of log records about a peer to info, until a deadline.
 type startupHandler struct {
 	slog.Handler
 	until time.Time
 }
 
-// Handle implements slog.Handler.
 func (h startupHandler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level > slog.LevelInfo && r.Time.Before(h.until) && namesPeer(&r) {
 		if r.Level = slog.LevelInfo; !h.Enabled(ctx, r.Level) {
@@ -35,7 +34,6 @@ func (h startupHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// WithAttrs implements slog.Handler.
 func (h startupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return startupHandler{h.Handler.WithAttrs(attrs), h.until}
 }

@@ -45,7 +45,8 @@ func (n *node) ensureDevPassword(ctx context.Context, owner *directory.User) err
 		return err
 	}
 	set := command.SetPassword{Tenant: owner.Tenant, User: owner.ID, Password: hash}
-	// Setting a password revokes the user's sessions. Keep the one from the previous start, which may be in use.
+	// Setting a password revokes the user's sessions. Keep the session from the previous start, because a client may
+	// still be using it.
 	if previous, err := os.ReadFile(n.cfg.Dir().Path(devSessionFile)); err == nil {
 		set.Keep, _ = auth.HashSession(strings.TrimSpace(string(previous)))
 	}

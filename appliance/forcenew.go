@@ -82,8 +82,8 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 	return err
 }
 
-// auditForceNew runs force and writes two audit records: one when force calls begin, before anything changes, and one
-// with the outcome.
+// auditForceNew runs force and writes two audit records. The first is written when force calls its begin argument,
+// before anything has changed. The second records the outcome.
 func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered, error)) (*cluster.Recovered, error) {
 	start := time.Now()
 	record := func(result audit.Result, code string) error {

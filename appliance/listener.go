@@ -11,8 +11,8 @@ import (
 	"cryptoserve/appliance/internal/host"
 )
 
-// apiListener holds the sockets of the API. They stay open while the bootstrap server hands over to the API server, so
-// that a client that connects in between waits instead of being refused.
+// apiListener holds the listening sockets of the API. The sockets stay open while the server for setup or unsealing
+// hands over to the full API server, so a client that connects during the handover waits instead of being refused.
 type apiListener struct {
 	configured string // the listen setting
 	listeners  []net.Listener
@@ -68,7 +68,8 @@ func (a *apiListener) lend() []net.Listener {
 	return list
 }
 
-// reclaim makes the listeners usable again after the borrowing server has closed them.
+// reclaim makes the listeners accept connections again after the bootstrap server has closed the wrappers returned by
+// lend.
 func (a *apiListener) reclaim() error {
 	var errs []error
 	for _, l := range a.listeners {

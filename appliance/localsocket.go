@@ -26,8 +26,8 @@ const (
 	maxSocketRequest = 4 << 10
 )
 
-// serveLocal lets root and the service account upgrade or resume the node without a session. Only they can reach the
-// socket.
+// serveLocal serves a Unix socket through which root and the service account can upgrade or resume the node without
+// logging in. No other user can access the socket.
 func (n *node) serveLocal() (stop func()) {
 	if dir := os.Getenv("RUNTIME_DIRECTORY"); dir != "" {
 		return n.serveLocalIn(dir)
@@ -98,8 +98,9 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 	_ = json.NewEncoder(w).Encode(body) // the client may have disconnected
 }
 
-// serveLocalIfBlocked gives a node without a runtime directory a local socket as soon as its quorum is blocked. The
-// socket is in a private temporary directory, so its path is short and can be shown in the public status.
+// serveLocalIfBlocked opens a local socket for a node that has no systemd runtime directory, as soon as the node's
+// quorum is blocked. The operator needs the socket to run 'cryptoserve cluster resume'. It is created in a private
+// temporary directory, so that its path is short and can be shown in the unauthenticated status.
 func (n *node) serveLocalIfBlocked() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
@@ -135,8 +136,8 @@ func (n *node) serveLocalIfBlocked() (stop func()) {
 // blockedPoll is how often a starting node without a runtime directory checks whether its quorum is blocked.
 const blockedPoll = 100 * time.Millisecond
 
-// serveBootstrapSocket is serveLocal for an unprovisioned or sealed node. Such a node serves no requests, so an upgrade
-// does not wait for the other nodes.
+// serveBootstrapSocket is like serveLocal, but for an unprovisioned or sealed node. Such a node serves no application
+// requests, so it can restart for an upgrade without waiting for the other nodes.
 func (n *node) serveBootstrapSocket(state wire.State) (stop func()) {
 	dir := os.Getenv("RUNTIME_DIRECTORY")
 	if dir == "" {
@@ -188,7 +189,7 @@ func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, status, wire.Problem{Code: fault.Of(err).Code(), Detail: detail})
 }
 
-// resumedBy audits that another member is resuming this node.
+// resumedBy writes an audit record stating that another member is resuming this node.
 func (n *node) resumedBy(from string, acceptLoss bool) error {
 	member, _ := n.peers.Members().Find(from)
 	return n.recordResume(audit.Record{Kind: rbac.KindAppliance.String(), Source: member.Address}, acceptLoss)

@@ -64,8 +64,9 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 // custodiansTimeout limits the time to wrap the keys and replicate them to the other nodes.
 const custodiansTimeout = 5 * time.Minute
 
-// SetCustodians wraps the cluster's keys under the recovery key of a ceremony, replacing any previous ceremony. The
-// node must be stopped. The change is committed through the Raft log, so it requires a quorum.
+// SetCustodians wraps the cluster's keys under the recovery key from a key ceremony, replacing any previous ceremony.
+// The server process on this host must be stopped. The change is committed through the Raft log, so it requires a
+// quorum.
 func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, log *slog.Logger) (err error) {
 	c, err := ceremony.Read(file)
 	if err != nil {
@@ -91,7 +92,8 @@ func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, 
 	return err
 }
 
-// setCustodians commits a ceremony. SetCustodians and initial setup both use it.
+// setCustodians commits the result of a key ceremony to the replicated state. SetCustodians and initial setup both use
+// it.
 func (n *node) setCustodians(ctx context.Context, c *directory.Custodians) (*directory.Custodians, error) {
 	call := n.engine.ApplianceCall("custodians", "")
 	call.Source = "local"

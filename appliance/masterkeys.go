@@ -14,7 +14,8 @@ import (
 // HSM.
 const rotationStepTimeout = 2 * time.Minute
 
-// rekeyRetry is the wait after a failure to move the data directory to the active master key.
+// rekeyRetry is how long the node waits before it retries a failed re-encryption of its stored state under the active
+// master key.
 const rekeyRetry = 30 * time.Second
 
 // newestGeneration returns the newest master key generation that has been activated for the cluster or any tenant.
@@ -88,12 +89,13 @@ func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	return n.engine.ReportDiskSealed(ctx, generation)
 }
 
-// storageKey derives the key that encrypts the node's stored state from a master key generation.
+// storageKey derives the storage key from the given master key generation. The storage key encrypts the node's state on
+// disk.
 func (n *node) storageKey(ctx context.Context, generation uint32) (secret.Bytes, error) {
 	return derive.Key(ctx, n.hsm, generation, derive.Storage, n.identity.ClusterID)
 }
 
-// deriveStorageKeys derives a storage key for each master key generation in the HSM after the first.
+// deriveStorageKeys derives a storage key from each master key generation in the HSM, except the first generation.
 func (n *node) deriveStorageKeys(ctx context.Context) (err error) {
 	n.storageKeys = map[uint32]secret.Bytes{}
 	for _, generation := range n.hsm.Held() {

@@ -33,7 +33,8 @@ func (n *node) memberRecord() directory.Member {
 	return m
 }
 
-// standalone returns engine.Config.Standalone.
+// standalone returns the callback for engine.Config.Standalone, which supplies the member record of a node that has no
+// cluster port.
 func (n *node) standalone() func() directory.Member {
 	if !n.peers.Standalone() {
 		return nil
@@ -63,7 +64,7 @@ func (n *node) announceMember(ctx context.Context) {
 	}
 }
 
-// newPeers returns a standalone peer service.
+// newPeers returns a peer RPC service whose cluster port is not open yet.
 func (n *node) newPeers() *peers.Service {
 	return peers.New(peers.Config{
 		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Dir: n.cfg.Dir(), PKI: n.pki,

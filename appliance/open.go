@@ -222,7 +222,8 @@ func (n *node) openCluster(ctx context.Context) error {
 	}
 	n.openedCluster.Store(n.cluster)
 	n.onClose(closerFunc(func() error {
-		// If Raft fails to stop, keep the keys: it could otherwise encrypt data under a zeroized key.
+		// If Raft fails to stop, do not zeroize the storage keys. Raft could otherwise go on to encrypt data under an
+		// all-zero key.
 		if err := n.cluster.Close(); err != nil {
 			return err
 		}
@@ -297,8 +298,8 @@ func engineDestroyMinimum(configured time.Duration) time.Duration {
 // openCertificates issues the API certificates.
 func (n *node) openCertificates() error { return n.pki.OpenServer(n.cfg.ServerConfig()) }
 
-// openSignIn sets up the identity providers and the passkey relying party. Their browser-side state is encrypted under
-// a derived key that is the same on every node.
+// openSignIn sets up the identity providers and the passkey relying party. The login state that they store in the
+// browser is encrypted under a derived key that is the same on every node.
 func (n *node) openSignIn(ctx context.Context) error {
 	if n.cfg.SignIn.BaseURL == "" {
 		return nil
@@ -325,8 +326,8 @@ func (n *node) openSignIn(ctx context.Context) error {
 // quorumNoticeDelay is how long a starting node waits for a quorum before it logs that it is waiting.
 const quorumNoticeDelay = 5 * time.Second
 
-// awaitQuorum waits until this node has applied all committed entries and holds a lease. In a single-node cluster it
-// returns almost immediately.
+// awaitQuorum waits until this node has applied all committed entries and holds a lease, which allows it to serve
+// requests from its local state. In a single-node cluster it returns almost immediately.
 func (n *node) awaitQuorum(ctx context.Context) {
 	notice := time.AfterFunc(quorumNoticeDelay, func() {
 		n.log.Info("waiting for quorum",

@@ -11,7 +11,8 @@ const (
 	// periodicInterval is the interval between rounds of periodic tasks, and periodicTimeout limits one round.
 	periodicInterval = time.Minute
 	periodicTimeout  = 50 * time.Second
-	// flushTimeout limits how long shutdown waits to commit key usage counts, which is impossible without a leader.
+	// flushTimeout limits how long shutdown waits to commit key usage counts. Without a leader, the commit would never
+	// complete.
 	flushTimeout = 5 * time.Second
 )
 
@@ -52,8 +53,8 @@ func (n *node) flushUsage(ctx context.Context) {
 	}
 }
 
-// isNewFailure reports whether a periodic task has failed after succeeding last time, so that a lasting failure is
-// logged once.
+// isNewFailure reports whether a periodic task has just failed although its previous run succeeded. Callers use it to
+// log a persistent failure only once.
 func (n *node) isNewFailure(task string, err error) bool {
 	if err == nil {
 		n.failing.Delete(task)

@@ -85,8 +85,9 @@ func (n *node) clearUnfinished(made []string) error {
 	return nil
 }
 
-// checkEmpty rejects a directory that has a node's files but no identity, because those files may be the only copy of
-// its keys. more lists additional paths that must be empty. A token to be adopted must exist, along with its PIN file.
+// checkEmpty rejects a data directory that has a node's files but no identity file, because those files may be the only
+// copy of the node's keys. more lists additional paths that must be empty. If the node adopts an existing SoftHSM2
+// token, that token and its PIN file must exist.
 func (n *node) checkEmpty(more ...string) error {
 	token := []string{n.cfg.HSM.SoftHSMDir, n.cfg.HSM.PINFile}
 	if n.cfg.HSM.External() {
@@ -293,8 +294,9 @@ func (n *node) createOwners(
 // firstBackupTimeout bounds how long initial setup waits for the first backup.
 const firstBackupTimeout = 8 * time.Second
 
-// firstBackup runs the schedule of a new node once, so that its first keys are safe when setup returns. A failure
-// shows in status. A copy inside the data directory would not make them safe, so setup does not wait for one.
+// firstBackup runs a new node's backup schedule once, so that the first keys are backed up when setup returns. A
+// failure appears in the node's status. Setup does not wait for a backup to a target inside the data directory, because
+// that backup would be lost along with the keys.
 func (n *node) firstBackup(ctx context.Context) {
 	outside := func(t BackupTargetConfig) bool { return !t.Inside(n.cfg.DataDir) }
 	if !slices.ContainsFunc(n.cfg.Backup.Targets, outside) {

@@ -176,8 +176,8 @@ func (n *node) openForRestore(ctx context.Context) error {
 	return n.openEngine()
 }
 
-// backupSource resolves the BACKUP argument to an ID, which is empty for the newest backup, and to a target if it
-// names a file.
+// backupSource interprets the BACKUP argument of the restore command. It returns the backup ID, which is empty to
+// select the newest backup. If the argument names a file, it also returns a backup target that reads that file.
 func backupSource(from string) (id string, file *fleet.BackupTarget, err error) {
 	if from == "" || backup.ValidID(from) {
 		return from, nil, nil
@@ -230,8 +230,8 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	return n.cfg.Dir().RemoveUnfinished()
 }
 
-// warnSharedPartition warns that a restored cluster shares master keys with the original. No HSM interface shows
-// whether another cluster uses a partition, so the warning is unconditional.
+// warnSharedPartition warns that a restored cluster has the same master keys as the original cluster. The warning is
+// unconditional, because no HSM interface shows whether another cluster uses the same HSM partition.
 func (n *node) warnSharedPartition(out io.Writer, original string) error {
 	_, err := fmt.Fprintf(out, "warning: this cluster uses the master keys of %s in the HSM partition %q\n"+
 		"  If that cluster still uses this partition, a shared key that it retires is lost here too.\n"+

@@ -48,7 +48,8 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	}
 	defer stopMetrics()
 
-	// This runs before the first connection, so that local commands can verify it.
+	// Publish the certificates before the first connection is accepted, so that commands on this host can verify the
+	// server.
 	n.pki.Server().OnChange(func() {
 		if err := n.publishAccess(listener.access()); err != nil {
 			n.log.Warn("failed to write local access file", "error", err)
@@ -84,7 +85,8 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.systemd().RunWatchdog(background, func() { n.state() }) })
 	failure := n.awaitStop(ctx, served, func() error { return ready(address) })
 	if !errors.Is(failure, ErrSealed) && !errors.Is(failure, ErrUpgrade) {
-		// After a seal or upgrade the process re-executes, so the service keeps running.
+		// Report stopping to systemd only if the process exits. After a seal or an upgrade it re-executes, so the
+		// service keeps running.
 		n.systemd().Stopping()
 	}
 
@@ -109,8 +111,8 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	return errors.Join(failure, err, waitFor(&loops, stopTimeout))
 }
 
-// awaitStop calls ready once the node has a lease, and blocks until the node must stop. It returns nil if ctx is
-// canceled or the cluster is shut down.
+// awaitStop calls ready once the node holds a lease and can serve requests. It then blocks until the node must stop. It
+// returns nil if ctx is canceled or the cluster is shut down.
 func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() error) error {
 	leased := make(chan struct{})
 	waiting, stop := context.WithCancel(ctx)

@@ -108,7 +108,8 @@ func (n *node) conditions() health.Conditions {
 	return c
 }
 
-// logNotices logs each notice that is not in logged, and returns the set to pass to the next call.
+// logNotices logs each notice (a low-urgency finding) that is not already in the set logged. It returns the set to pass
+// to the next call.
 func (n *node) logNotices(logged map[string]bool) map[string]bool {
 	now := map[string]bool{}
 	for _, notice := range n.engine.Notices() {
@@ -134,14 +135,15 @@ func (n *node) ready() error {
 	return nil
 }
 
-// findings returns the reasons in state together with the cluster, version, disk and backup findings, most urgent first.
+// findings returns all conditions that require operator action, most urgent first: the reasons listed in state, plus
+// the cluster, version, disk and backup findings.
 func (n *node) findings(state *wire.State) []finding.Finding {
 	var list []finding.Finding
 	for _, r := range state.Reasons {
 		list = append(list, finding.Finding{Code: r.Code, Detail: r.Detail, NextStep: r.NextStep})
 	}
-	// If the quorum is blocked, the nodes are running and state already names the fix. The cluster findings would
-	// wrongly advise starting nodes or forcing a new cluster.
+	// If the quorum is blocked, the nodes are running and the reasons in state already give the fix. Omit the cluster
+	// findings, which would wrongly advise starting nodes or forcing a new cluster.
 	if status := n.clusterStatus.Load(); status != nil && n.cluster.Status().Blocked == nil {
 		list = append(list, finding.CheckCluster(status)...)
 	}
@@ -178,8 +180,9 @@ func (n *node) health() wire.State {
 	return state
 }
 
-// watchState runs every second. It drops cached keys that have outlived the HSM grace period, saves the member list,
-// and logs state changes with the causes that /health/state does not show.
+// watchState runs every second. It drops the cached keys once an HSM outage has outlasted the grace period, and it
+// saves the member list. It also logs each change of the node's state, including the causes that /health/state does not
+// show.
 func (n *node) watchState(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

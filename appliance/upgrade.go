@@ -17,7 +17,8 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// ErrUpgrade is returned when the node stops in order to restart into the installed version, which may be older.
+// ErrUpgrade is returned when the node stops in order to restart into the installed version. In a rollback, that
+// version is older than the running one.
 var ErrUpgrade = errors.New("the node is restarting into the installed version")
 
 // upgradeState coordinates the single restart of this node into the installed version. Its zero value is ready.
@@ -25,7 +26,7 @@ type upgradeState struct {
 	installed        host.InstalledProgram
 	installedVersion atomic.Pointer[string] // result of the latest check
 	mu               sync.Mutex
-	leaving          atomic.Bool // restarting, so peers must not
+	leaving          atomic.Bool // this node is about to restart, so its peers must wait
 	restart          stopSignal
 }
 

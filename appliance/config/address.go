@@ -46,8 +46,8 @@ func (c *Config) CertificateNames() []string {
 	return names
 }
 
-// RequestedNames returns the names to request from an external CA. Unless they are configured explicitly, loopback
-// names are omitted, because few CAs accept them.
+// RequestedNames returns the names to request from an external CA. Loopback names are omitted unless they are
+// configured explicitly, because few CAs accept them.
 func (c *Config) RequestedNames() []string {
 	if len(c.Names) > 0 {
 		return c.Names
@@ -65,8 +65,8 @@ func (c *Config) ClientAddress() string {
 	return net.JoinHostPort(name, port)
 }
 
-// BoundAddress returns the host:port under which local clients reach the open listeners of the API. The certificate is
-// valid for its host.
+// BoundAddress returns the host:port at which clients on this host reach the API's open listeners. The API certificate
+// is valid for the host part.
 func (c *Config) BoundAddress(listeners []net.Listener) string {
 	name, _, _ := net.SplitHostPort(c.Listen) // already validated by Listen
 	if addr, err := netip.ParseAddr(name); name == "" || err == nil && addr.IsUnspecified() {

@@ -155,7 +155,8 @@ type LimitsConfig struct {
 	RequestMemoryBytes int64 `yaml:"request_memory_bytes,omitempty"`
 }
 
-// minRequestMemory is enough for two maximum-size requests plus the reserve for administrators.
+// minRequestMemory is the lowest allowed limit on request memory. It covers two maximum-size requests plus the memory
+// reserved for administrators.
 const minRequestMemory = 64 << 20
 
 func (c *LimitsConfig) validate() error {
@@ -182,7 +183,8 @@ const (
 	defaultTokenLabel      = "cryptoserve"
 )
 
-// Default returns the configuration that a file is decoded over. Other defaults are applied where the setting is used.
+// Default returns the initial configuration, which the values in a configuration file override. Some settings stay zero
+// here and get their default where they are used.
 func Default() Config {
 	grace := defaultGrace
 	return Config{

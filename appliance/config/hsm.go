@@ -84,7 +84,8 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	}, store, nil
 }
 
-// Library returns the PKCS#11 library and, for a directory of SoftHSM2 tokens, its store.
+// Library returns the path of the PKCS#11 library. If hsm.softhsm_dir is set, it also returns the SoftHSM2 store for
+// that directory.
 func (c *HSMConfig) Library() (library string, store *softhsm.Store, err error) {
 	if c.SoftHSMDir != "" {
 		if err := atomicfile.CheckWritable(c.SoftHSMDir); err != nil { // SoftHSM2 would only report a general error
@@ -196,7 +197,8 @@ func (c *HSMConfig) CreatedFiles() []string {
 }
 
 // NeedsNewToken reports whether the SoftHSM2 token has yet to be created. interrupted means that an earlier attempt
-// started to create it. Such a token has no keys, so one with keys is a copy that the operator has put there since.
+// started to create the token but did not finish. A half-created token has no keys, so if the token does have keys, the
+// operator has since replaced it with a copy, which must be kept.
 func (c *HSMConfig) NeedsNewToken(interrupted bool) (bool, error) {
 	if c.External() {
 		return false, nil

@@ -74,7 +74,8 @@ func Parse(path string) (Config, error) {
 	return c, nil
 }
 
-// withSettings decodes the settings from initial setup and then the configuration file over them.
+// withSettings decodes the settings saved by initial setup, and then decodes the configuration file so that its values
+// take precedence.
 func withSettings(settings []byte, path string, raw []byte) (Config, error) {
 	c, err := Default().decode("settings from initial setup", settings)
 	if err != nil {
@@ -85,7 +86,8 @@ func withSettings(settings []byte, path string, raw []byte) (Config, error) {
 	return c, err
 }
 
-// decode decodes a YAML document over c. what names the document in errors.
+// decode returns a copy of c with the values from a YAML document applied. The argument what names the document in
+// errors.
 func (c Config) decode(what string, raw []byte) (Config, error) {
 	d := yaml.NewDecoder(bytes.NewReader(raw), yaml.Strict(), yaml.DisallowUnknownField(), durationsWithDays(raw))
 	if err := d.Decode(&c); errors.Is(err, io.EOF) {
@@ -113,8 +115,8 @@ func durationsWithDays(document []byte) yaml.DecodeOption {
 	})
 }
 
-// settingWithValue returns "line N: key: " if exactly one setting has this value. The decoder does not say which
-// setting a custom unmarshaler was called for.
+// settingWithValue returns the error prefix "line N: key: " if exactly one setting in the document has the given value.
+// The search is needed because the YAML decoder does not tell a custom unmarshaler which setting it is decoding.
 func settingWithValue(document []byte, value string) string {
 	file, err := parser.ParseBytes(document, 0)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// MergeSettings combines the settings from initial setup with the configuration file. It returns the result, and the
-// settings with the defaults for a new node added, as the identity stores them.
+// MergeSettings combines the settings from initial setup with the configuration file. It returns the merged
+// configuration and the settings to store in the identity file, which include the defaults for a new node.
 func (c *Config) MergeSettings(input map[string]any) (merged Config, settings json.RawMessage, err error) {
 	if input == nil {
 		input = map[string]any{}
@@ -106,7 +106,8 @@ func setPath(in map[string]any, path []string, value any) {
 	in[path[0]] = value
 }
 
-// conflictingSetting returns the name of a setting that has different values in input and written, or "".
+// conflictingSetting returns the name of a setting that has different values in the setup input (input) and the
+// configuration file (written). It returns "" if there is no conflict.
 func conflictingSetting(place string, input, written map[string]any) string {
 	for name, value := range input {
 		other, both := written[name]
@@ -198,8 +199,8 @@ func (c *Config) FileSettings() (map[string]any, error) {
 // SettingNames returns the sorted, dotted names of the settings in a document, such as hsm.module.
 func SettingNames(document map[string]any) []string { return settingNames("", document) }
 
-// PrepareRecovery readies the configuration and the process for a recovery or a restore. It returns the defaults that
-// it has applied, as ApplySetupDefaults does, and writes nothing.
+// PrepareRecovery prepares the configuration and the process for a key recovery or a restore. Like ApplySetupDefaults,
+// it returns the defaults that it has applied. It writes no files.
 func (c *Config) PrepareRecovery() (settings json.RawMessage, err error) {
 	if err := c.Validate(); err != nil {
 		return nil, err

@@ -177,7 +177,8 @@ func (c *SignInConfig) RelyingPartyID() string {
 	return id
 }
 
-// Open reads the providers' files and returns the providers. key protects the state that browsers keep for them.
+// Open reads the client secrets and CA files of the identity providers and returns the providers. key encrypts the
+// login state that is stored in the browser.
 func (c *SignInConfig) Open(key secret.Bytes) (*signin.SignIn, error) {
 	return c.build(key, (*ProviderConfig).readFiles)
 }

@@ -142,8 +142,8 @@ func (c *Config) CheckFiles() error {
 	return errors.Join(problems...)
 }
 
-// CheckNewNode is CheckFiles for an unprovisioned node. It skips the files that setup creates and the backup targets,
-// and verifies that the node can create its directories and its certificate.
+// CheckNewNode is like CheckFiles, but for an unprovisioned node. It skips the backup targets and the files that setup
+// will create. It also verifies that the node can create its directories and its certificate.
 func (c *Config) CheckNewNode() error {
 	existing := *c
 	existing.Backup = BackupConfig{}

@@ -38,7 +38,8 @@ func accountPage(v *request) (*page, error) {
 
 func accountURL(string) string { return pageURL("account") }
 
-// decideSignIn is the second step of a device login approval, which shows the client that requested the login.
+// decideSignIn names the operation that is the second step of approving a device login. Its page shows which client
+// requested the login.
 const decideSignIn = "decide-sign-in"
 
 var accountOperations = []*operation{

@@ -55,8 +55,8 @@ func parseAuditFilter(query url.Values) auditFilter {
 	return f
 }
 
-// query returns the API query for the filter. A time preset overrides "from", and a typed subject ID overrides the
-// picker.
+// query returns the API query for the filter. A time range preset overrides the "from" parameter. A subject ID that the
+// user typed overrides the subject selected from the list.
 func (f auditFilter) query(now time.Time) wire.AuditQuery {
 	q := wire.AuditQuery{
 		From: f.Get("from"), To: f.Get("to"), RequestID: f.Get("request_id"), Receipt: f.Get("receipt"),
@@ -71,8 +71,8 @@ func (f auditFilter) query(now time.Time) wire.AuditQuery {
 	return q
 }
 
-// hidesReads reports whether routine reads are left out. They are never hidden from a search for a specific subject,
-// action, object or record.
+// hidesReads reports whether the page omits routine reads, which are the user's own successful read requests (see
+// isRoutineRead). A search for a specific subject, action, object or record never omits them.
 func (f auditFilter) hidesReads() bool {
 	return !slices.ContainsFunc([]string{
 		"reads", "subject", "subject_id", "action", "context", "key_id", "request_id", "receipt", "changes", "missed",
@@ -86,8 +86,9 @@ func (f auditFilter) url(name, value string) string {
 	return pageURL("audit") + "?" + query.Encode()
 }
 
-// form returns the filter form. Its pickers also offer the actions and subjects of the displayed records, because the
-// user may not be allowed to list subjects and nodes record actions that no role has.
+// form returns the filter form. Its selection lists also offer the actions and subjects that occur in the displayed
+// records. They would otherwise be incomplete, because the user may not be allowed to list subjects, and because nodes
+// record some actions that belong to no role.
 func (f auditFilter) form(names map[string]string, records []wire.AuditRecord) *formSpec {
 	actions, subjects := map[string]string{}, map[string]string{}
 	for _, a := range rbac.All() {

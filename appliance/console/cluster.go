@@ -287,7 +287,8 @@ func certificatesPage(v *request) (*page, error) {
 	}, nil
 }
 
-// canRetire reports whether a master key is a candidate for retirement: not the first, not active and not yet retired.
+// canRetire reports whether a master key is a candidate for retirement. The first generation, an active key and an
+// already retired key are not.
 func canRetire(g *wire.MasterKey) bool { return g.Generation > 1 && !g.Protects && g.RetiredAt == "" }
 
 func masterKeysPage(v *request) (*page, error) {

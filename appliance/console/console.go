@@ -190,8 +190,8 @@ func (c *Console) serve(v *request, h handler) {
 	}
 }
 
-// buildPage runs a handler once a slot is free. The page is sent after the slot is released, so that a slow browser
-// cannot hold it.
+// buildPage runs a handler once the limit on concurrent page requests allows it. The caller sends the page afterward,
+// so a slow browser does not count against that limit.
 func (c *Console) buildPage(v *request, h handler) (*page, error) {
 	slots := c.anonymousSlots
 	if v.user != nil {
@@ -238,8 +238,8 @@ func (c *Console) renderError(v *request, err error) {
 	}
 }
 
-// errorLines describes an API error for the user. It suggests requesting a role only if the user lacks the page's
-// permission: other denials, such as those under dual control, name their own remedy.
+// errorLines describes an API error for the user. It suggests requesting a role only if the user lacks the permission
+// for the page. Other denials, such as those under dual control, already include their own fix.
 func (v *request) errorLines(apiErr *client.Error) []string {
 	lines := []string{sentence(apiErr.Detail)}
 	if apiErr.Detail == "" {

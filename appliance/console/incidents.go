@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// incidentOperation returns an incident response operation. The API computes the plan and rejects the operation if the
-// plan has changed before it runs.
+// incidentOperation returns an incident response operation. The API computes the plan, which lists the operation's
+// effects for the user to confirm. It rejects the operation if the plan has changed by the time of submission.
 func incidentOperation(name string, needs rbac.Action, label, title, command string, about func(*request, string) (string, error),
 	back func(string) string, fields []field, call func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error),
 ) *operation {

@@ -23,30 +23,33 @@ type operation struct {
 	name       string      // URL path segment
 	permission rbac.Action // required for its button to be shown
 	label      string      // text of buttons that link to it
-	// after, if set, names another operation. This operation's button is shown wherever that one's is.
+	// after, if set, names another operation. Every page that shows the button of that operation also shows the button
+	// of this one.
 	after string
 	title string // {} is replaced by the target's name
-	// planName is the entry in package impact that sets the confirmation level and selects the plan computed by the
-	// node. It is empty if the operation needs no confirmation.
+	// planName names the operation's entry in package impact. The entry sets the confirmation level and selects the
+	// plan, which is the list of effects that the node computes. planName is empty if the operation needs no
+	// confirmation.
 	planName string
 	// button is the text of the submit button. It defaults to label.
 	button string
-	// command is the equivalent CLI command. {} is replaced by the target itself, never by its display name, which
-	// could match another object.
+	// command is the equivalent CLI command. {} is replaced by the target's identifier, never by its display name,
+	// because a display name could match another object.
 	command string
-	// targetName returns the display name of the target; nil means the target itself.
+	// targetName returns the display name of the target. If targetName is nil, the target's identifier is displayed.
 	targetName func(v *request, target string) (string, error)
 	// defaultName is the display name if there is no target.
 	defaultName string
 	// fields returns the form fields, filled in with their current values.
 	fields func(v *request, target string) ([]field, error)
-	// plan describes the operation's effects when the node has no plan for it or the plan depends on form values. If
-	// the description changes before the form is submitted, the operation does not run.
+	// plan returns a description of the operation's effects. Set it if the node computes no plan for the operation, or
+	// if the effects depend on form values. If the description changes before the form is submitted, the operation does
+	// not run.
 	plan func(v *request, target string) ([]string, error)
 	run  func(v *request, target string, f formValues) (outcome, error)
 	// returnURL returns the page that shows the result.
 	returnURL func(target string) string
-	// notice is the message shown on that page.
+	// notice is the success message shown on the page at returnURL.
 	notice string
 }
 
@@ -115,8 +118,8 @@ func operationPage(v *request) (*page, error) {
 	return a.page(v, v.pathValue("target"), nil, nil)
 }
 
-// page returns the operation's form. After a rejected submission, submitted holds the values to show again and why
-// explains the rejection.
+// page returns the operation's form. After a rejected submission, the argument submitted holds the values to show
+// again, and the alert why explains the rejection.
 func (a *operation) page(v *request, target string, submitted *formValues, why *alert) (*page, error) {
 	name, err := a.displayName(v, target)
 	if err != nil {
@@ -182,8 +185,8 @@ func (a *operation) destructive() bool {
 	return row != nil && !row.NonDestructive
 }
 
-// needsConfirmation reports whether the user must type the target's name. An operation without a named target
-// identifies it through a form field instead.
+// needsConfirmation reports whether the user must type the target's name to confirm the operation. It is false for an
+// operation without a named target, because the user already identifies the target in a form field.
 func (a *operation) needsConfirmation(name string) bool {
 	return name != "" && a.level() >= rbac.ConfirmName
 }
@@ -273,8 +276,8 @@ var changedPlanAlert = &alert{
 	Next: "Review the updated effects and submit the form again.",
 }
 
-// checkSubmission returns an alert if the operation must not run yet: its effects have changed since the page was
-// rendered, or the name was not typed.
+// checkSubmission returns an alert if the operation must not run yet. That is the case if its effects have changed
+// since the page was rendered, or if the user did not type the target's name when required.
 func (a *operation) checkSubmission(v *request, target string, submitted formValues) (*alert, error) {
 	var current []field
 	var err error
@@ -304,8 +307,8 @@ func (a *operation) checkSubmission(v *request, target string, submitted formVal
 	return nil, nil //nolint:nilnil // the operation may run
 }
 
-// formAlert returns the alert to show above a form that can be resubmitted, or nil if the user must sign in or the node
-// has failed.
+// formAlert converts an error to an alert to show above the form, so that the user can correct and resubmit it. It
+// returns nil if resubmitting would not help, because the user must sign in or the node has failed.
 func (v *request) formAlert(err error) *alert {
 	var answer *fieldError
 	if errors.As(err, &answer) {

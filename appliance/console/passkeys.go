@@ -26,7 +26,7 @@ const (
 	passkeyModeAdd     = "add"
 )
 
-// passkeyHiddenFields returns the hidden fields of a passkey form. console.js fills in state and answer.
+// passkeyHiddenFields returns the hidden fields of a passkey form. console.js fills in the "state" and "answer" fields.
 func passkeyHiddenFields(next string) []field {
 	return []field{{Name: "next", Value: next}, {Name: "state"}, {Name: "answer"}}
 }
@@ -68,8 +68,8 @@ func signInWithPasskey(v *request) (*page, error) {
 	}, func(why *alert) (*page, error) { return signInForm(v, next, nil, why) })
 }
 
-// finishCeremony passes the authenticator's response to do and redirects to next. On failure it calls again to
-// redisplay the form.
+// finishCeremony completes a WebAuthn ceremony. It passes the authenticator's response to the function do, and
+// redirects to the URL next. On failure, it calls the function again to redisplay the form.
 func (v *request) finishCeremony(submitted formValues, next string, do func(wire.PasskeyAnswer) error, again func(*alert) (*page, error)) (*page, error) {
 	answer, why := parsePasskeyResponse(submitted)
 	if why != nil {
@@ -83,7 +83,8 @@ func (v *request) finishCeremony(submitted formValues, next string, do func(wire
 	return nil, nil //nolint:nilnil // the response has been written
 }
 
-// passkeyRedirect returns the page that a user whose role requires a passkey must visit first, or the empty string.
+// passkeyRedirect returns the page at which the user must first register or present a passkey, if the user's role
+// requires one. It returns "" if no such step is needed.
 func (v *request) passkeyRedirect() string {
 	if strings.HasPrefix(v.r.URL.Path, passkeyPath+"/") || v.r.URL.Path == basePath+"/sign-out" {
 		return ""

@@ -38,8 +38,8 @@ func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
 	return v
 }
 
-// token returns the session token. It returns "" if the request has no session cookie or more than one, since none of
-// them could then be trusted.
+// token returns the session token. It returns "" if the request has no session cookie. It also returns "" if there are
+// several, because the console cannot tell which one to trust.
 func (v *request) token() string {
 	if cookies := v.r.CookiesNamed(sessionCookie); len(cookies) == 1 {
 		return cookies[0].Value
@@ -75,8 +75,8 @@ func (v *request) can(a rbac.Action) bool {
 
 func (v *request) roles() []directory.Role { return parseRoles(v.user.User.Roles) }
 
-// canManage reports whether the user may change a user with these roles, which requires permission to assign each of
-// them.
+// canManage reports whether the signed-in user may change another user who has the given roles. That requires
+// permission to assign each of those roles.
 func (v *request) canManage(roles []string) bool {
 	return !slices.ContainsFunc(parseRoles(roles),
 		func(r directory.Role) bool { return !rbac.MayAssign(v.roles(), r) })

@@ -22,7 +22,7 @@ const ceremonyField = "ceremony"
 // checkedAnswers are setup answers that have passed validation.
 type checkedAnswers struct {
 	in    wire.FirstRun
-	text  string // in as JSON, which is also valid YAML
+	text  string // the field in, encoded as JSON (also valid YAML)
 	plan  string // hash of text; detects edits from another tab
 	notes []wire.AnswerNote
 }

@@ -81,7 +81,8 @@ func shareTitle(r *provisionedNode, i int) string {
 	return fmt.Sprintf("Share %d of %d", i+1, len(r.Shares))
 }
 
-// replaced reports whether the node that b provisioned has since been discarded or provisioned again by another session.
+// replaced reports whether the node that wizard session b provisioned has since been discarded, or provisioned again by
+// another session.
 func (s *setupWizard) replaced(b *setupSession) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"net/http"
 )
 
-// localTransport is an http.RoundTripper that calls the node's API handler in process. Requests keep the browser's
-// address and count against the resource quota of its connection.
+// localTransport is an http.RoundTripper that calls the node's API handler in process. Each API request carries the
+// browser's address and counts against the resource quota of the browser's connection.
 type localTransport struct{ api http.Handler }
 
 var errResponseAborted = errors.New("the API aborted the response")

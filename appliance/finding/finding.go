@@ -148,8 +148,8 @@ func CheckDisk(free uint64) []Finding {
 	}}
 }
 
-// CheckInstalledVersion returns a finding if the running version differs from the installed one. An empty installed
-// means unknown.
+// CheckInstalledVersion returns a finding if the running version differs from the installed version. An empty string
+// means that the installed version is unknown.
 func CheckInstalledVersion(running, installed string) []Finding {
 	if installed == "" || installed == running {
 		return nil

@@ -12,13 +12,13 @@ import (
 // Records holds the metrics that require a scan of the replicated state.
 type Records struct {
 	Versions [keys.Destroyed + 1]int // key versions, by state
-	// KeyUsed is the highest fraction of the message limit that any active key version has leased. DecryptUsed is the
-	// highest fraction of its decryption budget that any application has used.
+	// KeyUsed is the highest fraction of its message limit that any active key version has reserved for encryptions.
+	// DecryptUsed is the highest fraction of its decryption budget that any application has used.
 	KeyUsed, DecryptUsed float64
 	ApprovalsWaiting     int
 }
 
-// CountRecords computes Records from a view. It leaves DecryptUsed unset.
+// CountRecords computes Records from a read-only view of the replicated state. It leaves DecryptUsed unset.
 func CountRecords(view *cluster.View, now time.Time) (r Records) {
 	for _, t := range view.Tenants() {
 		tenant := view.Tenant(t.ID)
@@ -40,7 +40,8 @@ func CountRecords(view *cluster.View, now time.Time) (r Records) {
 const (
 	// recordsTTL is how long Records are cached.
 	recordsTTL = time.Minute
-	// countCostRatio limits counting to this fraction (1/n) of one CPU, by caching a slow count for longer.
+	// countCostRatio limits the CPU time spent on CountRecords to 1/countCostRatio of one CPU. The longer a count
+	// takes, the longer its result is cached.
 	countCostRatio = 2000
 )
 

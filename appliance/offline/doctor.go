@@ -149,7 +149,8 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 func fetchState(
 	ctx context.Context, c *config.Config, id *datadir.Identity, ca *x509.Certificate,
 ) (s wire.State, err error) {
-	// The running node has written the file. It knows the address and the CA in use, which the configuration may not.
+	// Use the address and the CA from the access file, which the running node has written. The configuration may not
+	// reflect the ones in use.
 	access := c.Dir().ReadAccess()
 	access.Address = cmp.Or(access.Address, localnode.Address(c.Listen))
 	access.Certificate += pki.EncodePEM(ca)

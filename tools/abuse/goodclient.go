@@ -14,7 +14,7 @@ import (
 // callInterval is the pause between two requests of the well-behaved client.
 const callInterval = 20 * time.Millisecond
 
-// callStats records how the well-behaved client was served.
+// callStats records the latencies and failures of the well-behaved client's requests.
 type callStats struct {
 	latencies []time.Duration
 	failed    int

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// scenario is an abusive traffic pattern. All are bounded in number and time.
+// scenario is an abusive traffic pattern. Every scenario is limited in volume and duration.
 type scenario struct {
 	name string
 	run  func(ctx context.Context, n *node)
@@ -72,7 +72,8 @@ var scenarios = []scenario{
 	}},
 }
 
-// holdConnections keeps up to most connections open, replacing those that the node closes, until ctx is canceled.
+// holdConnections keeps connections to the node open until ctx is canceled, and replaces those that the node closes.
+// The argument most is the maximum number of connections.
 func holdConnections(ctx context.Context, most int, open func() io.Closer) {
 	var all sync.WaitGroup
 	for range openAtOnce {
@@ -125,7 +126,7 @@ func streams(n *node, path string, window uint32, body int) io.Closer {
 	if body > 0 {
 		method, flags = 0x83, 4
 	}
-	// Fields of RFC 7541: method, scheme, path and authority.
+	// HPACK header fields (RFC 7541): method, scheme, path and authority.
 	head := append([]byte{method, 0x87, 4, byte(len(path))}, path...) //nolint:gosec // G115: the paths are short and defined by this tool
 	head = append(head, 1, 1, 'x')
 	for i := range uint32(100) {

@@ -19,8 +19,9 @@ func (s *Signer) File(ctx context.Context, id, path string) ([]byte, error) {
 // proveRetry is the polling interval for the proof of a record that no checkpoint covers yet.
 const proveRetry = 200 * time.Millisecond
 
-// Prove implements auditquery.SignedLogs. It polls instead of blocking in the peer RPC, because concurrent RPCs are
-// limited and the cluster depends on them.
+// Prove implements auditquery.SignedLogs. If no checkpoint covers the record yet, Prove polls instead of blocking in
+// the peer RPC. The number of concurrent peer RPCs is limited, and blocked calls would starve those that the cluster
+// needs.
 func (s *Signer) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	for {
 		proof, err := s.fetch(ctx, of.Node, peers.MethodProve, of.String(),

@@ -25,12 +25,13 @@ type RetentionConfig struct {
 	Log    *slog.Logger
 }
 
-// Retention compresses and deletes old segments of the audit log, except those that a legal hold or a sink needs.
+// Retention compresses and deletes old segments of the audit log. It keeps segments that are under a legal hold or that
+// a sink still has to deliver.
 type Retention struct {
 	cfg     RetentionConfig
 	initial *audit.RetentionWorker
 	next    chan *audit.RetentionWorker // replaces the running worker
-	holdID  atomic.Value                // of the hold that was logged last
+	holdID  atomic.Value                // ID of the legal hold that was logged last
 }
 
 // NewRetention returns a Retention for the periods in settings.
@@ -49,7 +50,8 @@ func (r *Retention) newWorker(settings *config.AuditConfig) (*audit.RetentionWor
 	})
 }
 
-// Prepare validates new periods. commit applies them; it blocks until Run has accepted them.
+// Prepare validates new retention periods and returns a function that applies them. That function blocks until Run has
+// accepted the new periods.
 func (r *Retention) Prepare(settings *config.AuditConfig) (commit func(), err error) {
 	worker, err := r.newWorker(settings)
 	if err != nil {
@@ -79,8 +81,8 @@ func (r *Retention) needed(s audit.Span, nearlyFull bool) bool {
 	return r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
 }
 
-// held reports whether a legal hold covers a segment. It returns true if the holds cannot be determined, and logs each
-// hold once.
+// held reports whether a legal hold covers a segment. If the legal holds cannot be determined, it returns true so that
+// the segment is kept. It logs each hold once.
 func (r *Retention) held(s *audit.Span) bool {
 	hold, err := r.cfg.Engine.HoldOn(s)
 	if err != nil {

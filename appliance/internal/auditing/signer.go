@@ -45,7 +45,8 @@ type SignerConfig struct {
 	Log       *slog.Logger
 }
 
-// Signer signs the local audit log, cosigns those of the other members, and provides proofs from all of them.
+// Signer signs checkpoints of the local audit log and cosigns the checkpoints of the other members. It also provides
+// inclusion proofs from any member's log.
 type Signer struct {
 	clusterID, nodeID string
 	dir               datadir.Dir
@@ -81,7 +82,8 @@ const (
 	// notaryKeysFile holds the seeds of the node's two Ed25519 keys, one for signing its own audit log and one for
 	// cosigning those of other nodes. They are encrypted under a key derived in the HSM.
 	notaryKeysFile = "keys"
-	// notaryRetry is the interval between attempts to open the notary, for example during an HSM outage.
+	// notaryRetry is the interval between attempts to open the notary, which signs audit log checkpoints. Opening it
+	// fails during an HSM outage, for example.
 	notaryRetry = 5 * time.Second
 	// recordTimeout limits the time to commit a checkpoint to the cluster.
 	recordTimeout = 5 * time.Second
@@ -194,7 +196,7 @@ func (s *Signer) auditKeys(origin string) []string {
 	return nil
 }
 
-// witnesses returns the other members as witnesses.
+// witnesses returns the other members in their role as witnesses, which cosign this node's checkpoints.
 func (s *Signer) witnesses() (list []notary.Witness) {
 
 	logs := auditquery.ActiveLogs(s.cluster().View().AuditLogs())

@@ -16,8 +16,9 @@ import (
 const (
 	// compareInterval is how often the audit logs are compared with their checkpoints.
 	compareInterval = time.Minute
-	// maxUnsigned is how long a log may differ from its newest checkpoint. maxNeverSigned applies instead to a node
-	// without any checkpoint, which may first have to read a long log.
+	// maxUnsigned is how long an audit log may have records beyond its newest signed checkpoint without the checkpoint
+	// advancing. A node that has no checkpoint yet gets maxNeverSigned instead, because it may first have to read a
+	// long log.
 	maxUnsigned    = 5 * time.Minute
 	maxNeverSigned = time.Hour
 )
@@ -25,7 +26,7 @@ const (
 // progress holds the sequence numbers of a log's last record and last signed record.
 type progress struct{ last, signed uint64 }
 
-// stallTracker records, by node ID, since when signing has made no progress.
+// stallTracker records, by node ID, the time at which signing of the node's audit log stopped making progress.
 type stallTracker map[string]stall
 
 type stall struct {
@@ -60,8 +61,9 @@ func signedUpTo(l *directory.AuditLog) uint64 {
 	return first - 1 + uint64(l.Size) // #nosec G115 -- Valid ensures that Size is positive
 }
 
-// Watch checks that the logs of all members keep being signed, until ctx is canceled. Every node checks for itself,
-// because a compromised one would report nothing. current reports whether the replicated state is up to date.
+// Watch checks that the audit logs of all members keep being signed, until ctx is canceled. Every node checks all logs,
+// because a compromised node would not report its own log. The function current reports whether the replicated state is
+// up to date.
 func (s *Signer) Watch(ctx context.Context, logs *peers.AuditLogs, current func() bool) {
 	tick := time.NewTicker(compareInterval)
 	defer tick.Stop()
@@ -72,7 +74,8 @@ func (s *Signer) Watch(ctx context.Context, logs *peers.AuditLogs, current func(
 			return
 		case <-tick.C:
 		}
-		// Checkpoints cannot be committed without a quorum, which has its own finding, or before protocol version 3.
+		// Skip the check while checkpoints cannot be committed: before cluster protocol version 3, or without a quorum.
+		// Quorum loss is reported by a separate finding.
 		if c := s.cluster().View().Cluster(); c == nil || !c.Since3() || !s.cluster().Status().Healthy || !current() {
 			clear(seen)
 			s.unsigned.Store(nil)

@@ -47,13 +47,13 @@ func MasterCheckValue(c *directory.Custodians) string {
 	return "unknown"
 }
 
-// RecoveryFingerprint returns the fingerprint of the recovery key for manual comparison. An attacker who substituted
-// another key in a ceremony could read the backups.
+// RecoveryFingerprint returns the fingerprint of the recovery key, for operators to compare by hand. The comparison
+// matters because an attacker who replaced the key in a ceremony file could read the backups.
 func RecoveryFingerprint(c *directory.Custodians) string {
 	return directory.FormatFingerprint(sha256.Sum256(c.PublicKey))
 }
 
-// Read reads the description of a ceremony from its file, or from a backup.
+// Read reads the description of a key ceremony from a ceremony file or a backup file.
 func Read(path string) (*directory.Custodians, error) {
 	m, err := ReadManifest(path)
 	if errors.Is(err, backup.ErrNotBackup) {

@@ -33,7 +33,8 @@ type shareReader struct {
 
 // withShareReader calls read with a reader of in. If in is a terminal, echo is off until read returns.
 func withShareReader(in io.Reader, out io.Writer, read func(*shareReader) error) (err error) {
-	// Digits are ASCII, so dropping zero bytes decodes UTF-16 too, even in concatenated files with mixed encodings.
+	// Dropping zero bytes converts UTF-16 input to ASCII, because shares contain only ASCII characters. This works even
+	// for concatenated files with mixed encodings.
 	ascii := transform.NewReader(in, runes.Remove(runes.Predicate(func(r rune) bool { return r == 0 })))
 	r := &shareReader{lines: bufio.NewScanner(ascii), out: out}
 	r.lines.Split(userfile.SplitLines)
@@ -81,7 +82,8 @@ func (r *shareReader) reject(problem error, fix string) error {
 	return err
 }
 
-// next reads one share. A rejected line can be entered again, and the first line of a share always starts a new one.
+// next reads one share. The user can reenter a rejected line. Entering the first line of a share always starts a new
+// share.
 func (r *shareReader) next(ctx context.Context) (*custodian.Share, error) {
 	var e custodian.ShareReader
 	stuck := false // a line was rejected and is still missing

@@ -33,8 +33,8 @@ func (c *Plan) numbers() string { return fmt.Sprintf("%d of %d", c.needed, c.sha
 // Wanted reports whether there will be custodians.
 func (c *Plan) Wanted() bool { return c.existing != nil || c.shares > 0 }
 
-// Hold returns the planned ceremony, or nil if there are no custodians. For a new ceremony it also generates and
-// returns the shares.
+// Hold carries out the planned key ceremony and returns its description, or nil if there are no custodians. For a new
+// ceremony, it also generates and returns the shares.
 func (c *Plan) Hold() (*directory.Custodians, []custodian.Share, error) {
 	if c.shares == 0 {
 		return c.existing, nil, nil

@@ -14,20 +14,21 @@ import (
 const (
 	// IdentityFile holds the Identity. The node exists once this file does.
 	IdentityFile = "node.json"
-	// UnfinishedFile replaces IdentityFile until initial setup or a restore is complete.
+	// UnfinishedFile holds the Identity, in place of IdentityFile, until initial setup or a restore is complete.
 	UnfinishedFile = "node.json.unfinished"
-	// ConfigFile is the configuration that a development node or a join writes. From then on it belongs to the user.
+	// ConfigFile is the configuration file that a development node or a join writes once. After that, the operator
+	// maintains it.
 	ConfigFile = "config.yaml"
-	// AccessFile tells local commands how to reach the node, and holds the setup code while there is one.
+	// AccessFile tells commands on this host how to reach the node. It also holds the setup code, if the node has one.
 	AccessFile = "setup.json"
 	// RequestFile holds the certificate signing request for an external CA.
 	RequestFile = "api-request.pem"
-	// CertificateFile holds the certificate that was installed for RequestFile.
+	// CertificateFile holds the certificate that an external CA issued for the request in RequestFile.
 	CertificateFile = "api-certificate.pem"
 	// ForceNewFile holds the credential for forcing a new cluster. The operator moves it off the host.
 	ForceNewFile = "force-new.credential"
-	// PreviousClusterFile lists the IDs of the members that force-new removed, as a JSON array. The node probes them
-	// for as long as the file exists.
+	// PreviousClusterFile lists the IDs of the members that force-new removed, as a JSON array. While the file exists,
+	// the node probes those members to detect a split brain.
 	PreviousClusterFile = "previous-cluster.json"
 	// JoinFile holds the progress of an unfinished join, so that it can resume. It contains the invitation secret, so
 	// only its owner can read it, and it is removed when the join completes.

@@ -30,15 +30,15 @@ type Identity struct {
 	// node connect to its peers before it has the replicated state.
 	CACertificate []byte `json:"ca_certificate,omitempty"`
 	CAKey         []byte `json:"ca_key,omitempty"`
-	// FormerCA is the DER certificate that CACertificate replaced.
+	// FormerCA is the previous cluster CA certificate, in DER, from before CACertificate was renewed.
 	FormerCA []byte `json:"former_ca,omitempty"`
 	// APITrusted lists the DER certificates that API clients must trust, starting with the active one. Empty means only
 	// CACertificate.
 	APITrusted [][]byte `json:"api_trusted,omitempty"`
 	// TokenAdopted is set if the PKCS#11 token existed before the node. A restarted setup must not remove it.
 	TokenAdopted bool `json:"token_adopted,omitempty"`
-	// TokenEmpty is set if initial setup found no keys in an external HSM, so any keys it holds now were created by
-	// that setup.
+	// TokenEmpty is set if the external HSM had no keys when initial setup began. Any keys that the HSM holds now were
+	// therefore created by that setup.
 	TokenEmpty bool `json:"token_empty,omitempty"`
 	// EmptyToken is the serial number of the HSM that was found empty, if it was recorded.
 	EmptyToken string `json:"empty_token,omitempty"`
@@ -112,8 +112,8 @@ func (id *Identity) CheckMasterKey(kcv []byte) error {
 	return nil
 }
 
-// RemoveUnfinished removes UnfinishedFile. If it remained and the identity file were ever lost, the node's data would
-// be mistaken for an interrupted setup.
+// RemoveUnfinished removes UnfinishedFile. A leftover file is dangerous: if the identity file were later lost, the
+// node's data would be mistaken for the remains of an interrupted setup.
 func (d Dir) RemoveUnfinished() error {
 	err := os.Remove(d.Path(UnfinishedFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -25,10 +25,10 @@ func (d Dir) ReadAccess() wire.SetupAccess {
 	return access
 }
 
-// sealFile keeps a node sealed across restarts, even if it has its PIN.
+// sealFile is a marker file that keeps a node sealed across restarts, even if the HSM PIN is configured.
 const sealFile = "sealed.json"
 
-// Seal records which user sealed the node, by ID, and when, in RFC 3339 format.
+// Seal records the ID of the user who sealed the node, and the time in RFC 3339 format.
 type Seal struct {
 	By string `json:"by"`
 	At string `json:"at,omitempty"`

@@ -20,8 +20,9 @@ var Unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.R
 	NextStep: "Run 'cryptoserve init' on the node's host, or 'cryptoserve join CODE' to join an existing cluster.",
 }}}
 
-// minAuditFreeBytes exceeds the size of the audit record for a single operation. With less space and no spare segment
-// the node rejects operations, so it reports itself as failed. Batches have longer records and are rejected sooner.
+// minAuditFreeBytes is more than the audit record of a single operation needs. If the audit log has less room and no
+// preallocated segment to switch to, the node rejects operations and therefore reports itself as failed. Batch requests
+// have longer records, so they are rejected earlier.
 const minAuditFreeBytes = 8192
 
 // diskWarningDays is how many days in advance the node warns that the audit disk will be full.

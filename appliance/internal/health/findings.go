@@ -90,8 +90,9 @@ func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 	return list
 }
 
-// BackupTimes returns when the latest retrievable backup was created and when a rehearsal last succeeded; zero is
-// never. Until the target has been checked, it relies on the recorded runs.
+// BackupTimes returns the creation time of the latest retrievable backup and the time of the last successful restore
+// rehearsal. A zero time means never. Until the backup target has been checked, the times come from the recorded backup
+// runs.
 func BackupTimes(s fleet.BackupStatus, runs []*directory.BackupRun) (made, rehearsed time.Time) {
 	if made, rehearsed = lastBackups(runs); s.Checked {
 		made = s.Latest
@@ -136,7 +137,7 @@ func Describe(members *fleet.ClusterStatus, backups fleet.BackupStatus, runs []*
 
 func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
-// UntrustedClock returns the finding for a reading of the clock guard that is not trusted.
+// UntrustedClock returns the finding to report when the clock guard does not trust the system clock.
 func UntrustedClock(r clock.Reading) *fleet.Problem {
 	return &fleet.Problem{
 		Code: "clock-untrusted",

@@ -8,7 +8,7 @@ import (
 // Now is the wall clock of the appliance. Tests replace it.
 var Now = time.Now
 
-// earliestDate precedes the first release, so an earlier clock reading must be wrong.
+// earliestDate is a date before the first release. A system clock that shows an earlier date must be wrong.
 var earliestDate = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // CheckClock rejects an implausible clock, such as one reset by a dead battery. Certificates issued with it would

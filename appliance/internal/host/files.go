@@ -82,8 +82,8 @@ func CheckWritable(dir string) error {
 	return unwritableError(dir, existing, err)
 }
 
-// unwritableError explains why the node cannot write to dir, whose closest existing ancestor is existing. The fix never
-// applies to an ancestor, which may be a system directory.
+// unwritableError explains why the node cannot write to dir. The argument existing is the closest ancestor of dir that
+// exists. The suggested fix never changes an ancestor, because that may be a system directory.
 func unwritableError(dir, existing string, err error) error {
 	if err == nil {
 		return nil

@@ -13,8 +13,8 @@ import (
 // four was measured to raise throughput by about 10%. GOGC overrides it.
 const gcPercent = 400
 
-// memoryLimit is the soft memory limit, which contains the heap during bursts of large requests. GOMEMLIMIT overrides
-// it.
+// memoryLimit is the Go runtime's soft memory limit. It restricts heap growth during bursts of large requests.
+// GOMEMLIMIT overrides it.
 const memoryLimit = 512 << 20
 
 // TuneGC applies the garbage collector settings, unless the environment overrides them.
@@ -27,7 +27,8 @@ func TuneGC() {
 	}
 }
 
-// ForbidCoreDumps keeps keys in process memory out of core files and away from other processes of the same user.
+// ForbidCoreDumps protects the keys in process memory. It disables core files and prevents other processes of the same
+// user from reading this process's memory.
 func ForbidCoreDumps() error {
 	if err := unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}); err != nil {
 		return fmt.Errorf("cannot disable core dumps: %w", err)

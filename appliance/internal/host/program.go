@@ -25,8 +25,8 @@ type InstalledProgram struct {
 	err     error
 }
 
-// Version returns the version of the installed binary. If the file has not been replaced, that is running. Otherwise
-// Version executes the new file once and caches the result.
+// Version returns the version of the installed binary. If the file has not been replaced since this process started,
+// Version returns the argument running. Otherwise it executes the new file once and caches the result.
 func (p *InstalledProgram) Version(ctx context.Context, running string) (string, error) {
 	path, err := os.Executable()
 	if err != nil {

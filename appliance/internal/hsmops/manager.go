@@ -57,8 +57,8 @@ func New(c Config) *Manager {
 // Token returns the open HSM, or nil.
 func (m *Manager) Token() *hsm.Token { return m.token }
 
-// Open opens the HSM and logs in, once: a wrong PIN is never retried. It zeroizes pin; if that is empty it uses the
-// configured one.
+// Open opens the HSM and makes one login attempt; a wrong PIN is never retried. If pin is empty, Open uses the
+// configured PIN. It zeroizes pin.
 func (m *Manager) Open(ctx context.Context, pin secret.Bytes) error {
 	c, store, err := m.cfg.ClientConfig()
 	if err != nil {
@@ -110,10 +110,11 @@ func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 	}
 }
 
-// hsmCluster returns hsm.Config.Cluster.
+// hsmCluster is the callback for hsm.Config.Cluster. It describes the cluster that owns the keys in the HSM.
 func (m *Manager) hsmCluster() hsm.Cluster {
 	id := m.identity
-	// Until the cluster record is known, only a new cluster or the invitation code rules out an older release.
+	// Until the cluster record is available, assume that a joined node's cluster may include an older release, unless
+	// the invitation code showed that protocol version 4 is finalized.
 	owner := hsm.Cluster{ID: id.ClusterID, Inherited: id.TokenAdopted, Untagged: id.Joined && !m.invitedSince4}
 	if c := m.cluster(); c != nil {
 		if record := c.View().Cluster(); record != nil {
@@ -124,7 +125,8 @@ func (m *Manager) hsmCluster() hsm.Cluster {
 	return owner
 }
 
-// masterCheckValue returns hsm.Config.CheckValue.
+// masterCheckValue is the callback for hsm.Config.CheckValue. It returns the expected check value of a master key
+// generation.
 func (m *Manager) masterCheckValue(generation uint32) []byte {
 	if c := m.cluster(); c != nil {
 		for _, key := range c.View().MasterKeys() {

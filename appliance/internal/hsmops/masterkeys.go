@@ -62,8 +62,8 @@ func (k MasterKeys) MasterKeyCreator(ctx context.Context, generation uint32) (ke
 // InheritedKeys reports whether the cluster started with another cluster's master key.
 func (k MasterKeys) InheritedKeys() bool { return k.m.hsmCluster().Inherited }
 
-// RequestMasterKey generates a transport key pair in the HSM and returns a request for a generation, signed with the
-// node key.
+// RequestMasterKey generates a transport key pair in the HSM. It returns a request, signed with the node key, for
+// another node to wrap a master key generation under the transport key.
 func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in directory.MasterRequest, err error) {
 	keys, err := k.m.token.PrepareGeneration(ctx)
 	if errors.Is(err, hsm.ErrNoTransfer) {

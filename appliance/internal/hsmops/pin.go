@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// pinChangeFile is the journal of a PIN change, in the data directory. It exists while the HSM could have either
-	// PIN.
+	// pinChangeFile is the journal of a PIN change, in the data directory. It exists for as long as it is unknown
+	// whether the HSM has the old PIN or the new one.
 	pinChangeFile = "pin-change.json"
 	// newPINSuffix is appended to the PIN file's name to store the new PIN until the change is committed.
 	newPINSuffix = ".new"
@@ -159,7 +159,8 @@ func (m *Manager) writePINJournal(change *pinJournal) error {
 	return atomicfile.Replace(m.dir.Path(pinChangeFile), raw)
 }
 
-// commitPIN makes the file valid the configured PIN file, and removes the other file and the journal.
+// commitPIN completes a PIN change. The argument valid is the file whose PIN the HSM accepts. commitPIN makes it the
+// configured PIN file, and removes the other PIN file and the journal.
 func (m *Manager) commitPIN(change *pinJournal, valid string) error {
 	var err error
 	if valid == change.File {

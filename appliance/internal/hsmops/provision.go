@@ -131,8 +131,9 @@ func readOrCreatePIN(path string) (secret.Bytes, error) {
 	return host.ReadPIN(path)
 }
 
-// OpenOrCreate opens the HSM, creating a SoftHSM2 token first if NeedsNewToken says so. setCreating persists whether a
-// token is being created; its last value is passed as interrupted.
+// OpenOrCreate opens the HSM, first creating a SoftHSM2 token if NeedsNewToken reports that one is needed. It calls
+// setCreating to persist whether token creation is in progress. After a restart, the caller passes the last persisted
+// value as interrupted.
 func (m *Manager) OpenOrCreate(ctx context.Context, interrupted bool, setCreating func(bool) error) error {
 	create, err := m.cfg.NeedsNewToken(interrupted)
 	if err != nil {
@@ -175,7 +176,8 @@ func (m *Manager) Sync() error {
 	return softhsm.SyncShared()
 }
 
-// syncSoftHSM flushes a new SoftHSM2 token to disk. It must precede any record that the token exists.
+// syncSoftHSM flushes a new SoftHSM2 token to disk. Call it before writing any file or record that states that the
+// token exists.
 func (m *Manager) syncSoftHSM() error {
 	store, err := softhsm.Open(m.cfg.SoftHSMDir)
 	if err != nil {

@@ -34,8 +34,8 @@ const (
 	// stepTimeout limits each step except the wait for approval. The slowest step generates an RSA-4096 key pair in the
 	// HSM.
 	stepTimeout = 2 * time.Minute
-	// maxSkew is the largest clock offset allowed for a joining node. Beyond five minutes, nodes reject each other's
-	// certificates.
+	// maxSkew is the largest clock offset allowed between a joining node and the cluster. It is well below the
+	// five-minute offset at which nodes reject each other's certificates.
 	maxSkew = time.Minute
 )
 
@@ -46,7 +46,8 @@ type journal struct {
 	// MakesToken is set while a SoftHSM2 token is being created. If the join is interrupted then, the files are
 	// incomplete.
 	MakesToken bool `json:"makes_token,omitempty"`
-	// Asked is the request as it was sent. Resending it is idempotent, whereas a different request needs a new code.
+	// Asked is the join request exactly as it was sent. Resending the same request is idempotent, but a different
+	// request would need a new invitation code.
 	Asked   *join.Request `json:"asked,omitempty"`
 	Request string        `json:"request,omitempty"` // request ID, once accepted
 	// Adopted is set once this node has generated its node key in an HSM that already held the cluster's keys.
@@ -55,8 +56,8 @@ type journal struct {
 	Complete bool `json:"complete,omitempty"`
 }
 
-// Finish removes the journal of a completed join and prints the result. It fails if the node did not come from a join
-// with this code.
+// Finish removes the journal of a completed join and prints the result. It fails if the node was not created by a join
+// with the given invitation code.
 func Finish(dir datadir.Dir, id *datadir.Identity, code string, out io.Writer) error {
 	path := dir.Path(datadir.JoinFile)
 	raw, err := os.ReadFile(path)
@@ -158,7 +159,8 @@ func (j *attempt) begin() error {
 	raw, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		// A configuration and an HSM may already exist, but a Raft log without an identity may be a cluster's only copy.
+		// A configuration file and an HSM may already exist. Reject an existing Raft log, however, because it may be
+		// the only copy of a cluster's data.
 		if err := j.Node.Dir().CheckNoRaftLog(); err != nil {
 			return err
 		}
@@ -255,7 +257,7 @@ func (j *attempt) prepare(ctx context.Context) error {
 	return j.save()
 }
 
-// awaitApproval waits until an operator has decided.
+// awaitApproval waits until an operator has approved or rejected the join request.
 func (j *attempt) awaitApproval(ctx context.Context) (*join.Approved, error) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
@@ -288,7 +290,8 @@ func retryable(err error) bool {
 	}
 }
 
-// finish saves the member list, confirms the join to the cluster, and writes the configuration and, last, the identity.
+// finish saves the member list and confirms the join to the cluster. It then writes the configuration file and, as the
+// last step, the identity file.
 func (j *attempt) finish(ctx context.Context, a *join.Approved) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

@@ -35,7 +35,7 @@ func (s *Service) ServeAuditLog(local *audit.Log) *AuditLogs {
 	return a
 }
 
-// reportBusy returns a handler that reads the audit log and tells the caller if the log is busy.
+// reportBusy turns read into a peer RPC handler that tells the calling member when the audit log is too busy to be read.
 func reportBusy[Q, R any](read func(context.Context, Q) (R, error)) func(context.Context, string, Q) (R, error) {
 	return func(ctx context.Context, _ string, q Q) (R, error) {
 		result, err := read(ctx, q)
@@ -50,8 +50,8 @@ func (a *AuditLogs) localExtent(ctx context.Context, s timeSpan) (audit.Extent, 
 	return a.local.Extent(ctx, s.From, s.To)
 }
 
-// Search searches the logs of all members, or of a single member if only is its ID. before holds, by node, the record
-// at which the previous page ended.
+// Search searches the audit logs of all members. If the argument only is a node ID, it searches just that member's log.
+// For paging, before maps each node ID to the record at which the previous page ended.
 func (a *AuditLogs) Search(
 	ctx context.Context, q *audit.Query, only string, before map[string]uint64,
 ) []auditquery.NodeResult {
@@ -127,7 +127,8 @@ func readLog[Q, R any](
 	return method.Call(ctx, s, m, q)
 }
 
-// problem logs why a member's log could not be read and returns a description for the caller; empty for no error.
+// problem logs why a member's audit log could not be read, and returns a description to show to the caller. It returns
+// "" if err is nil.
 func (a *AuditLogs) problem(id string, err error) string {
 	remote, ok := errors.AsType[*transport.RemoteError](err)
 	if errors.Is(err, audit.ErrBusy) || ok && remote.Code == transport.CodeBusy {

@@ -33,8 +33,8 @@ type backupPartRequest struct {
 	Offset int64  `json:"offset"`
 }
 
-// ServeBackups lets other members list and read the backups in the local directories among targets. Buckets are the
-// same for all nodes.
+// ServeBackups lets other members list and read the backups in this node's directory targets. S3 targets are not
+// served, because all nodes use the same buckets.
 func (s *Service) ServeBackups(targets []fleet.BackupTarget) {
 	methodBackups.Handle(s, func(ctx context.Context, _ string, _ None) ([]backupListing, error) {
 		return listBackups(ctx, targets), nil
@@ -72,7 +72,7 @@ func (s *Service) RemoteBackups(ctx context.Context) []fleet.BackupTarget {
 	})...)
 }
 
-// remoteTargets converts the outcome of methodBackups.
+// remoteTargets converts a member's response to methodBackups, or the error from that call, into backup targets.
 func (s *Service) remoteTargets(m Member, listings []backupListing, err error) (targets []fleet.BackupTarget) {
 	if err != nil {
 		return []fleet.BackupTarget{{Node: m.ID, Problem: "the node is unreachable"}}

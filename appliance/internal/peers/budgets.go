@@ -10,14 +10,16 @@ import (
 )
 
 const (
-	// budgetBatchDelay is how long a node batches budget usage before reporting it. Its peers lag by this much.
+	// budgetBatchDelay is how long a node collects decryption budget usage before reporting it to the other nodes.
+	// Their counts lag by this long.
 	budgetBatchDelay = 100 * time.Millisecond
 	// budgetBatchSize is the maximum number of budgets in one report.
 	budgetBatchSize = 1000
 )
 
-// ShareBudgets reports the local use of decryption budgets to the other members, until ctx is canceled. It must follow
-// SetEngine. A report to an unreachable member is not repeated: that member has stopped serving by then.
+// ShareBudgets reports this node's use of decryption budgets to the other members, until ctx is canceled. It must be
+// called after SetEngine. A report that fails to reach a member is not resent, because an unreachable member stops
+// serving requests anyway.
 func (s *Service) ShareBudgets(ctx context.Context) {
 	if s.Standalone() {
 		return
@@ -50,7 +52,7 @@ func (s *Service) reportSpent(ctx context.Context, to Member, batch []usecase.Sp
 	}
 }
 
-// handleSpent counts another member's use of budgets.
+// handleSpent adds the decryptions that another member reports to this node's decryption budget counts.
 func (s *Service) handleSpent(_ context.Context, _ string, batch []usecase.Spent) (None, error) {
 	e := s.engine.Load()
 	if e == nil {

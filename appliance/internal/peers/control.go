@@ -16,8 +16,8 @@ type StopRequest struct {
 	By string `json:"by"` // ID of the user
 }
 
-// Seal seals the nodes in ids and returns the error of each. If this node is among them, it calls self last: the
-// others must still trust its certificate.
+// Seal seals the nodes in ids and returns the error for each. If this node is among them, Seal calls the function self
+// after sealing the others, because the RPCs to them need this node's certificate to be trusted still.
 func (s *Service) Seal(ctx context.Context, ids []string, by string, self func() error) []error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()

@@ -38,8 +38,9 @@ func (f Facts) toFleet(id string) fleet.NodeInfo {
 	return facts
 }
 
-// ServeFacts lets other members fetch the result of local. It returns a function that collects the facts of all active
-// members, this node first, and omits those that do not respond in time.
+// ServeFacts registers the RPC through which other members fetch this node's Facts, as returned by local. It returns a
+// function that collects the Facts of all active members, this node first. That function omits members that do not
+// respond in time.
 func (s *Service) ServeFacts(local func(context.Context) Facts) func(context.Context) []fleet.NodeInfo {
 	methodFacts.Handle(s, func(ctx context.Context, _ string, _ None) (Facts, error) { return local(ctx), nil })
 	return func(ctx context.Context) []fleet.NodeInfo {

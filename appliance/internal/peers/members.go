@@ -32,8 +32,9 @@ type Member struct {
 	Removed bool   `json:"removed,omitempty"`
 }
 
-// MemberList resolves cluster members. It consults the replicated state first. If that may be stale and lacks a node,
-// it falls back to the members that were saved or learned from peers. A removed member stays removed.
+// MemberList looks up cluster members. It consults the replicated state first. If a node is missing there and the state
+// may be stale, it falls back to the members that were saved on disk or learned from peers. A removed member is never
+// reinstated.
 type MemberList struct {
 	path string
 	view func() *cluster.View // nil while there is no state
@@ -95,8 +96,8 @@ func (l *MemberList) Find(id string) (Member, bool) {
 
 func (l *MemberList) isCurrent() bool { return l.current != nil && l.current() }
 
-// prune drops cached members that are missing from the up-to-date replicated state. They came from a mistaken or
-// malicious peer and must not be trusted again if this node falls behind.
+// prune drops cached members that are missing from the up-to-date replicated state. Such entries came from a mistaken
+// or malicious peer. If they stayed in the cache, this node would trust them again whenever its state became stale.
 func (l *MemberList) prune() {
 	if !l.isCurrent() {
 		return
@@ -149,7 +150,7 @@ func (l *MemberList) All() []Member {
 	return list
 }
 
-// Seeds returns the members as records, for a node that has no state yet.
+// Seeds returns the known members as member records, so that a node without replicated state can find its peers.
 func (l *MemberList) Seeds() []directory.Member {
 	var seeds []directory.Member
 	for _, e := range l.All() {

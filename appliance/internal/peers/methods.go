@@ -5,8 +5,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// The peer RPCs. Names and messages are released protocol: add fields and methods, but change none. During an upgrade
-// a member may not know a method yet, so every caller must tolerate a failure.
+// The peer RPCs. Released versions depend on these names and messages, so you may add fields and methods but must not
+// change existing ones. During an upgrade a member may not know a method yet, so every caller must tolerate a failure.
 var (
 	// methodMembers returns the members that a node knows.
 	methodMembers = newMethod("members", empty, asJSON[[]Member]())
@@ -16,13 +16,14 @@ var (
 	methodFacts = newMethod("facts", empty, asJSON[Facts]())
 	// methodSpent reports the decryptions that the caller has counted against budgets.
 	methodSpent = newMethod("spent", asJSON[[]usecase.Spent](), empty)
-	// methodSplitBrain alerts the previous cluster that the caller left it with force-new and is running.
+	// methodSplitBrain tells a member of the previous cluster that the caller left that cluster with force-new and is
+	// still running.
 	methodSplitBrain = newMethod("split-brain", empty, empty)
 
 	// methodBackups lists the backups in a node's directories.
 	methodBackups = newMethod("backups", empty, asJSON[[]backupListing]())
-	// methodBackupPart returns a part of a backup, or nothing at its end. Backups are encrypted, and every member's HSM
-	// has the key.
+	// methodBackupPart returns one part of a backup file, or an empty response at the end of the file. Backups are
+	// encrypted under a key that every member's HSM has.
 	methodBackupPart = newMethod("backup-part", asJSON[backupPartRequest](), asBytes)
 
 	// methodAudit searches a node's audit log.

@@ -99,7 +99,8 @@ type codec[T any] struct {
 }
 
 var (
-	// empty ignores what it receives, so that a later version can add a message.
+	// empty is the codec for a request or response without content. It ignores any bytes that it receives, so that a
+	// later version can add content.
 	empty = codec[None]{
 		encode: func(None) ([]byte, error) { return nil, nil },
 		decode: func([]byte) (None, error) { return None{}, nil },
@@ -125,7 +126,8 @@ func asJSON[T any]() codec[T] {
 	}
 }
 
-// asUnescapedJSON is for responses close to the size limit: HTML escaping turns one byte into as many as six.
+// asUnescapedJSON returns a JSON codec that does not escape HTML characters. Use it for responses that can come close
+// to the size limit, because escaping turns one byte into as many as six.
 func asUnescapedJSON[T any]() codec[T] {
 	c := asJSON[T]()
 	c.encode = func(message T) ([]byte, error) {

@@ -28,8 +28,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Service is a node's connection to the other members. It is standalone until Listen succeeds: it then knows no other
-// member and makes no calls.
+// Service is a node's connection to the other members. Until Listen succeeds, the service is standalone, which means
+// that it knows no other member and makes no calls.
 type Service struct {
 	clusterID, nodeID string
 	dir               datadir.Dir
@@ -89,8 +89,9 @@ func (s *Service) Listen(address, advertise string) (err error) {
 // closeDelay is how long a node keeps its cluster port open after a request to seal or shut down.
 const closeDelay = 500 * time.Millisecond
 
-// DelayClose makes Close wait, so that the response to a request to stop is delivered. An idle node stops within
-// milliseconds, and without the response the requesting member would report a failure.
+// DelayClose makes Close wait for closeDelay, so that the response to a seal or shutdown request is delivered before
+// the port closes. An idle node stops within milliseconds, and without the response the requesting member would report
+// a failure.
 func (s *Service) DelayClose() { s.delayClose.Store(true) }
 
 // Close closes the cluster port that Listen opened.
@@ -161,7 +162,8 @@ func (s *Service) Node(id string) (Member, bool) {
 	return Member{}, false
 }
 
-// Network returns the open cluster port for package cluster. Registered methods take precedence over its handler.
+// Network returns the open cluster port for use by package cluster. Methods registered with this Service take
+// precedence over the handler that package cluster sets.
 func (s *Service) Network() cluster.Network { return network{cluster.Over(s.port), s.handlers} }
 
 type network struct {

@@ -19,7 +19,8 @@ import (
 const (
 	// probeInterval is both the interval between probes of the previous cluster and the timeout of each probe.
 	probeInterval = 5 * time.Second
-	// splitBrainHold is how long the finding outlasts the latest observation, so that a lost probe does not clear it.
+	// splitBrainHold is how long the split-brain finding is reported after the latest observation. It spans several
+	// probes, so that one lost probe does not clear the finding.
 	splitBrainHold = 6 * probeInterval
 )
 
@@ -104,7 +105,8 @@ func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertif
 	defer func() { _ = port.Close() }() // it holds no data
 	active, err := cluster.HasLease(ctx, cluster.Over(port), m)
 	if err != nil {
-		// To reject this node, the other side must have removed it after the split, with a quorum or with force-new.
+		// A member that rejects this node counts as active. It can only have removed this node after the split, which
+		// takes either a quorum or force-new.
 		return port.RejectionCount() > 0
 	}
 	if active { // best effort: a previous version does not know the RPC
@@ -159,7 +161,8 @@ func (s *Service) ping(
 	return errors.Join(err, port.Close())
 }
 
-// temporaryPort opens a transport for outgoing calls to the nodes that member accepts.
+// temporaryPort opens a transport for outgoing calls only. The function member decides which nodes the transport
+// accepts as peers.
 func (s *Service) temporaryPort(
 	certificate *pki.PeerCertificate, member func(id string) ([32]byte, bool), log *slog.Logger,
 ) (*transport.Transport, error) {

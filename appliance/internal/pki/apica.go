@@ -42,8 +42,8 @@ func (m *Manager) NewAPICA(ctx context.Context) (next directory.Authority, err e
 	return directory.Authority{Certificate: certificate, Key: stored}, err
 }
 
-// SaveTrusted records the CAs that clients must trust in the identity file, where 'cryptoserved cluster ca' reads them.
-// It must be called from the same goroutine as RenewCA.
+// SaveTrusted writes the CA certificates that clients must trust to the identity file, where 'cryptoserved cluster ca'
+// reads them. It must be called from the same goroutine as RenewCA.
 func (m *Manager) SaveTrusted() error {
 	var list [][]byte
 	record := m.record()

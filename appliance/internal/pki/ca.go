@@ -16,8 +16,9 @@ import (
 
 const caLifetime = 10 * 365 * 24 * time.Hour
 
-// caBackdate tolerates a clock that was ahead when the CA was created, for example because of a wrong time zone.
-// Clients keep the CA certificate for years.
+// caBackdate is how far the start of a CA certificate's validity is backdated. It allows for a clock that was ahead
+// when the CA was created, for example because of a wrong time zone. Such an error is hard to fix later, because
+// clients keep the CA certificate for years.
 const caBackdate = 24 * time.Hour
 
 const (
@@ -27,8 +28,8 @@ const (
 	// caSettleTime is how long nodes compare CA certificates after a renewal, and how long a follower waits for the
 	// leader to renew first.
 	caSettleTime = 24 * time.Hour
-	// caStartupRenewal is how long before expiry a starting node renews the CA certificate on its own. With an expired
-	// certificate it could not connect to its peers.
+	// caStartupRenewal is how long before expiry a starting node renews the CA certificate without waiting for the
+	// leader. With an expired certificate, the node could not connect to its peers.
 	caStartupRenewal = 30 * 24 * time.Hour
 	// caExpiryNotice is how long before the previous CA certificate expires that the node starts to warn.
 	caExpiryNotice = 180 * 24 * time.Hour
@@ -67,8 +68,8 @@ func caTemplate(now time.Time) *x509.Certificate {
 	}
 }
 
-// supersedes reports whether next is a valid renewal of before. Concurrent renewals with equal expiry are ordered by
-// their encoding, so that all nodes choose the same one.
+// supersedes reports whether the certificate next is a valid renewal of the certificate before. If two nodes renew
+// concurrently with the same expiry, the encoded bytes break the tie, so that all nodes choose the same certificate.
 func supersedes(next, before *x509.Certificate, now time.Time) bool {
 	later := next.NotAfter.Compare(before.NotAfter)
 	return next.IsCA && (later > 0 || later == 0 && bytes.Compare(next.Raw, before.Raw) > 0) &&
@@ -81,8 +82,8 @@ func supersedes(next, before *x509.Certificate, now time.Time) bool {
 // issuedAt returns when a CA certificate was issued, according to the issuing node's clock.
 func issuedAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-caLifetime) }
 
-// renew returns a new certificate for the same subject and key. Its validity covers that of the old one, so it remains
-// usable even if this node's clock is wrong.
+// renew returns a new CA certificate for the same subject and key. The new validity period includes the old one, so the
+// certificate is usable even if this node's clock is wrong.
 func (a *issuer) renew(now time.Time) (*x509.Certificate, error) {
 	serial, err := newSerial()
 	if err != nil {
@@ -124,7 +125,8 @@ func (m *Manager) ImportCA(certificate, key []byte) error {
 	return m.useCA(certificate, key)
 }
 
-// newestCA returns the certificate that supersedes all others among current and the candidates, which are in DER.
+// newestCA returns the newest valid renewal of current among the DER-encoded candidates, or current itself if there is
+// none.
 func newestCA(current *x509.Certificate, candidates [][]byte, now time.Time) *x509.Certificate {
 	for _, der := range candidates {
 		if c, err := x509.ParseCertificate(der); err == nil && supersedes(c, current, now) {

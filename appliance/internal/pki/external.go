@@ -43,8 +43,8 @@ func (f Files) Check() error {
 	return err
 }
 
-// externalExpiryNotice is how long before an external certificate expires that the node starts to warn, capped at a
-// quarter of the certificate's lifetime.
+// externalExpiryNotice is how early the node warns that a certificate from an external CA will expire. The warning
+// period is capped at a quarter of the certificate's lifetime.
 const externalExpiryNotice = 30 * 24 * time.Hour
 
 // externalCertificate is an API certificate from an external CA. It is served for the names that it covers. For other

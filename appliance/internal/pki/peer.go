@@ -61,8 +61,8 @@ func (m *Manager) issuePeer(now time.Time) (*tls.Certificate, error) {
 	return &tls.Certificate{Certificate: [][]byte{der, ca.certificate.Raw}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// renewalDue reports whether a certificate is past half of its lifetime or not yet valid, which happens after a fast
-// clock is corrected.
+// renewalDue reports whether a certificate is past half of its lifetime or is not yet valid. The latter happens when
+// the certificate was issued while the clock was ahead, and the clock has since been corrected.
 func renewalDue(leaf *x509.Certificate, now time.Time) bool {
 	return now.Before(leaf.NotBefore) || now.After(leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore)/2))
 }
@@ -72,7 +72,8 @@ func (m *Manager) NewPeerCertificate(log *slog.Logger) *PeerCertificate {
 	return &PeerCertificate{manager: m, log: log}
 }
 
-// OpenPeer returns the certificate of the cluster port. The Manager reports on it and replaces it along with the CA.
+// OpenPeer returns the certificate of the cluster port. The Manager includes this certificate in its status reports and
+// reissues it when the CA certificate is renewed.
 func (m *Manager) OpenPeer(log *slog.Logger) *PeerCertificate {
 	c := m.NewPeerCertificate(log)
 	m.peer.Store(c)

@@ -127,8 +127,8 @@ func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Ce
 	return c.node.Load(), nil
 }
 
-// Run renews both certificates halfway through the standby's lifetime, checking every interval until ctx is canceled.
-// Consecutive failures are logged once.
+// Run renews the node certificate and the standby certificate halfway through the standby certificate's lifetime. It
+// checks every interval until ctx is canceled. Consecutive failures are logged once.
 func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -146,7 +146,7 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 		now, until := host.Now(), leaf.NotAfter
 		// Reissue after a CA rotation.
 		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.currentIssuer().certificate.SubjectKeyId)
-		// Also reissue certificates that are not yet valid, which happens after a fast clock is corrected.
+		// Also reissue certificates that are not yet valid because they were issued while the clock was ahead.
 		if now.Before(until.Add(-standbyLifetime/2)) && !now.Before(leaf.NotBefore) && !replaced {
 			continue
 		}
@@ -190,7 +190,7 @@ func EncodePEM(c *x509.Certificate) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}))
 }
 
-// OnChange calls notify now, and again whenever the result of TrustPEM may have changed. It must precede Run.
+// OnChange calls notify now, and again whenever the result of TrustPEM may have changed. It must be called before Run.
 func (c *ServerCertificates) OnChange(notify func()) {
 	c.onChange = notify
 	notify()

@@ -32,7 +32,8 @@ func (k *checks) problem(field, detail string) {
 	k.problems = append(k.problems, fault.Field{Name: field, Detail: detail})
 }
 
-// settingProblems adds each problem of a joined error whose lines begin with the name of a setting.
+// settingProblems splits a joined error into its lines and adds each line as a problem. The text before the first
+// colon is taken as the name of the setting.
 func (k *checks) settingProblems(err error) {
 	if err == nil {
 		return
@@ -126,8 +127,9 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 // usually months written as "m", which means minutes.
 const minPlausiblePeriod = 24 * time.Hour
 
-// retention flags implausibly short periods. Only an audit.keep in the setup input is an error, because it deletes
-// data. The others are notes, so that a configuration file that the node started with stays valid.
+// retention flags implausibly short retention and waiting periods. A short audit.keep in the setup input is an error,
+// because it would delete audit records. All other cases only produce a note, so that the configuration file that the
+// node started with stays valid.
 func (k *checks) retention(c *config.Config, input map[string]any) {
 	for _, p := range []struct {
 		name   string

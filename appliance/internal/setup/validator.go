@@ -89,8 +89,8 @@ func (v *Validator) CheckJoin(ctx context.Context, in *wire.JoinCluster) (Result
 	return Result{Config: c, Settings: settings, Notes: found.notes}, found.err()
 }
 
-// checkSettings runs the checks that init and join share. Anything that a restart or a reload would reject fails here,
-// before the node saves a setting or spends an invitation.
+// checkSettings runs the checks that initial setup and a join have in common. Any setting that a restart or a reload
+// would reject fails here, before the node saves its settings or uses up an invitation code.
 func (v *Validator) checkSettings(ctx context.Context, found *checks, c *config.Config, input map[string]any) {
 	if found.settingProblems(c.Validate()); len(found.problems) > 0 { // the rest would fail for the same reasons
 		return

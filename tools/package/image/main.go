@@ -1,5 +1,8 @@
-// Command image converts a root file system archive to an OCI image, without a container engine: image VERSION TREE.tar
-// DIR
+// Command image converts a root file system archive to an OCI image, without a container engine.
+//
+// Usage:
+//
+//	image VERSION TREE.tar DIR
 package main
 
 import (
