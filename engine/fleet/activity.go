@@ -11,7 +11,7 @@ import (
 // ActivityMinutes is the number of minutes of request statistics that a node retains.
 const ActivityMinutes = 60
 
-// MinuteActivity holds the statistics of one minute of data operations.
+// MinuteActivity holds the request counts and latencies of one minute of data operations, such as encrypt and decrypt.
 type MinuteActivity struct {
 	At                int64 // minutes since the Unix epoch
 	Answered, Refused uint64
@@ -19,7 +19,6 @@ type MinuteActivity struct {
 	Token             latency.Counts // HSM call latency
 }
 
-// Add adds the counts of other to m.
 func (m *MinuteActivity) Add(other *MinuteActivity) {
 	m.Answered += other.Answered
 	m.Refused += other.Refused

@@ -36,8 +36,9 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 	})
 }
 
-// registerStandalone creates the member record of a node without a cluster port. Such a node needs a record only for
-// operations that count members: master key rotation and finalizing a protocol version.
+// registerStandalone creates the member record of a standalone node, which has no port for peer connections. Such a
+// node needs a member record only for the operations that count members: rotating the master key and finalizing a
+// cluster protocol version.
 func (f *Fleet) registerStandalone(ctx context.Context) error {
 	if f.config.Standalone == nil || len(f.replica.View().Members()) > 0 {
 		return nil

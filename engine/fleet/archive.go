@@ -31,19 +31,21 @@ type StateBackup struct {
 type LoadedState interface {
 	// Report checks the consistency of all records and summarizes the backup.
 	Report() StateReport
-	// Losses returns the first 100 names, and the total count, of the current records that a restore would change or
-	// drop.
+	// Losses reports the current records that restoring this backup would change or drop. It returns the names of the
+	// first 100 and the total count.
 	Losses() (names []string, count int)
 	// Cluster returns the record of the cluster that created the backup, or nil if the backup has none.
 	Cluster() *directory.Cluster
-	// MasterKeys returns the master key generations recorded in the backup, starting with generation 2.
+	// MasterKeys returns the master key generations recorded in the backup. Each rotation creates a generation, so the
+	// list starts with generation 2.
 	MasterKeys() []*directory.MasterKey
 	// KeyInventory lists the key material in the backup.
 	KeyInventory() keys.Inventory
 	// Dependents returns the name of the tenant that owns generation m, if any, and the names of the keys that depend
 	// on m.
 	Dependents(m *directory.MasterKey) (tenant string, names []string)
-	// MasterNeeds counts the records that depend on each generation at the given time, in Unix milliseconds.
+	// MasterNeeds counts, by kind, the records that depend on each master key generation. The time at is in Unix
+	// milliseconds.
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// Restore replaces the current state with this one. It must run on the leader. The time is in Unix milliseconds.
 	Restore(ctx context.Context, at int64) error
@@ -59,10 +61,10 @@ type StateReport struct {
 	Tables       []TableCount
 	Problems     []string // the first 100 inconsistent records, by ID
 	ProblemCount int      // total number of inconsistent records
-	// MissingMasterKeys describes each generation of the backup that this node's HSM lacks.
+	// MissingMasterKeys describes each master key generation that the backup uses but this node's HSM lacks.
 	MissingMasterKeys []string
-	// Kept lists the current safeguards and keys that a restore preserves because the backup's are weaker or missing.
-	// It holds the first 100; KeptCount is the total.
+	// Kept lists the first 100 of the current keys and safeguards that a restore preserves because the backup lacks
+	// them or has a weaker version. KeptCount is the total.
 	Kept      []string
 	KeptCount int
 	// Changed lists the current records that a restore changes or drops. It holds the first 100; ChangedCount is the

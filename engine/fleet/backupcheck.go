@@ -21,7 +21,8 @@ const (
 	listTimeout  = 30 * time.Second // for listing one target
 	// maxCheckReads is how many backups one check tries to read before it gives up.
 	maxCheckReads = 3
-	// refreshInterval limits the checks that status requests start, and refreshWait how long a request waits for one.
+	// A status request can start a check of the backup targets. refreshInterval is the minimum time between two such
+	// checks, and refreshWait is how long the request waits for the result.
 	refreshInterval = time.Second
 	refreshWait     = time.Second
 )
@@ -32,12 +33,13 @@ type checkResult struct {
 	problem  error                // why expected cannot be retrieved
 	latest   *directory.BackupRun // the latest backup that can be retrieved; nil if there is none
 	keys     keys.Inventory       // the keys in the latest retrievable backup
-	// skipped is set if only other nodes can reach the target, and onHost if it is a directory on the host's own disk.
+	// skipped is set if only other nodes can reach the backup target. onHost is set if the target is a directory on
+	// this host's own disk.
 	skipped, onHost bool
 }
 
-// fileVersion identifies a backup file and the conditions under which it was read. While it stays the same, the file is
-// not read again.
+// fileVersion is the cache key for the result of reading a backup. It identifies the file and the conditions under
+// which it was read. The file is read again only if one of the fields changes.
 type fileVersion struct {
 	name            string
 	bytes, modified int64
@@ -89,8 +91,8 @@ func (f *Fleet) expectedBackups() []*directory.BackupRun {
 	return append(created, restored...)
 }
 
-// RefreshBackupStatus checks the targets on behalf of a status request, so that the status does not lag behind until
-// the next periodic check. It waits at most refreshWait; the check then continues in the background.
+// RefreshBackupStatus checks the backup targets now, so that a status request does not have to rely on the last
+// periodic check. It waits at most refreshWait. A check that takes longer continues in the background.
 func (f *Fleet) RefreshBackupStatus() {
 	if len(f.expectedBackups()) == 0 {
 		return

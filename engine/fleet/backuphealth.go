@@ -9,8 +9,8 @@ import (
 // backupLateAfter is the grace period after which a scheduled run is reported as overdue.
 const backupLateAfter = 15 * time.Minute
 
-// BackupProblem reports whether the last automatic backup or rehearsal failed, the latest backup is lost, or the next
-// run is overdue. It returns nil otherwise. It does not contact other nodes or targets.
+// BackupProblem returns a Problem if the last automatic backup or restore rehearsal failed, the latest backup is lost,
+// or the next run is overdue. Otherwise it returns nil. It does not contact other nodes or backup targets.
 func (f *Fleet) BackupProblem() *Problem {
 	var lost *Problem
 	if result := f.checker.result.Load(); result != nil && unusable(result.problem) {

@@ -13,12 +13,13 @@ import (
 
 const (
 	runTimeLayout = "20060102t150405.000z"
-	// triggerInterval is the minimum time between two backups triggered by new keys.
+	// triggerInterval is the minimum time between two triggered backups. A triggered backup is an automatic backup
+	// outside the schedule, for example after new keys were created.
 	triggerInterval = 15 * time.Minute
 )
 
-// newRun returns a run that starts now. Its ID sorts after all recorded run IDs even if the clock has stepped back, so
-// runs are always ordered by when they started.
+// newRun returns the record of a backup, rehearsal or restore that starts now. Its ID sorts after the IDs of all
+// recorded runs even if the clock has stepped back, so sorting by ID gives the order in which the runs started.
 func (f *Fleet) newRun(dest *BackupTarget) *directory.BackupRun {
 	now := f.now().UTC()
 	stamp := now.Truncate(time.Millisecond)
@@ -50,8 +51,8 @@ type runHistory struct {
 	retryDelay time.Duration
 }
 
-// summarizeRuns builds the history of backups or rehearsals. It ignores future-dated runs, which would suspend the
-// schedule until that date.
+// summarizeRuns builds the history of backups or, if rehearse is set, of rehearsals. It ignores runs with a timestamp
+// in the future, because they would suspend the schedule until that time.
 func (f *Fleet) summarizeRuns(rehearse bool, now time.Time) runHistory {
 	h := runHistory{retryDelay: backupRetry / 2}
 	for _, r := range f.replica.View().BackupRuns() {
@@ -100,7 +101,8 @@ func (h runHistory) due(minutes uint32, now time.Time) bool {
 // triggerDue reports whether an unscheduled backup is due, either because some keys in use are not in any retrievable
 // backup or because the latest backup was lost or failed.
 func (f *Fleet) triggerDue(h runHistory, now time.Time) bool {
-	// Earlier releases cannot read the manifest of a triggered backup, or the record of its run.
+	// Wait for cluster protocol version 4, because earlier releases cannot read the manifest or the run record of a
+	// triggered backup.
 	if f.activeSchedule() == nil || !f.replica.View().Cluster().Since4() || since(h.triggered, now) < triggerInterval ||
 		since(h.pending, now) < backupTimeout {
 		return false
@@ -112,7 +114,8 @@ func (f *Fleet) triggerDue(h runHistory, now time.Time) bool {
 	return result != nil && !result.skipped && (unusable(result.problem) || f.keysNotBackedUp(result) > 0)
 }
 
-// claimDirectory checks the marker file of a directory target before a backup is written to it.
+// claimDirectory checks the marker file of a directory target before a backup is written to it. The marker
+// distinguishes the real target from the empty mount point of an unmounted share.
 func (f *Fleet) claimDirectory(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) error {
 	d, ok := dest.Storage.(*backup.Directory)
 	view := f.replica.View()

@@ -55,8 +55,9 @@ func (f *Fleet) latestIn(ctx context.Context, dest *BackupTarget) (string, error
 	return list[0].ID, nil
 }
 
-// newestBackup selects the backup for a site restore when the operator did not specify one. To avoid silently selecting
-// an older backup, it fails if any target is unavailable or if a possibly newer backup is unreadable or hidden.
+// newestBackup selects the backup from which to rebuild a lost cluster when the operator did not specify one. It must
+// not silently select an older backup, so it fails if any target is unavailable, or if a backup that may be newer is
+// unreadable or hidden by an S3 delete marker.
 func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string, err error) {
 	if len(f.config.Targets) == 0 {
 		return nil, "", errNoBackupTarget
@@ -99,8 +100,9 @@ func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string
 	return dest, id, err
 }
 
-// ownManifests returns the manifests that belong to this installation. It includes backups that the HSM cannot decrypt,
-// so that the restore reports the missing master key.
+// ownManifests returns the manifests that have the same first master key as a backup that this node could authenticate,
+// or all manifests if it could authenticate none. The result includes backups that the HSM cannot decrypt, so that the
+// restore reports the missing master key.
 func ownManifests(all []BackupInfo) (list []*backup.Manifest) {
 	own := slices.IndexFunc(all, func(b BackupInfo) bool { return b.Manifest != nil && b.Manifest.Authentic })
 	for _, b := range all {

@@ -43,7 +43,7 @@ func (f *Fleet) missingMasterKeys(state LoadedState) (missing []string) {
 	return missing
 }
 
-// masterKeyProblem returns why the HSM cannot provide a generation, or "" if it can.
+// masterKeyProblem returns why this node's HSM cannot provide master key generation m, or "" if it can.
 func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
 	if !slices.Contains(f.config.HSM.Held(), m.Generation) {
 		return "is missing from the HSM"
@@ -56,7 +56,8 @@ func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
 	return ""
 }
 
-// retiredSinceBackup reports whether this cluster has retired the generation since the backup.
+// retiredSinceBackup reports whether this cluster has retired m, a master key generation that was still in use when the
+// backup was created.
 func (f *Fleet) retiredSinceBackup(m *directory.MasterKey) bool {
 	return slices.ContainsFunc(f.replica.View().MasterKeys(), func(now *directory.MasterKey) bool {
 		return now.Generation == m.Generation && now.RetiredAt != 0

@@ -204,13 +204,14 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 				"not be backed up first: "+errorDetail(err), err)
 		}
 		out.Before = before.Backup
-		// Writes committed during that backup are missing from it and must not be lost silently.
+		// Writes that were committed while the pre-restore backup ran are not in that backup. The restore must not
+		// discard them silently.
 		if _, now := state.Losses(); now != out.Replaced && !in.Force {
 			return nil, fault.New(fault.Conflict, opBackup, "the state changed during the pre-restore backup; "+
 				"stop all writes and retry")
 		}
 	}
-	if _, err := f.base.AuthorizeUser(c, rbac.RestoreBackup); err != nil { // reading the backup may have outlasted the lease
+	if _, err := f.base.AuthorizeUser(c, rbac.RestoreBackup); err != nil { // permissions may have changed while the backup was read
 		return nil, err
 	}
 	if err := state.Restore(ctx, f.now().UnixMilli()); err != nil {
@@ -278,9 +279,9 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	return nil
 }
 
-// checkMasterKeysMatch rejects a backup in which a master key generation has a different key or tenant than in this
-// cluster, which happens if the cluster rotated its master key before the restore. An HSM holds only one key per
-// generation, so Force does not override this check.
+// checkMasterKeysMatch rejects a backup if one of its master key generations has a different key or tenant than the
+// generation with the same number in this cluster. This happens if the cluster rotated its master key before the
+// restore. An HSM holds only one key per generation, so RestoreSpec.Force does not override this check.
 func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
 	here := f.replica.View().MasterKeys()
 	for _, m := range state.MasterKeys() {

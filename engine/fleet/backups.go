@@ -38,8 +38,8 @@ type backupState struct {
 	claimed    atomic.Value  // ID of the last automatic run that this process started
 	ctx        context.Context
 	cancel     context.CancelFunc
-	// dueSince records when this node first found a scheduled backup (key false) or rehearsal (key true) to be due. It
-	// needs no lock because only RunBackupSchedule uses it, one round at a time.
+	// dueSince records when this node first noticed that a scheduled run was due. The map key is true for a rehearsal
+	// and false for a backup. It needs no lock because only RunBackupSchedule uses it, one round at a time.
 	dueSince map[bool]time.Time
 }
 

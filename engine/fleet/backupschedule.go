@@ -25,9 +25,11 @@ const (
 	takeoverDelay = 2 * time.Minute
 )
 
-// RunBackupSchedule checks the latest backup and starts any backup or rehearsal that is due. It does not block; the
-// returned channel is closed when the round has finished or was skipped. Every node calls it once a minute. The leader
-// has priority, and another node takes over if the leader lacks the target or failed to use it.
+// RunBackupSchedule checks the latest backup and starts any backup or rehearsal that is due. Every node calls it once a
+// minute. It does not block; the returned channel is closed when the work has finished or was skipped.
+//
+// The leader normally performs the run. Another node takes over if the backup target is not configured on the leader or
+// the leader's attempt failed.
 func (f *Fleet) RunBackupSchedule(now time.Time, leads bool) <-chan struct{} {
 	done := make(chan struct{})
 	if f.config.Archive == nil || !f.backups.scheduling.CompareAndSwap(false, true) {
@@ -69,7 +71,9 @@ func (f *Fleet) runSchedule(s *directory.BackupSchedule, now time.Time, leads bo
 	}
 }
 
-// shouldStartRun reports whether this node should start a due run now or, if it lacks the target, record the failure.
+// shouldStartRun reports whether it is this node's turn to start a run that is due. Followers wait longer than the
+// leader, and a node waits longer still if it lacks the backup target or its own last attempt failed. A leader without
+// the target starts the run only to record the failure.
 func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, leads, hasTarget bool) bool {
 	view := f.replica.View()
 	if !due {
@@ -108,7 +112,8 @@ func (f *Fleet) recordMissingTarget(ctx context.Context, target string, rehearse
 	})
 }
 
-// claimRun records the start of a scheduled run. It fails if another node has started it.
+// claimRun records the start of a scheduled run in the replicated state. It fails if another node has already started
+// the same run.
 func (f *Fleet) claimRun(ctx context.Context, run *directory.BackupRun) error {
 	follows := ""
 	for _, r := range f.replica.View().BackupRuns() {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Status requests are unauthenticated, so with more than manyKeys keys the result of keysNotBackedUp is cached for
-	// keyCountTTL.
+	// If the cluster has more than manyKeys keys, the result of keysNotBackedUp is cached for keyCountTTL. This limits
+	// the work that unauthenticated status requests can cause.
 	manyKeys    = 2000
 	keyCountTTL = 10 * time.Second
 	// futureAlertDuration is how long a future-dated backup is still reported after a correctly dated one has followed it.
@@ -27,7 +27,8 @@ type BackupStatus struct {
 	Checked bool
 	Latest  time.Time // time of the latest retrievable backup; zero if none
 	OnHost  bool      // the target is a directory on the host's own disk
-	// Warnings require operator action but do not degrade the node. See BackupProblem for conditions that do.
+	// Warnings require operator action but do not mark the node as degraded. BackupProblem reports the conditions that
+	// do.
 	Warnings []Problem
 }
 
@@ -55,7 +56,8 @@ func (f *Fleet) BackupStatus() BackupStatus {
 // noBackups is the check result for a cluster that has not recorded any backup.
 var noBackups = &checkResult{}
 
-// lastCheck returns the result of the last check, or nil if a backup is recorded and none has been checked.
+// lastCheck returns the result of the last check of the backup targets. It returns nil if the cluster has recorded a
+// backup but this node has not checked one yet.
 func (f *Fleet) lastCheck() *checkResult {
 	if len(f.expectedBackups()) == 0 {
 		return noBackups
@@ -66,7 +68,8 @@ func (f *Fleet) lastCheck() *checkResult {
 	return nil
 }
 
-// missingBackup reports that the latest backup could not be retrieved, unless another one has been created since.
+// missingBackup returns a Problem if the last check could not retrieve the latest backup. It returns nil if the check
+// succeeded or a newer backup has been created since.
 func (f *Fleet) missingBackup() *Problem {
 	result := f.checker.result.Load()
 	if result == nil || result.problem == nil {

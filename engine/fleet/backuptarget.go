@@ -98,8 +98,8 @@ func (f *Fleet) remoteTargets(ctx context.Context) []BackupTarget {
 	return f.config.RemoteTargets(ctx)
 }
 
-// localTarget returns the target to write to when reading from dest: dest itself, or one of this node's targets if dest
-// belongs to another node.
+// localTarget returns a target that this node can write to. That is dest itself if it is local. If dest is another
+// node's read-only directory, it is this node's target with the same name, or else this node's first target.
 func (f *Fleet) localTarget(dest *BackupTarget) (*BackupTarget, error) {
 	if dest.Node == "" {
 		return dest, nil

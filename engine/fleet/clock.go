@@ -17,13 +17,14 @@ import (
 
 const (
 	opClock = "engine.clock"
-	// maxWaitingPeriod is an upper bound on any deletion waiting period. A deletion that is due more than this long
-	// after the reference time must have been scheduled after the clock jumped.
+	// maxWaitingPeriod is an upper bound on the waiting period of any scheduled deletion. The reference time is the
+	// clock guard's estimate of the current time, which ignores jumps of the system clock. A deletion that is due more
+	// than maxWaitingPeriod after the reference time must have been scheduled after the jump.
 	maxWaitingPeriod = 366*24*time.Hour + clock.MaxGap
 )
 
-// SyncClock updates the clock guard from the other nodes' readings and returns the IDs of the nodes whose clocks
-// disagree with this node's.
+// SyncClock passes the other nodes' clock readings to this node's clock guard, which detects jumps of the system clock.
+// It returns the IDs of the nodes whose clocks disagree with this node's.
 func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
 	if f.base.Guard == nil || f.config.NodeInfo == nil {
 		return nil
@@ -40,9 +41,11 @@ func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
 	return disagree
 }
 
-// ConfirmClock marks this node's system clock as trusted. Other nodes whose clocks agree follow through SyncClock.
-// Scheduled deletions keep their remaining waiting time, because a clock that jumped forward may have been behind when
-// they were scheduled. If the clock is already trusted, nothing changes.
+// ConfirmClock marks this node's system clock as trusted after a jump. Other nodes whose clocks agree adopt the
+// confirmation through SyncClock. If the clock is already trusted, nothing changes.
+//
+// After a forward jump, scheduled deletions are postponed so that they keep their remaining waiting time. The clock may
+// have been behind when they were scheduled.
 func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	r := c.Begin(rbac.ConfirmClock)
 	r.Resource = f.config.NodeID
@@ -75,7 +78,8 @@ func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	})
 }
 
-// postponeDeletions delays all scheduled deletions by the amount that the clock is ahead of the reference time.
+// postponeDeletions delays scheduled deletions by the size of a forward clock jump, which is the amount by which the
+// system clock is ahead of the clock guard's reference time.
 func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *directory.User, now clock.Reading) error {
 	if err := f.replica.Barrier(ctx); err != nil {
 		return err

@@ -16,12 +16,13 @@ import (
 
 const opCustodians = "engine.custodians"
 
-// RecoveryBlob is the name of the backup manifest blob that holds a directory.Custodians, encoded with command.Marshal.
+// RecoveryBlob is the name of the blob in a backup manifest that holds the master keys wrapped for the key custodians.
+// Its data is a directory.Custodians, encoded with command.Marshal.
 const RecoveryBlob = "custodians"
 
-// SetCustodians wraps the cluster's keys in the HSM under the recovery key from a key ceremony, replacing any previous
-// custodians. Every later backup includes the wrapped keys. It is called only by the appliance itself, during initial
-// setup or on behalf of an operator on a node's host.
+// SetCustodians replaces the key custodians, who hold shares of the recovery key from a key ceremony. The HSM wraps the
+// cluster's keys under that recovery key, and every later backup includes the wrapped keys. Only the appliance itself
+// calls SetCustodians, during initial setup or on behalf of an operator on a node's host.
 func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *directory.Custodians) (*directory.Custodians, error) {
 	next := *in
 	r := c.Begin(rbac.SetCustodians)
@@ -82,8 +83,8 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	return list, nil
 }
 
-// addCustodianProof attaches a proof that a later generation was wrapped by a holder of generation 1. It rejects keys
-// whose check values differ from those that the cluster recorded for the generation.
+// addCustodianProof returns the wrapped keys t of master key generation m, with a proof that they were wrapped by a
+// node that holds generation 1. It fails if the check values in t differ from those that the cluster recorded for m.
 func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
 	if !t.Check.Equal(&m.Check) {
 		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("master key generation %d in "+

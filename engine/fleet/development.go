@@ -2,8 +2,8 @@ package fleet
 
 import "slices"
 
-// SetDevelopment marks this node as a development node, which has a single user by design and therefore does not ask
-// for a second operator or owner. It must be called before the Fleet is used.
+// SetDevelopment marks this node as a development node. Such a node has a single user by design, so it omits the
+// notices that recommend a second operator or tenant owner. SetDevelopment must be called before the Fleet is used.
 func (f *Fleet) SetDevelopment() { f.notices.dev = true }
 
 // relevant removes the notices that do not apply to this node.

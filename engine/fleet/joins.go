@@ -177,8 +177,8 @@ func checkJoin(j *directory.Join, signature []byte) error {
 // JoinResponse is the status of a join request, as returned to the joining node.
 type JoinResponse struct {
 	Join *directory.Join
-	// The remaining fields are set once the request is approved. Check identifies the keys that the node's HSM must
-	// hold. Join.Transfer carries the wrapped keys until the node becomes a member.
+	// The remaining fields are set once the request is approved. Check holds the check values of the keys that the
+	// joining node's HSM must hold. The wrapped keys themselves are in Join.Transfer until the node becomes a member.
 	Cluster *directory.Cluster
 	Check   directory.KeyCheckValues
 	Members []*directory.Member // active members
@@ -236,8 +236,8 @@ func (f *Fleet) checkValues() (directory.KeyCheckValues, error) {
 }
 
 // ApproveJoin approves a join request. The operator must provide the fingerprint displayed by the joining node, or at
-// least its first 16 hex digits. With the wrap method, the cluster's keys are wrapped for the node; with other methods,
-// the node's HSM must already hold them.
+// least its first 16 hex digits. If the node requested the "wrap" join method, this node's HSM wraps the cluster's keys
+// for it. With the other methods, the joining node's HSM must already hold the keys.
 func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprint string) (JoinInfo, error) {
 	r := c.Begin(rbac.DecideJoin)
 	r.Resource = id

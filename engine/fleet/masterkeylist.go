@@ -119,8 +119,12 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 	return out
 }
 
-// nextStep describes the most urgent condition, checking in this order: an unfinished rotation or transfer or a lost
-// generation, a failed step, and a removed node that may still hold an active key.
+// nextStep returns advice for the operator about the most urgent master key problem, or "" if there is none. It checks
+// in this order:
+//
+//   - A rotation or key transfer is unfinished, or no node holds a generation.
+//   - A node reports a failure.
+//   - A removed node may still hold an active master key.
 func (k *MasterKeys) nextStep() string {
 	for i := range slices.Backward(k.List) {
 		if step := k.List[i].nextStep(); step != "" {

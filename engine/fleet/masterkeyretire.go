@@ -22,8 +22,8 @@ type RetirementSpec struct {
 	LoseBackups bool
 	// DeleteInherited confirms the deletion of keys that another cluster created or may have created.
 	DeleteInherited bool
-	// Abandon retires the generation without deleting its keys. If no node holds the generation, Abandon is allowed
-	// even while records depend on it.
+	// Abandon retires the generation without deleting its keys from the HSMs. If no node holds the generation anymore,
+	// it can be abandoned even while records depend on it.
 	Abandon bool
 }
 
@@ -131,8 +131,8 @@ func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*director
 	return nil, fault.New(fault.NotFound, opMaster, fmt.Sprintf("master key generation %d not found", generation))
 }
 
-// rejectInherited fails if a retirement would delete keys that this cluster cannot prove it created. The cluster that
-// it was restored from may share the HSM partition and still use them.
+// rejectInherited fails if retiring m would delete keys that this cluster cannot prove it created. If this cluster was
+// restored from another cluster's backup, the other cluster may share the HSM partition and still use those keys.
 func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) error {
 	view := f.replica.View()
 	if len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m) {
@@ -151,8 +151,9 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 		"retire the key without deleting it, or --delete-inherited if that cluster no longer exists", m.Generation))
 }
 
-// inherited reports whether a generation came from another cluster's backup. Member records are never deleted or
-// restored, so this is the case exactly when the node that created the generation has no member record.
+// inherited reports whether master key generation m came from another cluster's backup. Member records are never
+// deleted, and a restore does not bring them over. The generation is therefore inherited exactly if the node that
+// created it has no member record here.
 func inherited(view usecase.View, m *directory.MasterKey) bool { return view.Member(m.Maker) == nil }
 
 // String returns the count and kind of the dependents, such as "3 data-key (active)".
@@ -164,9 +165,9 @@ func (n MasterNeed) String() string {
 	return text
 }
 
-// rejectIfBackupsNeed fails if a backup depends on a generation, or if an unreadable target, node or file makes that
-// impossible to rule out. A backup depends on the cluster master key that was active when it was created, and on every
-// generation that protects a key inside it.
+// rejectIfBackupsNeed fails if a backup depends on master key generation m. It also fails if it cannot tell, because a
+// target, node or backup file is unreadable. A backup depends on the cluster master key that was active when the backup
+// was created, and on every generation that protects a key inside the backup.
 func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey) error {
 	view := f.replica.View()
 	if m.Tenant != "" && view.Tenant(m.Tenant).Record() == nil {
@@ -226,8 +227,9 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 	return conflict("%d backups need this master key (newest: %s); delete them when they expire", found, newest)
 }
 
-// timestampsInOrder reports whether timestamps reliably show which backups were created while a generation was active.
-// They do not if the clock was wrong at its activation, at its replacement or during a backup.
+// timestampsInOrder reports whether the timestamps of the backups reliably show which of them were created while master
+// key generation m was active. The timestamps are unreliable if the clock was wrong when m was activated, when m was
+// replaced, or when a backup was created.
 func (f *Fleet) timestampsInOrder(m *directory.MasterKey, list BackupList) bool {
 	replaced := replacedAt(f.replica.View().MasterKeys(), m)
 	if replaced < m.ActiveAt || f.base.Clock().Future(time.UnixMilli(replaced)) {
@@ -272,9 +274,9 @@ func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 
 	return 0
 }
 
-// dropMasterKey deletes a retired generation from this node's HSM, even if it reappeared because the HSM was restored
-// from an older copy. An inherited generation is deleted only if this cluster retired it, which requires explicit
-// confirmation.
+// dropMasterKey deletes a retired master key generation from this node's HSM. It deletes the keys again if they
+// reappear because the HSM was restored from an older copy. A generation inherited from another cluster is deleted only
+// if this cluster retired it, which an operator must have confirmed explicitly.
 func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) (err error) {
 	known := m.Holder(f.config.NodeID) != nil
 	switch {
@@ -295,8 +297,9 @@ func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directo
 	return f.proposeTransferStep(ctx, m, f.config.NodeID, "dropped", command.DropMasterKey{Generation: m.Generation, Node: f.config.NodeID})
 }
 
-// ReportDiskSealed records in the replicated state that this node's data directory is encrypted under a generation. It
-// does nothing if that is already recorded or if the node is not yet recorded as holding the generation.
+// ReportDiskSealed records in the replicated state that this node's data directory is encrypted under the given master
+// key generation. It does nothing if the state already shows this, or does not yet list this node as a holder of the
+// generation.
 func (f *Fleet) ReportDiskSealed(ctx context.Context, generation uint32) error {
 	for _, m := range f.replica.View().MasterKeys() {
 		if h := m.Holder(f.config.NodeID); m.Generation == generation && m.Held(f.config.NodeID) && !h.Covers {

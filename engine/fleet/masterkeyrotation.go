@@ -14,21 +14,24 @@ import (
 
 // RotationSpec holds the options of a master key rotation.
 type RotationSpec struct {
-	// Tenant is the name or ID of the tenant that gets its own master key. Empty rotates the cluster's.
+	// Tenant is the name or ID of the tenant that gets a new master key of its own. If it is empty, the cluster's
+	// master key is rotated.
 	Tenant string
 	// RotateKeys also creates a new version of every context key and named key after the rotation. If Tenant is set,
 	// only that tenant's keys are rotated.
 	RotateKeys bool
-	// Generation is the number of the new generation, and selects untagged keys with that number for adoption. Zero
-	// means the next number that no cluster has used.
+	// Generation is the number of the new master key generation. If the HSM already has keys with that number that are
+	// not tagged with the cluster that created them, those keys are used. Zero means the next number that no cluster
+	// has used.
 	Generation uint32
 }
 
 // maxSkipped limits how many generation numbers one rotation may skip, because the supply of numbers is finite.
 const maxSkipped = 1000
 
-// RotateMasterKey starts a rotation. This node's HSM generates the new keys, and ReconcileMasterKeys activates them
-// once every node has them. If a failure can be predicted, the call returns an error and does not start the rotation.
+// RotateMasterKey starts a master key rotation. This node's HSM generates the new keys, and ReconcileMasterKeys
+// activates them once every node has them. If this node can already tell that the rotation would fail, RotateMasterKey
+// returns an error without starting it.
 func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rbac.RotateMasterKey)
 	err := f.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*directory.User) (command.Command, error) {
@@ -83,10 +86,12 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 	return generation, err
 }
 
-// chooseGeneration picks the number of the new generation, skipping numbers whose keys some cluster has already created
-// so that the new key is fresh. Untagged keys are assumed to have been provisioned with a vendor utility and are
-// adopted. A restored cluster adopts them only if the operator selected them, because they may belong to the original
-// cluster.
+// chooseGeneration picks the number of the new master key generation. To ensure that the new key is fresh, it skips
+// numbers for which any cluster has already created keys in an HSM.
+//
+// Keys that are not tagged with the cluster that created them are assumed to have been provisioned with a vendor
+// utility, and are used for the new generation. A cluster restored from a backup uses such keys only if the operator
+// selected their number, because they may belong to the original cluster.
 func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selected uint32) (uint32, error) {
 	next := uint32(2)
 	if list := view.MasterKeys(); len(list) > 0 {
@@ -128,8 +133,9 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 	return conflict("the HSM has no free generation number between %d and %d", next, next+maxSkipped)
 }
 
-// peerGenerations returns the generations in the HSMs of the other reachable nodes. After a site restore, only the
-// first node's HSM has the keys that the lost cluster created after the backup.
+// peerGenerations returns the master key generations in the HSMs of the other reachable nodes. They can differ from
+// this node's: after a lost cluster is rebuilt from a backup, only the first node's HSM has the keys that the lost
+// cluster created after that backup.
 func (f *Fleet) peerGenerations(ctx context.Context) map[uint32]bool {
 	found := map[uint32]bool{}
 	if f.config.NodeInfo == nil {

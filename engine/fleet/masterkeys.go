@@ -19,10 +19,11 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// MasterKeyStore manages the master key generations, and their wrapping keys, in this node's HSM.
+// MasterKeyStore manages the master key generations in this node's HSM. A generation is one numbered version of a
+// master key, together with its wrapping keys.
 type MasterKeyStore interface {
 	// MasterKeys returns the check values of every generation loaded from the HSM. FindMasterKeys searches the HSM for
-	// generations that another node or an operator has added since.
+	// generations that another node or an operator has added and that are not loaded yet.
 	MasterKeys() map[uint32]directory.KeyCheckValues
 	FindMasterKeys(ctx context.Context) error
 	// GenerateMasterKey generates the keys of a generation, reusing any that already exist.
@@ -42,8 +43,8 @@ type MasterKeyStore interface {
 	MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error)
 	// InheritedKeys reports whether the cluster started with another cluster's master key.
 	InheritedKeys() bool
-	// CanGenerateMasterKey and CanWrapMasterKey return any error that GenerateMasterKey or WrapMasterKey is known to
-	// return in advance. They have no side effects.
+	// CanGenerateMasterKey and CanWrapMasterKey return an error if it is already known that GenerateMasterKey or
+	// WrapMasterKey, respectively, would fail. They have no side effects.
 	CanGenerateMasterKey(ctx context.Context, generation uint32) error
 	CanWrapMasterKey() error
 }
@@ -51,10 +52,11 @@ type MasterKeyStore interface {
 const opMaster = "engine.master-key"
 
 const (
-	// masterKeyRetryDelay is the delay after a failed step and between two searches for a missing generation.
+	// masterKeyRetryDelay is how long ReconcileMasterKeys waits before it retries a failed step or searches the HSM
+	// again for a missing generation.
 	masterKeyRetryDelay = 15 * time.Second
-	// masterKeyTakeoverDelay is how long a request for an active generation may go unserved before the next holder
-	// serves it.
+	// masterKeyTakeoverDelay is how long a node's request for an active master key generation may go unanswered before
+	// the next node that holds the generation sends it.
 	masterKeyTakeoverDelay = 20 * time.Second
 )
 
@@ -96,8 +98,9 @@ func rotateCommand(tenant string) string {
 	return "cryptoserve cluster rotate-master-key --tenant " + tenant
 }
 
-// ReconcileMasterKeys advances each generation by one step: every node loads the generation into its HSM or deletes it,
-// and the leader activates a new generation once every node holds it. It is cheap when there is nothing to do. It must
+// ReconcileMasterKeys takes one step toward making this node's HSM match the master key generations in the replicated
+// state. It obtains missing generations, deletes retired ones and sends generations to nodes that request them. On the
+// leader, it also activates a new generation once every node holds it. It is cheap when there is nothing to do. It must
 // not be called concurrently.
 func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 	view := f.replica.View()
@@ -165,7 +168,8 @@ func (f *Fleet) recordStepResult(m *directory.MasterKey, s *generationProgress, 
 	s.failure, s.failedAt = failure, f.now()
 }
 
-// errSuperseded marks a command that lost a race with another node or an operator. The next step sees the new state.
+// errSuperseded marks a proposed command that was rejected because another node or an operator changed the state first.
+// It is not a failure: the next call to ReconcileMasterKeys works from the new state.
 var errSuperseded = errors.New("the state changed during the step")
 
 // proposeStep audits and proposes a command on behalf of the appliance itself.
@@ -212,7 +216,8 @@ func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
 	return there && check.Equal(&m.Check)
 }
 
-// ensureMasterKey takes the next step toward holding a generation in this node's HSM.
+// ensureMasterKey takes the next step to get master key generation m into this node's HSM, by generating or fetching
+// it. Once the HSM has the generation, it records this node as a holder.
 func (f *Fleet) ensureMasterKey(
 	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
@@ -290,13 +295,14 @@ func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) er
 	return superseded(f.proposeTransferStep(ctx, m, f.config.NodeID, "asked", ask))
 }
 
-// proposeTransferStep audits and proposes a change in a node's possession of a generation.
+// proposeTransferStep audits and proposes a command that updates the status of master key generation m on one node, for
+// example that the node has requested, received or deleted it.
 func (f *Fleet) proposeTransferStep(ctx context.Context, m *directory.MasterKey, node, cause string, cmd command.Command) error {
 	return f.proposeStep(ctx, rbac.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), cause, cmd)
 }
 
-// distributeMasterKey wraps a generation for the nodes that request it, if this node is responsible for that. On the
-// leader it activates the generation once every node has it.
+// distributeMasterKey wraps master key generation m for the nodes that have requested it, if this node is the
+// responsible sender. On the leader, it also activates the generation once every node has it.
 func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) error {
 	if !m.Held(f.config.NodeID) || !f.hasMasterKey(m) {
 		return nil
@@ -338,8 +344,9 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 	return superseded(f.proposeStep(ctx, rbac.ActivateMasterKey, masterResource(m.Generation, m.Tenant), "", activate))
 }
 
-// shouldTakeOver reports whether this node should serve requests for an active generation in place of the leader, which
-// may itself lack the keys. Holders take over in turn.
+// shouldTakeOver reports whether this node should answer the pending requests for an active master key generation. The
+// leader normally does so, but it may lack the keys itself. The nodes that hold the generation take over one after
+// another, masterKeyTakeoverDelay apart.
 func (f *Fleet) shouldTakeOver(view usecase.View, m *directory.MasterKey, s *generationProgress) bool {
 	unanswered := slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
 		return h.Request != nil && h.Transfer == nil && isActive(view, h.Node)
@@ -377,8 +384,9 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	return superseded(f.proposeStep(ctx, rbac.SetCustodians, now.ID, "", set))
 }
 
-// isKeyDistributor reports whether this node is responsible for sending a generation to other nodes. That is the leader
-// once the generation is active; before that it is its creator, or the first holder if the creator was removed.
+// isKeyDistributor reports whether this node is responsible for sending master key generation m to other nodes. Once
+// the generation is active, the leader is responsible. Until then, the node that created it is responsible, or the
+// first node that holds it if the creator was removed.
 func (f *Fleet) isKeyDistributor(view usecase.View, m *directory.MasterKey, leads bool) bool {
 	switch {
 	case m.ActiveAt != 0:

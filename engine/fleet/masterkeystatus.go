@@ -46,8 +46,9 @@ func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
 		len(f.config.MasterKeys.MasterKeys()) > 0
 }
 
-// AwaitsMasterKey reports whether this node lacks a generation that another member holds, in which case requests should
-// go to that member. A generation that no node holds is ignored, because the other generations remain usable.
+// AwaitsMasterKey reports whether this node lacks a master key generation that another member holds. If so, clients
+// should send their requests to that member. A generation that no node holds is ignored, because the other generations
+// remain usable.
 func (f *Fleet) AwaitsMasterKey() bool {
 	view := f.replica.View()
 	return slices.ContainsFunc(view.MasterKeys(), func(m *directory.MasterKey) bool {
@@ -55,8 +56,8 @@ func (f *Fleet) AwaitsMasterKey() bool {
 	})
 }
 
-// MissingMasterKey returns a problem that lists the live generations missing from this node's HSM, or nil if there are
-// none. A node that has just joined briefly lacks the generations after the first.
+// MissingMasterKey returns a Problem that lists the master key generations that are in use but missing from this node's
+// HSM, or nil if there are none. A node that has just joined briefly has only generation 1.
 func (f *Fleet) MissingMasterKey() *Problem {
 	view := f.replica.View()
 	var missing []string

@@ -25,7 +25,8 @@ type NodeInfo struct {
 	HSM *HSMState
 	// Activity holds the node's per-minute request statistics for the last hour, oldest first.
 	Activity []MinuteActivity
-	// Clock is the reading of the node's clock guard, or nil if the node runs an older version.
+	// Clock is the node's current time as reported by its clock guard, which detects jumps of the system clock. It is
+	// nil if the node runs an older version.
 	Clock *clock.Reading
 	// Generations lists the master key generations in the node's HSM, including any that the cluster has not recorded.
 	Generations []uint32

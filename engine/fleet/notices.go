@@ -17,7 +17,8 @@ type Notice struct {
 	Names            []string
 }
 
-// noticeCache caches the notices, because every problem response and health probe reads the node's status.
+// noticeCache caches the notices. They are part of the node's status, which is read for every error response and health
+// probe.
 type noticeCache struct {
 	mu    sync.Mutex
 	list  []Notice
@@ -26,8 +27,8 @@ type noticeCache struct {
 	dev   bool // see SetDevelopment
 }
 
-// Notices are recomputed when the replicated state changes, but at most once per noticeMinAge, and at least once per
-// noticeMaxAge.
+// The cached notices are recomputed after the replicated state changes, but not before they are noticeMinAge old. They
+// are always recomputed once they are noticeMaxAge old.
 const (
 	noticeMinAge = time.Second
 	noticeMaxAge = time.Minute
@@ -45,7 +46,8 @@ func (f *Fleet) Notices() []Notice {
 	return n.list
 }
 
-// collectNotices reports recent access recoveries and the lack of a second operator or tenant owner.
+// collectNotices returns a notice for each of these conditions: access was recently recovered from a node's host, the
+// cluster has fewer than two operators, or a tenant has fewer than two owners.
 func collectNotices(view usecase.View, now int64) []Notice {
 	operators, recovered := 0, int64(0)
 	var alone, back []string

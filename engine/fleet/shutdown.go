@@ -21,8 +21,9 @@ type StoppedNode struct {
 	Reason string
 }
 
-// ShutdownCluster stops every reachable node so that any quorum can restart without operator action. It returns once
-// the nodes have acknowledged; they then drain their requests and exit.
+// ShutdownCluster stops every reachable node in such a way that the cluster resumes without operator action once any
+// majority of the nodes is started again. It returns when the nodes have acknowledged the shutdown. They then drain
+// their requests and exit.
 func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]StoppedNode, error) {
 	r := c.Begin(rbac.ShutdownCluster)
 	user, err := f.base.AuthorizeUser(c, rbac.ShutdownCluster)

@@ -14,7 +14,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxAncestors bounds directory.Cluster.RestoredFrom.
+// maxAncestors limits the length of directory.Cluster.RestoredFrom, which lists the backups from which this cluster and
+// its predecessors were rebuilt.
 const maxAncestors = 16
 
 // SiteBackup is a verified backup from which a lost cluster can be rebuilt.
