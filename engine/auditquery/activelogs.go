@@ -5,8 +5,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// ActiveLogs returns the audit log that each node is currently writing, keyed by node ID. That is the log with the
-// highest first sequence number, so the result does not depend on node clocks.
+// ActiveLogs returns the audit log that each node is currently writing, keyed by node ID. A node has several logs if it
+// had to start a new one after losing records. The current log is the one with the highest first sequence number, so
+// the result does not depend on node clocks.
 func ActiveLogs(known []*directory.AuditLog) map[string]*directory.AuditLog {
 	logs, begins := map[string]*directory.AuditLog{}, map[string]uint64{}
 	for _, l := range known {

@@ -39,8 +39,9 @@ func (p cursor) String() string {
 	return ""
 }
 
-// merge combines the nodes' results into one page, newest first. Records older than the point that some node's search
-// has reached are deferred to a later page, so that records stay in time order across pages.
+// merge combines the nodes' search results into one page, newest first. If a node's search stopped early, that node may
+// still have matches older than the time it reached. The other nodes' records from before that time are therefore
+// deferred to a later page, which keeps the pages in time order.
 func merge(parts []NodeResult, from cursor, limit int) *SearchResult {
 	result, next := &SearchResult{Records: []audit.Entry{}}, cursor{}
 	type found struct {

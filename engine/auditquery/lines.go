@@ -74,8 +74,8 @@ func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	return s.finishRead(c, &r, req, lines, err)
 }
 
-// finishRead completes a call that read part of a log. It writes an audit record unless a recent record already covers
-// that part.
+// finishRead completes a call that read part of an audit log. It audits the call, unless a recent call by the same
+// caller was audited with a range that includes this part.
 func (s *Queries) finishRead(
 	c *usecase.Call, r *audit.Record, req LinesRequest, part []byte, err error,
 ) ([]byte, error) {
@@ -124,7 +124,7 @@ func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	if err != nil {
 		return nil, errLogUnavailable
 	}
-	// Reauthorize, because the read may have outlasted the lease.
+	// Authorize again, because the caller's permissions may have changed during the read.
 	if user, err = s.base.ReauthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
@@ -134,7 +134,8 @@ func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	return lines, nil
 }
 
-// readLog remembers the audit records of log exports in progress.
+// readLog remembers which log exports were recently audited, so that the follow-up reads of an export need no audit
+// records of their own.
 type readLog struct {
 	mu      sync.Mutex
 	entries map[readKey]readEntry
@@ -153,7 +154,7 @@ type readEntry struct {
 }
 
 const (
-	// readRecordTTL is how long one audit record covers follow-up reads.
+	// readRecordTTL is how long after an audited read of a log the follow-up reads in the same range are not audited.
 	readRecordTTL = time.Hour
 	// maxReadEntries limits the size of a readLog. Exceeding it only causes additional audit records.
 	maxReadEntries = 1000
@@ -163,7 +164,8 @@ func readKeyOf(c *usecase.Call, node string) readKey {
 	return readKey{c.Subject.ID, c.Source, node, c.Subject.Session}
 }
 
-// covers reports whether a recent audit record covers req and, if so, sets the call's receipt to that record's.
+// covers reports whether req lies within a range that was recently audited for the same caller. If so, it sets
+// c.Receipt to the receipt of that earlier audit record.
 func (m *readLog) covers(c *usecase.Call, req LinesRequest, now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

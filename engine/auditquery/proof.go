@@ -71,7 +71,7 @@ func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	if err != nil {
 		return nil, err
 	}
-	return proof, s.base.RecheckKeyless(ctx, c, rbac.ProveAudit) // the wait may have outlasted the lease
+	return proof, s.base.RecheckKeyless(ctx, c, rbac.ProveAudit) // permissions may have changed during the wait
 }
 
 // AuditPolicy returns the trust policy (c2sp.org/tlog-policy) for the audit logs. Any authenticated subject may call
@@ -91,9 +91,9 @@ func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, err
 	return policy, nil
 }
 
-// auditPolicy builds the trust policy. A single node requires a cosignature from one of its external witnesses. A
-// multi-node cluster does not: its nodes may use different witnesses, and cosignatures from a majority of the nodes are
-// sufficient.
+// auditPolicy builds the trust policy for the audit logs. For a single node with external witnesses, the policy
+// requires a cosignature from one of them. For a multi-node cluster, it requires cosignatures from a majority of the
+// nodes instead, because each node may use different external witnesses.
 func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 	logs := slices.Clone(view.AuditLogs())
 	// Sort newest first.

@@ -24,8 +24,8 @@ const (
 const (
 	// searchTimeout bounds the search on each node. Older records can be fetched with the next page.
 	searchTimeout = 4 * time.Second
-	// searchWait bounds the wait for a previous search, which finishes within that time. searchWait plus searchTimeout
-	// fits within the request timeout.
+	// searchWait is how long a search waits for an earlier search to finish. It exceeds searchTimeout, which limits the
+	// earlier search. The wait and the search together still fit within the request timeout.
 	searchWait = searchTimeout + time.Second
 	// maxSearches limits the concurrent cluster-wide searches started by this node. Each search occupies one of the
 	// limited RPC slots to every peer.
@@ -46,15 +46,15 @@ type NodeResult struct {
 type SearchResult struct {
 	Records []audit.Entry // newest first
 	Next    string        // cursor for the next page; empty on the last page
-	// Reached is set if the search stopped before filling the page. All records from that time onward have been
-	// searched.
+	// Reached is set if the search stopped before filling the page. Searches run backward in time, so all records from
+	// Reached onward have been searched.
 	Reached time.Time
 	Missing []NodeResult // nodes that could not be searched
-	// Since is the start of the caller's previous session. It is set only for a Missed request, and only if there was
-	// such a session.
+	// Since is the start of the caller's previous session. It is set only if SearchRequest.Missed was set and the
+	// caller had a previous session.
 	Since time.Time
-	// Absent explains that no log contains the record of the requested receipt. It is empty if the record was found,
-	// its node was unreachable, or the request had no receipt.
+	// Absent is a message for the caller that no record was found for the requested receipt. It is empty if the record
+	// was found, the record's node was unreachable, or the request had no receipt.
 	Absent string
 	next   cursor // decoded form of Next
 }
@@ -169,7 +169,7 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem != ProblemBusy }) {
 		return nil, errTooManySearches
 	}
-	// Reauthorize, because the wait and the search may have outlasted the lease.
+	// Authorize again, because the caller's permissions may have changed during the wait and the search.
 	if user, err = s.base.ReauthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}

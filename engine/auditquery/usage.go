@@ -112,7 +112,7 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeUsage) bool { return p.Problem != ProblemBusy }) {
 		return nil, errTooManySearches
 	}
-	// Reauthorize, because the query may have outlasted the lease.
+	// Authorize again, because the caller's permissions may have changed during the query.
 	if _, err := s.base.ReauthorizeUser(c, req.requiredAction()); err != nil {
 		return nil, err
 	}
@@ -121,8 +121,8 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	return result, nil
 }
 
-// mergeUsage sums the nodes' rows and returns the first limit rows. Each node returned at least that many rows if it
-// had them, so every returned sum is complete.
+// mergeUsage sums the nodes' rows by key and returns the first limit rows. Every node returns its own first rows in the
+// same key order, at least limit of them if it has that many, so no returned sum is missing a node's share.
 func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.UsageKey]audit.UsageCounts{}
 	whole := true
@@ -135,7 +135,8 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 		for _, row := range p.Rows {
 			sums[row.UsageKey] = sums[row.UsageKey].Plus(row.UsageCounts)
 		}
-		// Since is the latest start of any log that has lost records or, if none has, the start of the oldest log.
+		// If any log has older records that were not counted, Since is the latest start time among those logs.
+		// Otherwise it is the start time of the oldest log.
 		switch {
 		case p.Before && (whole || p.Since.After(result.Since)):
 			result.Since, whole = p.Since, false

@@ -58,7 +58,7 @@ func (s *Queries) WalkAudit(
 			break
 		}
 	}
-	if err := s.base.RecheckUser(c, rbac.SearchAudit); err != nil { // the walk may have outlasted the lease
+	if err := s.base.RecheckUser(c, rbac.SearchAudit); err != nil { // permissions may have changed during the walk
 		return nil, err
 	}
 	return walked, nil
