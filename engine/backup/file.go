@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// frameBytes is the amount of plaintext in one frame of the body.
+// frameBytes is the amount of plaintext in one frame. The body of a backup is a sequence of separately encrypted frames.
 const frameBytes = 64 << 10
 
 // Write writes a backup to w in constant memory. It calls body to produce the plaintext. The key must be 32 uniformly
@@ -204,7 +204,8 @@ func frameDetail(err error) string {
 	return strings.TrimSuffix(err.Error(), ": "+seal.ErrDamaged.Error())
 }
 
-// trailerReader reads and hashes a source, holding back its trailer.
+// trailerReader reads and hashes a backup file. It does not return the last trailerBytes bytes, which are the trailer,
+// but keeps them for checkTrailer.
 type trailerReader struct {
 	r       *bufio.Reader
 	hash    hash.Hash
@@ -238,8 +239,9 @@ func (h *trailerReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// explain returns the source's read error if there was one, and otherwise err. It also classifies files shorter than a
-// trailer, which appear empty to the callers of Read.
+// explain returns the best explanation for the parse error err. If the underlying reader failed, it returns that
+// failure. If the file is shorter than a trailer, and so appeared empty to the callers of Read, it reports a truncated
+// backup or ErrNotBackup. Otherwise it returns err.
 func (h *trailerReader) explain(err error) error {
 	switch {
 	case h.err != nil && !errors.Is(h.err, io.EOF):

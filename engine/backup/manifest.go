@@ -90,9 +90,10 @@ type Manifest struct {
 	Program  string `json:"program_version"`
 	Commands uint32 `json:"command_version"`
 	Recovery []Blob `json:"recovery,omitempty"`
-	// Triggered marks an automatic backup outside the schedule, which is retained separately. RestoredFrom lists the
-	// backups used in the site restores that led to this cluster. TimesForced counts how often a new cluster was forced
-	// after quorum loss. Releases before cluster protocol version 4 reject all three fields.
+	// Triggered marks an automatic backup outside the schedule; the retention policy counts such backups separately.
+	// RestoredFrom lists the backups from which this cluster and its predecessors were rebuilt. TimesForced counts how
+	// often an operator forced a new cluster after quorum loss. Releases before cluster protocol version 4 reject a
+	// manifest that has any of these three fields.
 	Triggered    bool     `json:"triggered,omitempty"`
 	RestoredFrom []string `json:"restored_from,omitempty"`
 	TimesForced  uint32   `json:"times_forced,omitempty"`
@@ -125,8 +126,9 @@ var (
 	nonWordPattern = regexp.MustCompile(`[^A-Za-z0-9._:+-]`)
 )
 
-// PortableVersion returns a program version in the form that releases before cluster protocol version 4 accept in a
-// manifest. They report a backup as damaged if its version contains, for example, the tilde of a Debian version.
+// PortableVersion rewrites a software version so that releases before cluster protocol version 4 accept it in a
+// manifest. Those releases report a backup as damaged if the version contains certain characters, such as the tilde in
+// a Debian version.
 func PortableVersion(version string) string {
 	return strings.TrimLeft(nonWordPattern.ReplaceAllString(version, "-"), "._:+-")
 }

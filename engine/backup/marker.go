@@ -20,8 +20,9 @@ const Marker = ".cryptoserve-backup-target"
 
 const markerText = "CryptoServe writes backups to this directory only while this file exists.\n"
 
-// Track makes the marker mandatory once this node has seen it. The node records that fact in an empty file in dataDir,
-// one per target name and path. Track must be called before d is used concurrently.
+// Track enables detection of an unmounted share: once this node has seen the Marker file in the directory, a missing
+// marker is an error. To remember that it has seen the marker, the node creates an empty file in dataDir for each
+// target name and path. Track must be called before d is used concurrently.
 func (d *Directory) Track(dataDir, name string) {
 	sum := sha256.Sum256([]byte(d.path))
 	d.dataDir, d.recordPrefix = dataDir, "backup-target."+name+"."
@@ -81,8 +82,9 @@ type History struct {
 	Mounted  bool // a node has written a backup while the target was a mounted file system
 }
 
-// Claim prepares a tracked directory for a backup. It creates the marker if the directory holds backups from an earlier
-// release or the target has never been used. It fails if a previously used target is now an empty directory.
+// Claim prepares a directory for a backup, if Track was called for it. It creates the Marker file if the directory
+// holds backups from a release that wrote no marker, or if the target has never been used. It fails if a previously
+// used target is now an empty directory or is no longer a mounted file system.
 func (d *Directory) Claim(ctx context.Context, h History) (created bool, err error) {
 	if d.record == "" || !d.needsMarker() {
 		return false, nil

@@ -15,9 +15,10 @@ const clockTolerance = 5 * time.Minute
 // FutureDated reports whether a timestamp is too far ahead of now to be explained by ordinary clock skew.
 func FutureDated(t, now time.Time) bool { return t.Sub(now) > clockTolerance }
 
-// Compare orders two backups of one cluster, oldest first, by Raft term and index. Timestamps only break ties between
-// backups of the same state, because clocks can be wrong. A forced new cluster may resume from an earlier log position,
-// so its backups sort after all backups taken before it was forced.
+// Compare orders two backups of one cluster, oldest first, by Raft term and index. Clocks can be wrong, so timestamps
+// only break ties between backups of the same state. When an operator forces a new cluster after quorum loss, the Raft
+// log may resume from an earlier position. Backups taken after that event therefore always sort after those taken
+// before it.
 func Compare(a, b *Manifest) int {
 	return cmp.Or(cmp.Compare(a.TimesForced, b.TimesForced), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index),
 		a.CreatedAt.Compare(b.CreatedAt), strings.Compare(a.ID, b.ID))
@@ -29,10 +30,13 @@ var ErrAmbiguous = errors.New("the latest backup cannot be determined")
 // clusterRange is the oldest and the latest backup of one cluster.
 type clusterRange struct{ first, last *Manifest }
 
-// Latest returns the most recent backup in list, or nil if list is empty. A site restore starts a new cluster with a
-// new Raft log, so backups of different clusters are ordered by Manifest.RestoredFrom and then by timestamp. Latest
-// returns ErrAmbiguous if that order is unreliable: a timestamp is in the future, the newer cluster ran alongside the
-// older one (as in a drill), or the newer cluster was not restored from the older one's last backup.
+// Latest returns the most recent backup in list, or nil if list is empty. A cluster that is rebuilt from a backup
+// starts a new Raft log, so backups of different clusters are ordered by Manifest.RestoredFrom and then by timestamp.
+// Latest returns ErrAmbiguous if that order is unreliable for one of these reasons:
+//
+//   - A timestamp is in the future.
+//   - The newer cluster ran alongside the older one, as in a recovery drill.
+//   - The newer cluster was restored from a backup of the older one that was not its last.
 func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
 	var spans []clusterRange
 	var superseded []string

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Retention is a backup retention policy. It keeps the Newest most recent backups, plus the latest backup from each of
-// the last Daily days, Weekly ISO 8601 weeks and Monthly months that have a backup, in UTC. The zero value keeps
-// everything.
+// Retention is a backup retention policy. Newest is the number of most recent backups to keep. Daily, Weekly and
+// Monthly are the numbers of recent days, ISO 8601 weeks and months for which the latest backup is also kept. Periods
+// are in UTC, and those without a backup do not count. The zero value keeps everything.
 type Retention struct {
 	Newest  int
 	Daily   int
@@ -25,11 +25,13 @@ type Stored struct {
 }
 
 // Prune returns the names of the backups that may be deleted, oldest first. It considers only valid backups of the
-// given cluster, because an unreadable or foreign backup may be the only copy of its data. Regardless of the policy, it
-// keeps the latest valid backup both by timestamp and by Raft position; the two differ if a clock was wrong.
+// given cluster, because an unreadable backup or another cluster's backup may be the only copy of its data. Regardless
+// of the policy, it keeps the latest valid backup by timestamp and the latest by Raft position. The two differ if a
+// clock was wrong.
 //
-// Triggered backups and future-dated backups are counted separately, so they never evict the others. Up to Newest
-// triggered backups are kept, each until Newest regular backups have followed it.
+// Backups outside the schedule (Manifest.Triggered) and backups dated in the future are counted separately, so they
+// never evict regular backups. Up to keep.Newest triggered backups are kept, each until keep.Newest regular backups
+// have followed it.
 func Prune(cluster string, list []Stored, keep Retention, now time.Time) []string {
 	if keep == (Retention{}) {
 		return nil
@@ -68,7 +70,8 @@ func byTime(list []Stored) []Stored {
 	})
 }
 
-// keepLatest keeps the first n regular backups, and the first n triggered ones among them.
+// keepLatest marks the n latest regular backups as kept. It also marks up to n triggered backups that are newer than
+// the nth regular one.
 func keepLatest(kept map[string]bool, latestFirst []Stored, n int) {
 	n = max(n, 1)
 	seen := map[bool]int{} // by Manifest.Triggered
