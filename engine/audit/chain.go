@@ -23,8 +23,8 @@ type Line struct {
 	// Prev is the hash of the previous record, or of the segment header if this record starts a segment. It is zero if
 	// the record is withheld.
 	Prev [HashBytes]byte
-	// Withheld reports that the line holds only a sequence number and a hash. The hash is unverified until it is
-	// checked against the Merkle tree.
+	// Withheld reports that the caller may not see the record, so the line holds only its sequence number and hash.
+	// Chain cannot verify that hash; it must be checked against the Merkle tree.
 	Withheld bool
 	// Time and Action are the raw field values of the record. They alias the line.
 	Time, Action []byte

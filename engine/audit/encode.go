@@ -49,9 +49,9 @@ const (
 	headerFirst = `","first":`
 )
 
-// body is the part of a line that does not depend on its position in the chain, from `,"time"` through the latency. It
-// is encoded outside the log's lock. A body is reused for successive records and caches the output of appendShared
-// while those fields stay the same.
+// body is the part of a record line that does not depend on its position in the hash chain: the fields from time
+// through latency_us. It is encoded outside the log's lock. A body is reused for successive records, and encodes the
+// sharedFields again only when they change.
 type body struct {
 	text       []byte
 	shared     sharedFields

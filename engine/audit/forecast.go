@@ -11,7 +11,8 @@ import (
 const (
 	// MaxDaysLeft caps the disk space forecast. It is also reported when retention frees space as fast as the log grows.
 	MaxDaysLeft = 3650
-	// compressionRatio is the ratio that the forecast assumes. Observed ratios are 7 to 8.
+	// compressionRatio is the segment compression ratio that the disk space forecast assumes. It is conservative:
+	// observed ratios are 7 to 8.
 	compressionRatio = 6
 	oneDay           = 24 * time.Hour
 )

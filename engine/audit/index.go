@@ -36,13 +36,16 @@ const (
 	// defaultBlockBytes is the approximate size of a block, which holds a few hundred records.
 	defaultBlockBytes = 256 << 10
 	maxBlocks         = 1 << 16
-	// maxBlockTerms limits the terms indexed per block. A block with more terms matches every term.
+	// maxBlockTerms limits the terms (hashed field values) indexed per block. A block with more terms is treated as a
+	// possible match for every term.
 	maxBlockTerms = 4096
-	// pageTerms is the approximate number of terms per page.
+	// pageTerms is the approximate number of terms per page. A page is the part of an index file that is read to look
+	// up one term.
 	pageTerms = 1500
 )
 
-// index is the decoded root of an index file.
+// index is the decoded root of an index file. The root is the signed part at the start of the file, which describes the
+// segment's blocks and the rest of the file.
 type index struct {
 	node     string
 	first    uint64 // sequence number of the segment's first record
@@ -110,7 +113,8 @@ const (
 	inKey // key ID, resource, or the last string of an item
 )
 
-// termBits masks the hash bits of a term. The remaining low bits hold a block number.
+// termBits selects the high bits of a term, which hold the hash of a field value. The remaining low bits hold the
+// number of a block that contains the value.
 const termBits = ^uint64(maxBlocks - 1)
 
 // termOf hashes a field value to a term. A collision only causes a search to scan a block needlessly.
@@ -347,8 +351,9 @@ func (s segmentRef) indexPath() string {
 	return strings.TrimSuffix(strings.TrimSuffix(s.path, compressedSuffix), segmentSuffix) + indexSuffix
 }
 
-// openIndex opens an index and returns it with the hash of its root. The root must either hash to trusted or be signed
-// by key. A corrupt index yields a damagedError.
+// openIndex opens an index file and returns it with the hash of its root. It verifies the root's signature with key,
+// unless the root's hash equals trusted, the hash of a root that was verified earlier. A corrupt index yields a
+// damagedError.
 func openIndex(path string, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash, error) {
 	f, err := os.Open(path)
 	if err != nil {

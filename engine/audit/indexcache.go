@@ -48,8 +48,9 @@ func (x *indexCache) has(first uint64) bool {
 	return x.known[first].segment != nil
 }
 
-// invalidate forces a segment's index to be verified again. why may be nil. If it is a damagedError, the index is
-// rebuilt instead, because the damage may be in a section that verification does not read.
+// invalidate discards the cached result for a segment's index, so that the index is verified again. The reason why may
+// be nil. If why is a damagedError, the index is rebuilt instead, because the damage may be in a section that
+// verification does not read.
 func (x *indexCache) invalidate(first uint64, why error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// LinesBytes is the approximate size of a result of Log.Lines. A peer RPC message has room for this much plus one
-// maximum-length line.
+// LinesBytes is the approximate number of bytes that one call to Log.Lines returns. A peer RPC message has room for
+// this many bytes plus one maximum-length line.
 const LinesBytes = 1 << 20
 
 // LinesQuery selects a range of lines from a log.

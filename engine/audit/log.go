@@ -27,12 +27,12 @@ const (
 const (
 	defaultSegmentBytes = 64 << 20
 	defaultReserveBytes = 1 << 20
-	// minSegmentBytes has room for a header and the longest line in addition to the largest reserve, rounded up to 64
-	// KiB. Any line therefore fits in a new segment.
+	// minSegmentBytes is large enough for a header, the longest line and the largest allowed Config.ReserveBytes,
+	// rounded up to a multiple of 64 KiB. Any line therefore fits in a new segment.
 	minSegmentBytes = int64(2*(maxHeader+maxLine)+64<<10-1) >> 16 << 16
 
-	// retentionReserveDivisor sets the fraction of the reserve that is kept for the audit records of segment removals,
-	// which free disk space.
+	// One part in retentionReserveDivisor of Config.ReserveBytes is set aside for the audit records of segment
+	// removals, so that the retention worker can still free space on a full disk.
 	retentionReserveDivisor = 32
 
 	// maxQueued bounds the bytes waiting to be written. Append blocks when it is reached.
@@ -57,8 +57,8 @@ type Config struct {
 	// whichever is less.
 	ReserveBytes int64
 	Durability   Durability
-	// StatementCopy is an optional path outside Dir for a second copy of the node's Statement, which makes it possible
-	// to detect that Dir was emptied.
+	// StatementCopy is an optional path outside Dir for a second copy of the node's signed retention Statement. The
+	// copy makes it possible to detect that Dir was emptied.
 	StatementCopy string
 	// Log receives operational messages. If nil, nothing is logged.
 	Log *slog.Logger
@@ -153,8 +153,8 @@ type Log struct {
 	failure error // latched error; all appends fail until the log is reopened
 	closing bool
 
-	// want is the number of pending records at which full is signaled. It is 0 unless the writer is waiting for a batch
-	// to fill.
+	// want is the number of unsynced records that the writer goroutine is waiting for before it writes a batch. Append
+	// signals the full channel once there are that many. want is 0 if the writer is not waiting.
 	want uint64
 	full chan struct{}
 
@@ -326,7 +326,8 @@ func (l *Log) admit(n int, r *Record) error {
 	}
 }
 
-// roll makes the spare the active segment and appends its header to the chain. The caller must hold l.mu.
+// roll makes the spare (the preallocated next segment) the active segment and appends its header to the hash chain. The
+// caller must hold l.mu.
 func (l *Log) roll() {
 	l.seg, l.spare, l.off = l.spare, nil, 0
 	l.seg.first = l.seq + 1
@@ -369,7 +370,7 @@ func (l *Log) advance(n int) {
 type Status struct {
 	// Latched reports that a write or sync failed. All appends fail until the node restarts.
 	Latched bool
-	// Reason tells the operator why the log is latched or the spare is missing.
+	// Reason tells the operator why Latched or SpareMissing is set.
 	Reason string
 	// Sequence is the last assigned sequence number. Durable is the last one synced to disk.
 	Sequence, Durable uint64

@@ -87,7 +87,7 @@ func parseLine(b []byte) (line, parseStatus) {
 	if len(b) > maxLine {
 		return line{}, lineInvalid
 	}
-	// Both values escape through bodyFields, so allocate them together.
+	// The cursor and the line both escape to the heap through the functions in bodyFields, so allocate them together.
 	p := struct {
 		cursor cursor
 		line   line

@@ -38,8 +38,8 @@ type Record struct {
 	// full line length from the reserve.
 	Administrative bool
 
-	// retention marks records of the retention worker. Part of the reserve is kept for them alone, because the worker
-	// frees disk space.
+	// retention marks a record written by the retention worker. Part of Config.ReserveBytes is set aside for these
+	// records, so that the worker can still free space on a full disk.
 	retention bool
 }
 

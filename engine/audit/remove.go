@@ -71,8 +71,8 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef, n
 	return err == nil, err
 }
 
-// endTime returns an upper bound for the timestamps in a segment: the start time of the first later segment that is not
-// future-dated.
+// endTime returns an upper bound for the timestamps in a segment, given the segments that follow it. The bound is the
+// start time of the first following segment that is not dated in the future.
 func (k *RetentionWorker) endTime(later []segmentRef, now clock.Reading) (at time.Time, err error) {
 	for _, ref := range later {
 		if at, err = k.startTime(ref); err != nil || !now.Future(at) {
@@ -153,8 +153,9 @@ func (k *RetentionWorker) scanSegment(ctx context.Context, ref segmentRef, from 
 	return s.at, found, errors.Join(err, file.Close())
 }
 
-// finishRemoval removes a segment that ends exactly where the signed statement says removal ended. Any other segment in
-// the removed range was placed there externally and is reported instead.
+// finishRemoval completes an interrupted removal: it deletes a segment that the signed retention statement already
+// lists as removed. The segment must end with the last removed record. Any other segment in the removed range was put
+// there by something other than this worker, so finishRemoval returns an error instead.
 func (k *RetentionWorker) finishRemoval(ctx context.Context, ref segmentRef) (bool, error) {
 	removal := k.statement.Removed
 	end, _, err := k.scanSegment(ctx, ref, chainPos{unknown: true}, nil)
@@ -207,7 +208,8 @@ func (k *RetentionWorker) recordRemoval(ref segmentRef, removal *Removal, result
 	return k.Log.waitSynced(context.Background(), receipt.Sequence)
 }
 
-// waitSynced waits until a record is durable or ctx is canceled. It fails if the log is latched.
+// waitSynced waits until the given record is durable or ctx is canceled. It fails if a write or sync of the log has
+// failed.
 func (l *Log) waitSynced(ctx context.Context, sequence uint64) error {
 	_, err := l.awaitDurable(ctx, sequence)
 	return cmp.Or(l.failed(), err)

@@ -30,8 +30,8 @@ func (l *Log) resume() error {
 	}
 	switch {
 	case n > 1 && refs[n-2].compressed:
-		// The newest two segments are never compressed, so either a segment was removed or the log restarted after a
-		// gap.
+		// The retention worker never compresses the newest two segments. If the second newest is compressed, either a
+		// segment was removed or the log restarted after a gap in the sequence numbers.
 		if header, err := readHeader(refs[n-1]); err != nil || header != nil && header.prev != (Hash{}) {
 			return errors.Join(err, &CorruptError{Dir: l.cfg.Dir, Finding: Finding{File: refs[n-1].name(), Sequence: refs[n-1].first,
 				Problem: "the previous segment is missing or was compressed externally"}})

@@ -25,11 +25,11 @@ const (
 	lowSpaceInterval  = 2 * time.Second
 	// throttleFactor is the ratio of sleep time to work time. It limits retention work to 1% of one CPU.
 	throttleFactor = 99
-	// protectedSegments is the number of newest segments that are never compressed or removed. Open needs the last two,
-	// and earlier releases cannot read compressed segments.
+	// protectedSegments is the number of newest segments that are never compressed or removed. Open reads the last two
+	// segments at startup, and earlier releases cannot read compressed segments.
 	protectedSegments = 2
-	// With fewer than nearlyFullSegments segments of free space, throttling is disabled. With less than
-	// 1/lowSpaceFraction of the disk free, segments are compressed regardless of age.
+	// If the free disk space is less than nearlyFullSegments segments, the retention worker runs without throttling. If
+	// less than 1/lowSpaceFraction of the disk is free, it compresses segments regardless of their age.
 	nearlyFullSegments = 4
 	lowSpaceFraction   = 10
 )
@@ -49,7 +49,8 @@ type RetentionConfig struct {
 	Needed func(s Span, nearlyFull bool) bool
 	// Now returns the current time. If nil, time.Now is used.
 	Now func() time.Time
-	// Clock provides the guarded time that decides whether a segment has expired. If nil, Now is trusted.
+	// Clock returns the time used to decide whether a segment has expired. Unlike Now, it is protected against jumps of
+	// the system clock. If Clock is nil, Now is used.
 	Clock func() clock.Reading
 
 	// Tests replace these: beforeStep simulates a crash before a step, space reports the size of the disk, and
@@ -261,7 +262,8 @@ func (k *RetentionWorker) loadStatement(refs []segmentRef) error {
 	return nil
 }
 
-// checkContinuity returns an error unless the log continues from the last closed position in the statement.
+// checkContinuity returns an error unless the hash chain continues from closed, the end of the last closed segment
+// according to the signed retention statement.
 func (k *RetentionWorker) checkContinuity(refs []segmentRef, closed Mark) error {
 	if closed.Sequence == 0 || k.statement.firstPos().next > closed.Sequence {
 		return nil

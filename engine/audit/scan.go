@@ -33,7 +33,8 @@ type scan struct {
 	ref  segmentRef
 	node string // owner of the log; empty until the first header is read
 	at   chainPos
-	// newest allows a torn write at the end of the segment. live means that the segment may be written concurrently.
+	// newest is set for the log's newest segment, which may end with a torn write. live is set if a running node may be
+	// writing the segment during the scan.
 	newest, live bool
 	report       func(Finding)
 	// record, if not nil, is called for each valid record.
@@ -200,9 +201,12 @@ func (s *scan) isPartialLine(off int64, b []byte) bool {
 	return bytes.Equal(due[:n], b[:n])
 }
 
-// isTornWrite reports whether b, which starts at off, could be a write of which only some sectors reached the disk.
-// That requires that the zeros cover whole sectors, that everything else is valid lines or fragments next to a hole,
-// and that no later line claims the missing records as durable. Such records were never acknowledged as durable.
+// isTornWrite reports whether b, which starts at off, could be a write of which only some sectors reached the disk. The
+// records in such a write were never acknowledged as durable. All of the following must hold:
+//
+//   - Each run of zeros (a hole) covers whole sectors.
+//   - The other bytes are valid lines, or line fragments next to a hole.
+//   - No later line claims that the missing records were durable.
 func (s *scan) isTornWrite(off int64, b []byte) bool {
 	aligned := func(i int) bool { return (off+int64(i))%sectorBytes == 0 }
 	for i := 0; i < len(b); {
@@ -234,7 +238,8 @@ func (s *scan) isTornWrite(off int64, b []byte) bool {
 	return true
 }
 
-// validFragment checks a run of bytes between holes. A run that follows a hole may start in the middle of a line.
+// validFragment reports whether b, the data between two holes (runs of zeroed sectors), could be part of a torn write.
+// If afterHole is set, b may start in the middle of a line.
 func (s *scan) validFragment(b []byte, afterHole bool) bool {
 	for first := true; len(b) > 0; first = false {
 		n := bytes.IndexByte(b, '\n') + 1

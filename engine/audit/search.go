@@ -65,8 +65,8 @@ type SearchResult struct {
 	Records []Entry `json:"records"` // newest first
 	// Next is the Query.Before value for the next page, or 0 if the whole log was searched.
 	Next uint64 `json:"next,omitempty"`
-	// Reached is set if the search stopped before filling the page. All records from that time onward have been
-	// searched.
+	// Reached is set if the search stopped before filling the page. Searches run backward in time, so all records from
+	// Reached onward have been searched.
 	Reached time.Time `json:"reached,omitzero"`
 }
 
@@ -191,7 +191,7 @@ func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), er
 	l.mu.Lock()
 	last := l.seq
 	l.mu.Unlock()
-	_ = l.waitSynced(ctx, last) // a latched log can still be read
+	_ = l.waitSynced(ctx, last) // the log can be read even after a write failure
 	return func() { <-l.searches }, nil
 }
 
@@ -242,9 +242,9 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 // defaultSearchTimeout applies if the context has no deadline.
 const defaultSearchTimeout = time.Minute
 
-// searchDeadline returns the time after which a search starts no further segment. It reserves a quarter of the time
-// until the deadline of ctx for finishing the current segment and sending the response, because the caller, such as a
-// peer, stops waiting at that deadline.
+// searchDeadline returns the time after which a search must not start on another segment. The caller, such as a peer,
+// stops waiting at the deadline of ctx. The last quarter of the remaining time is therefore reserved for finishing the
+// current segment and sending the response.
 func searchDeadline(ctx context.Context) time.Time {
 	now, left := time.Now(), defaultSearchTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -426,8 +426,8 @@ func timeOf(line []byte) time.Time {
 	return at
 }
 
-// lines searches a chunk of complete lines. If the query has needles, it skips directly to the lines that contain the
-// first one.
+// lines searches a chunk of complete lines. If the query has required substrings (s.needles), it skips directly to the
+// lines that contain the first of them.
 func (s *search) lines(part []byte) {
 	for len(part) > 0 {
 		start := 0

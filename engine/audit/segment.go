@@ -69,11 +69,11 @@ func listSegments(dir string) ([]segmentRef, error) {
 	return refs, nil
 }
 
-// segment is an open segment that is being written, or the spare.
+// segment is an open segment file: either the one being written or the preallocated next one (the spare).
 type segment struct {
 	file segmentFile
 	size int64
-	// first is the sequence number for naming the file when it is activated. It is 0 if the file already had its final
-	// name.
+	// first is the sequence number that goes into the file name when the spare is renamed to become the active segment.
+	// It is 0 if the file already had its final name when it was opened.
 	first uint64
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// maxRetry is the maximum backoff between attempts to allocate a spare.
+// maxRetry is the maximum backoff between attempts to preallocate the next segment file (the spare).
 const maxRetry = 30 * time.Second
 
 // maintainSpare preallocates the next segment so that no append has to wait for 64 MiB of zeros to be written. On
@@ -41,7 +41,8 @@ func (l *Log) maintainSpare(ctx context.Context) {
 	}
 }
 
-// setSpare publishes the result of an attempt to allocate the spare.
+// setSpare records the result of an attempt to preallocate the next segment, and wakes any appends that are waiting for
+// it.
 func (l *Log) setSpare(seg *segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +62,8 @@ func (l *Log) setSpare(seg *segment, err error) {
 	l.changed.Broadcast()
 }
 
-// createSpare reuses an intact spare from a previous run, or allocates a new one.
+// createSpare returns a zero-filled file for the next segment. It reuses an intact one from a previous run, or
+// allocates a new one.
 func (l *Log) createSpare(ctx context.Context) (*segment, error) {
 	path := filepath.Join(l.cfg.Dir, spareName)
 	seg, err := l.reuseSpare(path)

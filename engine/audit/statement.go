@@ -25,8 +25,9 @@ import (
 const (
 	// statementName is the file that holds the signed retention statement.
 	statementName = "audit-statement"
-	// slotBytes is the space for one statement. Two preallocated slots are written alternately, so that one survives a
-	// power failure and a statement can be written on a full disk.
+	// slotBytes is the space for one statement in the statement file. The file has two slots, which are written
+	// alternately so that one survives a power failure. Both are preallocated so that a statement can be written on a
+	// full disk.
 	slotBytes = 8 << 10
 
 	// maxSequence is far above any real sequence number and far enough below the uint64 limit to rule out overflow.

@@ -119,8 +119,8 @@ func Verify(dir string) (Report, error) {
 	return r, nil
 }
 
-// checkRemoved reports segments that exist although the statement lists them as removed, and that were therefore not
-// verified. One such segment is tolerated, because its removal may be in progress.
+// checkRemoved adds a finding if segments that the retention statement lists as removed still exist, because Verify
+// skips such segments. A single one is tolerated, because its removal may be in progress.
 func (r *Report) checkRemoved(refs []segmentRef) {
 	var there []segmentRef
 	for _, ref := range refs {
@@ -134,8 +134,8 @@ func (r *Report) checkRemoved(refs []segmentRef) {
 	}
 }
 
-// CheckKey adds a finding unless the log has a statement signed by the key with the given hex SHA-256 fingerprint.
-// Without one, removal by the retention policy cannot be distinguished from tampering.
+// CheckKey adds a finding unless the log has a retention statement signed by the key with the given hex SHA-256
+// fingerprint. Without such a statement, removal by the retention policy cannot be distinguished from tampering.
 func (r *Report) CheckKey(fingerprint string) {
 	switch {
 	case r.Statement == nil:

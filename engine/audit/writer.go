@@ -83,8 +83,9 @@ func (l *Log) inFlight(b *batch) uint64 {
 	return l.seq - b.synced
 }
 
-// awaitGroup waits briefly for as many records as there were concurrent callers, since those callers are likely to
-// append again soon. They then share one sync instead of two, which saves CPU time. A single caller never waits.
+// awaitGroup delays the next write briefly, until the number of pending records reaches callers, the number of
+// concurrent callers seen during the last write. Those callers are likely to append again soon, and can then share one
+// sync instead of two, which saves CPU time. It does not wait if there was only one caller.
 func (l *Log) awaitGroup(callers uint64, timer *time.Timer) {
 	l.mu.Lock()
 	waiting := l.seq - l.durable
@@ -154,7 +155,7 @@ func (l *Log) writeBatch(b *batch) error {
 	return nil
 }
 
-// activateSegment renames the spare to become the next segment and closes the previous one.
+// activateSegment renames the preallocated file of seg to its segment name and closes the previous segment.
 func (l *Log) activateSegment(seg *segment) error {
 	path := filepath.Join(l.cfg.Dir, segmentName(seg.first))
 	if err := l.cfg.storage.rename(filepath.Join(l.cfg.Dir, spareName), path); err != nil {

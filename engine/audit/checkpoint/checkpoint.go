@@ -90,8 +90,9 @@ func parseNumber(s string) (int64, error) {
 	return n, nil
 }
 
-// Open parses a checkpoint and verifies that it is signed by one of keys whose name matches its origin. An invalid
-// signature from any of keys is an error. Signatures from other keys are ignored.
+// Open parses a checkpoint and verifies that it is signed by one of the given keys, and that the name of that key
+// equals the checkpoint's origin. An invalid signature from any of the given keys is an error. Signatures from other
+// keys are ignored.
 func Open(signed []byte, keys ...note.Verifier) (Checkpoint, error) {
 	c, by, err := open(signed, keys)
 	if err != nil {

@@ -26,7 +26,8 @@ type Policy struct {
 	quorum  string
 }
 
-// party is either a witness, identified by key, or a group that requires cosignatures from need of its members.
+// party is a witness or a group in a policy. A witness has a key. A group has members, and need is the number of them
+// that must cosign.
 type party struct {
 	key     note.Verifier
 	need    int
@@ -221,8 +222,9 @@ func (p *Policy) missing(name string, by map[signerID]bool) string {
 
 // Node holds the keys that a policy lists for a cluster node.
 type Node struct {
-	// Log holds the verifier keys of the node's log; a signature from any one is sufficient. Listing only the HSM key
-	// makes a stolen in-memory key useless, but third-party tools may support only the in-memory key.
+	// Log holds the verifier keys of the node's log, which is signed with both an HSM key and an in-memory key. A
+	// signature from any listed key is sufficient. Listing only the HSM key makes a stolen in-memory key useless, but
+	// third-party tools may support only the in-memory key.
 	Log []string
 	// Witness is the verifier key for the node's cosignatures.
 	Witness string
@@ -237,12 +239,12 @@ func publicKey(key string) string {
 // ExternalWitness is a witness outside the cluster. URL may be empty.
 type ExternalWitness struct{ Key, URL string }
 
-// ClusterPolicy returns the policy file for a cluster. It requires cosignatures from a majority of the nodes, so that a
-// minority cannot present a log that the others have not seen, and from one external witness, if there are any. A node
-// also cosigns its own log, so the policy tolerates the same failures as Raft.
+// ClusterPolicy returns the trust policy file for a cluster. The policy requires cosignatures from a majority of the
+// nodes, so that a minority cannot present a log that the others have not seen. Each node also cosigns its own log, so
+// the policy tolerates the same node failures as Raft. If outside lists external witnesses, one of them must cosign too.
 //
-// former lists the keys of closed logs, so that their proofs remain valid. The format allows each public key for only
-// one log, so duplicates are omitted: the first occurrence wins, and the keys in nodes take precedence.
+// former lists the keys of logs that are no longer written, so that their proofs remain valid. The format allows each
+// public key for only one log, so a key in former is omitted if it is already listed.
 func ClusterPolicy(nodes []Node, outside []ExternalWitness, former ...string) ([]byte, error) {
 	var b strings.Builder
 	listed := map[string]bool{}

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// signInterval is the time between checkpoints of a growing log. witnessRetryInterval is the time between attempts
-	// to have an idle log's checkpoint cosigned by a witness that did not respond.
+	// signInterval is the time between checkpoints while the log is growing. While the log is idle, its last checkpoint
+	// is submitted to the witnesses again every witnessRetryInterval.
 	signInterval         = time.Second
 	witnessRetryInterval = 10 * time.Second
 	// witnessTimeout bounds the wait for witnesses, so that an unreachable witness does not block checkpoints.
@@ -34,7 +34,7 @@ const (
 type Config struct {
 	Log *audit.Log
 	Dir string // state directory; created if it does not exist
-	// Cluster and Node form the log's origin.
+	// Cluster and Node form the log's origin, the name that identifies the log in its checkpoints.
 	Cluster, Node string
 	// HSMKey (ECDSA P-256) and MemoryKey both sign this log's checkpoints. Cosigner is the key with which this node
 	// cosigns as a witness.

@@ -71,8 +71,8 @@ func (n *Notary) sign(ctx context.Context, head tree.Head) (*Signed, error) {
 	if n.signer == nil || n.first != head.First {
 		origin, memory := checkpoint.OriginFrom(n.Cluster, n.Node, head.First), n.MemoryKey
 		if head.First > 1 {
-			// A policy maps each key to a single log, so derive a new key. The previous log keeps its key, and existing
-			// proofs remain valid.
+			// The log has restarted after a gap and has a new origin. A trust policy allows each key for only one log,
+			// so derive a new key. The previous log keeps its key, and existing proofs remain valid.
 			seed, err := hkdf.Key(sha256.New, memory.Seed(), nil, "cryptoserve/1/audit-log/"+origin, ed25519.SeedSize)
 			if err != nil {
 				return nil, err
@@ -153,8 +153,8 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 	s.Text = slices.Concat(append([][]byte{s.Text}, lines...)...)
 }
 
-// resubmit sends an idle log's checkpoint to the external witnesses again. Anyone can replay an older checkpoint to
-// them, so they need regular confirmation that the log was not rolled back.
+// resubmit sends an idle log's checkpoint to the external witnesses again. Anyone can replay an older checkpoint to an
+// external witness, which looks like a rollback. Resubmitting the current checkpoint regularly prevents a false alarm.
 func (n *Notary) resubmit(ctx context.Context, s *Signed) {
 	n.resubmittedAt = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
@@ -196,8 +196,9 @@ func (n *Notary) feeder(w Witness) (*witness.Feeder, error) {
 // maxLoggedReasons bounds the distinct reasons that are logged for one ongoing problem.
 const maxLoggedReasons = 10
 
-// report logs each distinct error once per outage of the named witness; on a full disk, several errors alternate every
-// second. An empty name refers to the log itself.
+// report logs an error from the named witness, or from the log itself if name is empty. Each distinct error is logged
+// only once until a nil err reports success. Remembering only the last error would not be enough, because several
+// errors alternate every second on a full disk.
 func (n *Notary) report(name string, err error) {
 	if errors.Is(err, context.Canceled) {
 		return

@@ -5,9 +5,9 @@ import (
 	"errors"
 )
 
-// maxDisconnects is how many consecutive connections may close with unacknowledged records before the sink starts
-// bisecting. A collector without acknowledgments may drop the connection because of a single record, without
-// identifying it.
+// maxDisconnects is how many consecutive connections may close with unacknowledged records before the sink bisects the
+// batch to find a record that causes the disconnects. A collector that sends no acknowledgments may drop the connection
+// because of one record without identifying it.
 const maxDisconnects = 5
 
 var errDisconnected = rejectedError{"the collector closed the connection"}
@@ -24,9 +24,9 @@ func (s *Sink) noteDisconnect() {
 	}
 }
 
-// sendRecords sends records and returns how many the collector accepted. While the sink is bisecting, records count as
-// accepted only if the connection stays open afterward, and a disconnect counts as a rejection. The batch then shrinks
-// until the offending record is isolated.
+// sendRecords sends records and returns how many the collector accepted. While the sink is bisecting to find a record
+// that causes disconnects, records count as accepted only if the connection stays open afterward. A disconnect then
+// counts as a rejection, so the caller halves the batch until the offending record is isolated.
 func (s *Sink) sendRecords(ctx context.Context, to collector, records []record) (int, error) {
 	n, err := to.send(ctx, records)
 	if !s.bisecting {

@@ -62,8 +62,9 @@ func eventTypeOf(action string) eventType {
 	return t
 }
 
-// inferEvent classifies an action that a later version logged before a rollback. It is treated like a known action
-// with the same verb if that verb implies a specific read or change, and as a use otherwise.
+// inferEvent classifies an action that this version does not know, because a newer version logged it before the node
+// was rolled back. If a known action has the same verb and is a specific kind of read or change, its event is used.
+// Otherwise the result is rbac.EventUse.
 func inferEvent(resource, verb string) rbac.Event {
 	if resource == "crypto" {
 		return rbac.EventUse

@@ -2,7 +2,8 @@ package sink
 
 import "context"
 
-// maxRejections is how many times a collector may reject a record, with backoff, before a placeholder is sent.
+// maxRejections is how many times a collector may reject a record before the sink sends a placeholder event in its
+// place. The sink backs off between the attempts.
 const maxRejections = 5
 
 // rejection tracks a collector's responses to one record that was sent alone.
@@ -19,8 +20,9 @@ func (r *rejection) needsPlaceholder(sequence uint64) bool {
 	return r.sequence == sequence && r.times >= maxRejections && !r.placeholderSent
 }
 
-// sendPlaceholder sends the sequence number, hash and rejection reason in place of the next record. The record itself
-// is then retried once more, so a collector that was temporarily rejecting everything receives both.
+// sendPlaceholder sends a placeholder event for the next record, which the collector keeps rejecting. The event holds
+// the record's sequence number and hash and the rejection reason. The record itself is then tried once more, so a
+// collector that was only temporarily rejecting everything receives both.
 func (s *Sink) sendPlaceholder(ctx context.Context, to collector) error {
 	r := s.batch[0]
 	r.rejected = s.rejection.response

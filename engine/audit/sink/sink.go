@@ -25,8 +25,8 @@ const (
 	maxBackoff = 30 * time.Second
 	// cursorLookupTimeout bounds the lookup of the last delivered record.
 	cursorLookupTimeout = 5 * time.Second
-	// quietAttempts is the number of consecutive failures at which a warning is logged, so that a collector restart
-	// causes none.
+	// quietAttempts is the number of consecutive failed attempts after which a warning is logged. Earlier failures are
+	// not logged, so that a brief collector restart causes no warning.
 	quietAttempts = 3
 	// cursorSaveInterval is how often the cursor is saved.
 	cursorSaveInterval = 5 * time.Second
@@ -35,8 +35,8 @@ const (
 // Target is the protocol and address of a collector: RELP, HTTPS, Syslog or File.
 type Target interface {
 	open(ctx context.Context, o options) (collector, error)
-	// ackDelay is how long a connection must stay open after a record before it counts as delivered; 0 if the collector
-	// acknowledges records.
+	// ackDelay is how long the connection must stay open after a record was sent before the record counts as delivered.
+	// It is 0 if the collector acknowledges records.
 	ackDelay() time.Duration
 }
 
@@ -110,7 +110,8 @@ type Sink struct {
 	rejected    Gap
 }
 
-// pendingAck is a record that counts as delivered at the given time if the connection is still open.
+// pendingAck is a record sent to a collector that does not acknowledge records. It counts as delivered if the
+// connection is still open at the time at.
 type pendingAck struct {
 	audit.Mark
 	at time.Time
@@ -390,8 +391,8 @@ func (s *Sink) noteWorking() {
 	s.attempts, s.disconnects, s.failing = 0, 0, time.Time{}
 }
 
-// noteFailure records that a connection failed after being open for lived, and returns the delay before the next
-// attempt.
+// noteFailure records a failed delivery attempt and returns the delay before the next one. lived is how long the failed
+// attempt lasted.
 func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 	s.mu.Lock()
 	if lived > maxBackoff && s.oldest.IsZero() { // a long-lived idle connection was healthy

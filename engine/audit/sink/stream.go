@@ -67,12 +67,13 @@ func connect(conn net.Conn, timeout time.Duration, receive func(net.Conn) error)
 	return c
 }
 
-// quickAckConn sends a TCP ACK immediately after each read. Collectors write each acknowledgment separately, and
-// Nagle's algorithm (RFC 896) holds back the next one until then, so the usual 40 ms delayed ACK would limit throughput.
+// quickAckConn sends a TCP ACK immediately after each read. A collector writes each record acknowledgment separately,
+// and Nagle's algorithm (RFC 896) holds back its next write until the previous one has received a TCP ACK. The usual 40
+// ms ACK delay would therefore limit throughput.
 type quickAckConn struct{ net.Conn }
 
-// ackReadDelay lets acknowledgments accumulate before each read, because waking up for every one would dominate CPU
-// time.
+// ackReadDelay is the pause before each read from a collector. It lets acknowledgments accumulate, because waking up
+// for every one would dominate CPU time.
 const ackReadDelay = time.Millisecond
 
 func (p quickAckConn) Read(b []byte) (int, error) {

@@ -15,7 +15,7 @@ import (
 const (
 	tileHeight = checkpoint.TileHeight
 	tileWidth  = checkpoint.TileWidth
-	// rowCount is enough for 2^40 records.
+	// rowCount is the number of subtree hash files, one per tile level. Five levels are enough for 2^40 records.
 	rowCount = 5
 )
 

@@ -22,8 +22,8 @@ const (
 	headName = "head"
 	// saveInterval is how often the tree head is saved. At startup, records after the saved head are read again.
 	saveInterval = 10 * time.Second
-	// runBytes is how much of the log is read at a time. While catching up, the tree sleeps throttleFactor times as
-	// long as each read took, to leave CPU time for requests.
+	// runBytes is how much of the log is read at a time. While Grow works through a backlog, it sleeps after each read
+	// for throttleFactor times the duration of that read, to leave CPU time for requests.
 	runBytes       = 1 << 20
 	throttleFactor = 4
 )
@@ -267,8 +267,8 @@ func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 	return nil
 }
 
-// skipRemoved advances the tree to the given record and reports true if the retention policy removed all earlier
-// records.
+// skipRemoved reports whether the retention policy removed exactly the records before sequence number first. If so, it
+// advances the tree past them, using the subtree hashes in the retention statement.
 func (t *Tree) skipRemoved(first uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -280,7 +280,8 @@ func (t *Tree) skipRemoved(first uint64) bool {
 	return true
 }
 
-// complete stores the hashes of the subtrees that the last tile completes. The caller must hold t.mu.
+// complete is called when t.edge holds a full tile of leaves. It stores the hash of every subtree that ends with that
+// tile, and empties t.edge. The caller must hold t.mu.
 func (t *Tree) complete() error {
 	end := t.tiledLeaves + tileWidth
 	for row := range t.rows {

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// confirmDelay is how long after the first conflicting checkpoint a repeat of it confirms the conflict. It exceeds the
-// time that any request spends in flight.
+// confirmDelay is how long a log must keep presenting the same conflicting checkpoint before an alarm is raised. It
+// exceeds the time that any request spends in flight, so a delayed request cannot cause the alarm.
 const confirmDelay = 5 * time.Second
 
 // maxEvidence limits the number of evidence directories, so that an attacker cannot fill the disk. The oldest ones are
@@ -24,15 +24,13 @@ const maxEvidence = 1000
 
 // Alarm reports that a log signed two inconsistent checkpoints.
 //
-// A validly signed checkpoint may arrive late because it was delayed or replayed. Such a checkpoint is smaller than the
-// cosigned one, but the log's next checkpoint extends the cosigned one again. A log that was rolled back or forked
-// keeps sending conflicting checkpoints. A single conflict therefore raises no alarm, unless it is a different tree of
-// the same size.
+// A single checkpoint that conflicts with the cosigned one raises no alarm, unless it is a different tree of the same
+// size. It may be an older checkpoint that was delayed or replayed, in which case the log's next checkpoint extends the
+// cosigned one again. A log that was rolled back or forked keeps sending conflicting checkpoints.
 //
-// The alarm is raised by a second conflicting checkpoint. Without Config.GracePeriod, that is the next checkpoint,
-// provided that it is not smaller than the first. With a grace period, it is a checkpoint that arrives after the period
-// has passed without a consistent one. An alarm is not repeated until the log extends the cosigned checkpoint or the
-// witness restarts.
+// A second conflicting checkpoint raises the alarm. If Config.GracePeriod is zero, the second checkpoint must not be
+// smaller than the first. Otherwise, it must arrive after the grace period has passed without a consistent checkpoint.
+// An alarm is not repeated until the log extends the cosigned checkpoint or the witness restarts.
 type Alarm struct {
 	Origin string
 	// Cosigned is the size of the latest cosigned checkpoint. Shown is the size of the conflicting checkpoint.
@@ -73,7 +71,8 @@ func (w *Witness) stateOf(origin string) *logState {
 	return w.logs[origin]
 }
 
-// contradicts records a rejected tree and reports whether it should raise an alarm.
+// contradicts records that the witness rejected the tree shown, and reports whether to raise an Alarm. cosigned is the
+// latest cosigned tree, and patience is Config.GracePeriod.
 func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *RejectionError, patience time.Duration) bool {
 	switch {
 	case cosigned.N == 0 || shown == cosigned:

@@ -42,7 +42,8 @@ type Config struct {
 }
 
 // PublicGracePeriod is the Config.GracePeriod for a publicly reachable witness. Nodes resubmit their latest checkpoint
-// every 10 seconds, even if the log is idle.
+// every 10 seconds even if the log is idle, so a healthy log has several chances to answer a replayed checkpoint within
+// this period.
 const PublicGracePeriod = 35 * time.Second
 
 // Witness cosigns checkpoints. It is safe for concurrent use.
