@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// PlanAct returns the effects that an operation of package impact would have on its target, without performing it. The
-// caller must be authorized for the operation itself.
+// PlanAct previews a destructive operation: it returns the effects that the operation called name (see package impact)
+// would have on target, without performing it. The caller must be authorized for the operation itself.
 func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
 	r := c.Begin(rbac.PlanAction)
 	r.Resource = target
@@ -75,8 +75,9 @@ func (e *Engine) authorizePlan(
 	return user, nil
 }
 
-// computePlan authorizes the caller and computes the plan of an operation. Listing recent callers requires an audit
-// search, so callers is set only if the plan will be displayed.
+// computePlan authorizes the caller and computes the effects of an operation. If callers is true, the plan also lists
+// the applications that recently used the key. That requires an audit search, so set it only if the plan will be
+// displayed.
 func (e *Engine) computePlan(
 	ctx context.Context, c *usecase.Call, action rbac.Action, act *impact.Operation, target string, callers bool,
 ) (*impact.Plan, error) {

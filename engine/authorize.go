@@ -12,17 +12,17 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPlans bounds the cache of compiled plans.
+// maxPlans is the maximum number of cached authorization decisions (see plan).
 const maxPlans = 10_000
 
 // plan is a cached authorization decision that allows one subject one action in one context. It is valid until the
-// store's epoch changes.
+// store's epoch changes, which happens whenever a write may have affected a permission, a context or a key state.
 type plan struct {
 	key     planKey
 	epoch   uint64
 	tenant  usecase.TenantView
 	context *directory.Context
-	active  *keys.Version // of the named key, or of the context key
+	active  *keys.Version // active version of the named key or context key
 	counter *usageCounter // counts uses of active
 	// defaultSuite is the context's default algorithm. defaultSuiteErr is set if the FIPS mode does not allow
 	// encrypting with it.
@@ -36,12 +36,14 @@ type plan struct {
 	budget           limit.Allowance // the subject's decryption budget
 	// protectPolicies and processPolicies are the policies that apply to the action, or nil if there are none.
 	protectPolicies, processPolicies *policySet
-	// dek is the active version's data key as of the last call. It holds no reference, so acquiring it fails after
-	// eviction. If it is nil, the key is looked up in the cache.
+	// dek points to the cached data key of the active version, to save a cache lookup. The plan does not hold a
+	// reference count on the key, so acquire fails once the key has been evicted and zeroized. If dek is nil, the key
+	// is looked up in the cache.
 	dek atomic.Pointer[cachedKey[secret.Bytes]]
 }
 
-// strict reports whether the context requires a log barrier for each use instead of a lease.
+// strict reports whether the context has strict consistency. Each use of such a context waits for a Raft log barrier
+// instead of relying on the node's read lease.
 func (p *plan) strict() bool { return p != nil && p.context.Consistency == directory.Strict }
 
 // planKey identifies a plan. Exactly one of context and keyName is set.
@@ -58,7 +60,8 @@ var errContextName = &fault.Error{
 		"letters, digits, dots, hyphens and underscores"}},
 }
 
-// authorize checks that an application may use a context's key for an action, and requires a lease.
+// authorize checks that an application may use a context's key for an action. Unless the context has strict
+// consistency, it also fails if this node has no valid read lease.
 func (e *Engine) authorize(c *usecase.Call, action rbac.Action, context string) (*plan, error) {
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
@@ -83,7 +86,7 @@ func (e *Engine) planFor(c *usecase.Call, action rbac.Action, context string) (*
 	return p, nil
 }
 
-// cachedPlan returns the cached plan for k at this epoch, or nil.
+// cachedPlan returns the cached authorization decision for k, or nil if there is none for the given state epoch.
 func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 	if p := e.hotPlans.get(k, epoch); p != nil {
 		return p
@@ -98,7 +101,8 @@ func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 	return nil
 }
 
-// compilePlan builds a plan from the replicated state. The state is read after the epoch, so it is at least as recent.
+// compilePlan authorizes an action from the replicated state and returns the decision as a plan. The caller must read
+// epoch first, so that the plan is never based on state older than the epoch it is labeled with.
 func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, epoch uint64) (*plan, error) {
 	if !directory.ValidContextName(name) {
 		return nil, errContextName
@@ -140,8 +144,7 @@ var errKeyName = &fault.Error{
 		"lowercase letters, digits and hyphens"}},
 }
 
-// authorizeKey checks that an application may use a named key for an action, and requires a lease. The application
-// needs a grant for the key's context.
+// authorizeKey is like authorize for a named key. The application needs a grant for the key's context.
 func (e *Engine) authorizeKey(c *usecase.Call, action rbac.Action, name string) (*plan, error) {
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated

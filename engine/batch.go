@@ -16,7 +16,7 @@ import (
 // MaxBatch is the maximum number of items in a batch.
 const MaxBatch = audit.MaxItems
 
-// BatchItem is one plaintext or ciphertext frame in a batch.
+// BatchItem is one plaintext or ciphertext in a batch.
 type BatchItem struct {
 	Data           []byte
 	AssociatedData []byte
@@ -33,7 +33,7 @@ type BatchRequest struct {
 
 // BatchItemResult is the result for one item. Err is the error that the equivalent single operation would return.
 type BatchItemResult struct {
-	Data      []byte // frame or plaintext; aliases BatchResult.Dst
+	Data      []byte // ciphertext or plaintext; aliases BatchResult.Dst
 	Algorithm string
 	KeyID     string
 	Format    int
@@ -141,8 +141,9 @@ func (e *Engine) batch(
 	return out, nil
 }
 
-// retryItems reruns a batch if items were rejected and the replicated state has since changed. It reruns every item,
-// because the successful ones were also evaluated against the old state.
+// retryItems handles item failures that stale state could have caused. It waits for this node to catch up with the Raft
+// log and, if the state has changed, reruns the batch. It reruns every item, because the successful ones were also
+// evaluated against the old state.
 func (e *Engine) retryItems(
 	ctx context.Context, c *usecase.Call, in *BatchRequest, out *BatchResult, r *audit.Record, operate batchFunc,
 ) error {

@@ -99,8 +99,9 @@ func ContextAdvice(c *directory.Context) []string {
 
 // ContextChange holds the new values of a context.
 type ContextChange struct {
-	// ContextSpec replaces the current values, except for the name and derivation. An empty algorithm or format keeps
-	// the current value, regardless of the layers.
+	// ContextSpec replaces the context's current values, except for the name and derivation, which cannot change. If
+	// the algorithm or format is empty, the context keeps its current one, even if the classification layers suggest
+	// another.
 	ContextSpec
 
 	Revision uint32 // the revision that the update is based on

@@ -79,7 +79,7 @@ func (e *Engine) RotateContext(ctx context.Context, c *usecase.Call, name string
 
 var errAlreadyRotated = fault.New(fault.Conflict, "engine.rotate", "the key has already been rotated")
 
-// rotateContext rotates a context. If from is not empty, it must be the active version.
+// rotateContext rotates a context's key. If from is not empty, it fails unless from is the ID of the active version.
 func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from string) (RotateResult, error) {
 	r := c.Begin(rbac.RotateContext)
 	r.Context = name
@@ -152,7 +152,8 @@ func newKeyID(context string) string {
 	return keys.NewID(context, id)
 }
 
-// generateKeyPair generates a key pair for v, seals the private key and verifies that it can be unsealed.
+// generateKeyPair generates a key pair for v, encrypts the private key for storage and verifies that it can be
+// decrypted again.
 func (e *Engine) generateKeyPair(
 	ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error),
 ) error {

@@ -17,20 +17,20 @@ import (
 type ContextSpec struct {
 	Name        string
 	Description string
-	// Algorithm defaults to the algorithm that the layers resolve to. Without layers it defaults to AES-256-GCM, or to
-	// a hybrid algorithm if QuantumSafe is set.
+	// Algorithm defaults to the algorithm selected by the classification layers. Without layers it defaults to
+	// AES-256-GCM, or to a hybrid algorithm if QuantumSafe is set.
 	Algorithm  algs.Name
 	Format     uint8                // 0 means 4
 	Derivation directory.Derivation // defaults to salted
-	// The algorithm policy. If MinimumBits or QuantumSafe is unset, the layers' requirement applies, provided that the
-	// context's algorithm meets it.
+	// The following fields form the algorithm policy. If MinimumBits or QuantumSafe is unset, it is taken from the
+	// classification layers, provided that the context's algorithm meets that requirement.
 	Enforcement    directory.Enforcement
 	Allowed        []algs.Name
 	Ciphers, Modes []string // case-insensitive
 	MinimumBits    uint16
 	QuantumSafe    bool
-	// RotationDays is the rotation interval; 0 disables age-based rotation. If nil, it is taken from the layers, or is
-	// 0 without layers.
+	// RotationDays is the rotation interval; 0 disables age-based rotation. If it is nil, the classification layers
+	// determine the interval. A context without layers then has no age-based rotation.
 	RotationDays *uint16
 	RotateAfter  uint64
 	SelfService  bool
@@ -144,9 +144,9 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 	return nil
 }
 
-// applyLayerMinimums adds the strength that the layers require to the algorithm policy, unless spec sets its own
-// minimum or the context's algorithm would violate it. That can happen because the layers specify cipher strength, and
-// a hybrid algorithm's KEM is weaker than its cipher.
+// applyLayerMinimums adds the strength that the classification layers require to the context's algorithm policy. It
+// skips a minimum that spec sets itself, and one that the context's own algorithm would violate. A hybrid algorithm can
+// violate it because the layers specify cipher strength, and the algorithm's KEM is weaker than its cipher.
 func applyLayerMinimums(record *directory.Context, spec *ContextSpec, resolved *classify.Derived) {
 	own, _ := algs.Lookup(record.Algorithm)
 	if spec.MinimumBits == 0 && own.SecurityBits >= resolved.MinimumSecurityBits {

@@ -18,7 +18,8 @@ type DataKeyRequest struct {
 	Bytes          int // 16, 24, 32 or 64; 0 means 32
 }
 
-// DataKeyResult holds the wrapped key as a frame for Decrypt, and the plaintext key unless only the wrapped one was requested.
+// DataKeyResult holds a generated data key. Wrapped is the key as a ciphertext that Decrypt accepts. Plaintext is nil
+// if only the wrapped key was requested.
 type DataKeyResult struct {
 	Plaintext []byte
 	Wrapped   EncryptResult

@@ -24,8 +24,8 @@ type DecryptRequest struct {
 	Dst            []byte // the plaintext is appended to Dst[:0]; may be nil
 }
 
-// DecryptResult holds the plaintext. Rewrap means that the frame is not encrypted with the context's current key version or
-// format.
+// DecryptResult holds the plaintext. Rewrap is set if the ciphertext should be re-encrypted, because it does not use
+// the context's current key version or format.
 type DecryptResult struct {
 	Plaintext []byte
 	KeyID     string
@@ -50,9 +50,11 @@ func decryptFailed(cause fault.Cause) error {
 // errInvalidFrame is preallocated because every item of a batch may fail with it.
 var errInvalidFrame = decryptFailed(causeFrame)
 
-// Decrypt decrypts a frame. Every failure that depends on the ciphertext or its key is fault.DecryptFailed, with two
-// exceptions: fault.ContextMismatch if the frame belongs to another context in which the subject may decrypt, and
-// fault.AlgorithmNotApproved.
+// Decrypt decrypts a ciphertext. Every failure that depends on the ciphertext or its key is fault.DecryptFailed, with
+// two exceptions:
+//
+//   - fault.ContextMismatch, if the ciphertext belongs to another context in which the subject may decrypt.
+//   - fault.AlgorithmNotApproved, if the FIPS mode does not allow its algorithm.
 func (e *Engine) Decrypt(ctx context.Context, c *usecase.Call, in *DecryptRequest) (DecryptResult, error) {
 	r := c.Begin(rbac.Decrypt)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
@@ -88,8 +90,8 @@ func (e *Engine) decrypt(
 	return DecryptResult{Plaintext: o.plaintext, KeyID: o.keyID, Rewrap: o.needsRewrap(p)}, nil
 }
 
-// decryptFrame authorizes, checks limits and policies, and decrypts. The plaintext must not leave the engine before the
-// recheck.
+// decryptFrame authorizes the call, checks limits and policies, and decrypts one ciphertext. The caller must not
+// release the plaintext until recheckDecrypt has confirmed that the permission still holds.
 func (e *Engine) decryptFrame(
 	ctx context.Context, c *usecase.Call, action rbac.Action, in *DecryptRequest, r *audit.Record,
 ) (*plan, decryptedFrame, error) {
@@ -110,7 +112,7 @@ func (e *Engine) decryptFrame(
 	return p, o, err
 }
 
-// decryptedFrame holds a frame and its plaintext. It is partially filled in if decryption fails.
+// decryptedFrame holds a parsed ciphertext (frame) and its plaintext. It is partially filled in if decryption fails.
 type decryptedFrame struct {
 	frame     envelope.Frame
 	keyID     string // empty until a usable key is found
@@ -199,8 +201,8 @@ func (k *frameKey) release() {
 	clear(k.shared)
 }
 
-// keyForFrame returns the key for a frame, which the caller must release. If there is no usable key, it returns the
-// cause, and the caller must treat the frame as if the key were wrong.
+// keyForFrame returns the key that decrypts a ciphertext. The caller must release the key. If there is no usable key,
+// keyForFrame returns a cause for the audit record, and the caller must fail exactly as it would with a wrong key.
 func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (frameKey, fault.Cause, error) {
 	f := &o.frame
 	if f.OriginalHybrid { // always a legacy key; the header has no context, so lookup timing must not reveal other keys
@@ -239,7 +241,8 @@ func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (f
 	return frameKey{shared: shared}, "", nil
 }
 
-// recheckDecrypt authorizes again if the epoch has changed since the plan was compiled. Call RenewLease first.
+// recheckDecrypt confirms after a decryption that the subject is still allowed to perform it. It does nothing if the
+// store's epoch shows that no relevant write has been applied since p was compiled. Call RenewLease first.
 func (e *Engine) recheckDecrypt(
 	c *usecase.Call, action rbac.Action, p *plan, o *decryptedFrame, size int, r *audit.Record,
 ) error {
@@ -303,7 +306,8 @@ func canDecrypt(v *keys.Version, f *envelope.Frame) bool {
 	case f.Algorithm == v.Algorithm:
 		return f.Format == 4 || v.Bits == row.KeyBits
 	default:
-		// Format 4 binds each message key to its algorithm, so one data key serves all AEAD algorithms.
+		// In format 4, the algorithm is an input to the derivation of each message key, so one data key can safely
+		// serve all AEAD algorithms.
 		return f.Format == 4 && row.Class == algs.ClassAEAD && v.Derived() && v.Bits == keys.DEKBits
 	}
 }

@@ -81,7 +81,8 @@ func (e *Engine) encrypt(
 	return EncryptResult{}, errKeyChanging
 }
 
-// encryptedMessage is the result of encryptMessage, which must not leave the engine before the recheck.
+// encryptedMessage is the result of encryptMessage. It must not be returned to the client until recheckProtect has
+// confirmed that the permission still holds.
 type encryptedMessage struct {
 	plan     *plan
 	row      algs.Row
@@ -90,9 +91,9 @@ type encryptedMessage struct {
 	warnings []string
 }
 
-// encryptMessage authorizes, checks limits and policies, and encrypts. It returns errSuperseded if the key version is
-// no longer active. If spend is set, as it is on the first attempt only, the message counts against the context's rate
-// limit.
+// encryptMessage authorizes the call, checks limits and policies, and encrypts. It returns errSuperseded if the key
+// version is no longer active. If spend is true, the message counts against the context's rate limit. Callers set spend
+// only on the first attempt, so that a restart is not charged again.
 func (e *Engine) encryptMessage(
 	ctx context.Context, c *usecase.Call, action rbac.Action, in *EncryptRequest, spend bool, r *audit.Record,
 ) (w encryptedMessage, err error) {
@@ -143,8 +144,9 @@ func requireProtect(v *keys.Version) error {
 	return fault.New(fault.KeyState, "engine.encrypt", "the key version cannot protect new data because its state is "+v.State.String())
 }
 
-// recheckProtect authorizes again if the epoch has changed since the plan was compiled. It reports whether the
-// operation must restart because another key version is active. Call RenewLease first.
+// recheckProtect confirms after an encryption or signature that the subject is still allowed to perform it, and reports
+// whether the operation must restart because its key version is no longer active. It does nothing if the store's epoch
+// shows that no relevant write has been applied since p was compiled. Call RenewLease first.
 func (e *Engine) recheckProtect(
 	c *usecase.Call, action rbac.Action, p *plan, row algs.Row, size int, r *audit.Record,
 ) (bool, error) {

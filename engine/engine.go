@@ -52,12 +52,13 @@ type Vault interface {
 	DecryptGCM(ctx context.Context, blob, sealed, associated []byte) ([]byte, error)
 	MAC(ctx context.Context, name algs.Name, blob, message []byte) ([]byte, error)
 	// ImportPair generates an RSA key pair for importing wrapped keys (PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP) and returns
-	// the OAEP hash to use with it. ImportWrapped converts a key wrapped for that pair into a blob.
+	// the OAEP hash to use with it. ImportWrapped takes a key that was wrapped with that pair's public key and returns
+	// it as a key blob like those from GenerateKey.
 	ImportPair(ctx context.Context, tenant string) (public, blob []byte, hash algs.Name, err error)
 	ImportWrapped(ctx context.Context, tenant string, pair []byte, name algs.Name, wrapped, public []byte) (spki, blob []byte, err error)
-	// UnwrapLegacy converts a wrapped legacy master secret into a blob without leaving an object in the HSM. KeepLegacy
-	// stores it as the token object cs-legacy-<number>. LegacyExpand is like ExpandWith, but uses that object or the
-	// blob.
+	// These methods handle master secrets imported from upstream CryptoServe. UnwrapLegacy converts a wrapped secret
+	// into a key blob without leaving an object in the HSM. KeepLegacy stores the secret as the PKCS#11 token object
+	// cs-legacy-<number>. LegacyExpand is like ExpandWith, but derives from that object or from the blob.
 	UnwrapLegacy(ctx context.Context, tenant string, pair, wrapped []byte) (blob, kcv []byte, err error)
 	KeepLegacy(ctx context.Context, number uint32, kcv, pair, wrapped []byte) error
 	LegacyExpand(ctx context.Context, number uint32, blob, kcv, info []byte, n int) (secret.Bytes, error)
@@ -119,7 +120,8 @@ type Config struct {
 	TokenCalls int
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
-	// Clock guards Now for irreversible operations and must read the same clock. Nil trusts Now.
+	// Clock protects irreversible operations, such as key destruction, from jumps of the system clock. It must read the
+	// same clock as Now. If it is nil, Now is trusted.
 	Clock *clock.Guard
 	// RelyingParty is the WebAuthn relying party ID, a DNS name. If it is empty, passkeys are disabled.
 	RelyingParty string
@@ -183,7 +185,7 @@ func New(c Config) (*Engine, error) {
 	}
 	plans, err := otter.New(&otter.Options[planKey, *plan]{
 		MaximumSize: maxPlans,
-		// Expire idle plans, because each one keeps a snapshot of the state in memory.
+		// Expire unused authorization plans, because each one keeps a snapshot of the state in memory.
 		ExpiryCalculator: otter.ExpiryAccessing[planKey, *plan](defaultCacheIdle),
 	})
 	if err != nil {

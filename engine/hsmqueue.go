@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// queueTimeout is how long a call waits for a slot.
+// queueTimeout is how long a call waits in the queue for the HSM or for CPU-intensive work.
 const queueTimeout = 10 * time.Second
 
 // acquireSlot waits for a queue slot on behalf of the caller in ctx (see quota.WithCaller) and returns a function that

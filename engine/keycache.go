@@ -163,8 +163,9 @@ func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
 	}
 }
 
-// Tend evicts cached keys whose version is no longer usable, or all keys if the HSM grace period has expired. It also
-// writes the audit records for coalesced denials. The appliance calls it every second.
+// Tend performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached keys whose
+// version is no longer usable, or all keys if the HSM has been down for longer than the grace period. It also writes
+// summary audit records for rate limit denials that were only counted.
 func (e *Engine) Tend() {
 	e.updateCoarseNow()
 	e.hotPlans.reset()
@@ -182,8 +183,9 @@ func (e *Engine) evictKey(keyID string) {
 	e.decryptionKeys.evict(keyID)
 }
 
-// sweepDuration is how long the caches are swept after an epoch change. An operation authorized before the change may
-// still add a key, so it must exceed the duration of any operation.
+// sweepDuration is how long the key caches keep being checked for unusable keys after a write changes the store's
+// epoch. An operation authorized before the write may still add a key to a cache, so sweepDuration must exceed the
+// duration of any operation.
 const sweepDuration = 2 * time.Minute
 
 // sweepWindow tracks the period during which the caches must be swept.
@@ -193,7 +195,7 @@ type sweepWindow struct {
 	until time.Time
 }
 
-// due reports whether the epoch has changed within sweepDuration.
+// due reports whether the caches need a sweep, which they do for sweepDuration after each change of the store's epoch.
 func (s *sweepWindow) due(epoch uint64, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -122,7 +122,7 @@ func specMatchesKey(o *keys.Object, spec KeySpec) bool {
 		(spec.Protection == keys.ProtectionUnknown || spec.Protection == o.Protection)
 }
 
-// importMaterial unwraps the key of a version.
+// importMaterial unwraps the key in an import request and stores it in v.
 func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Version, in ImportRequest) error {
 	row, ok := algs.Lookup(o.Algorithm)
 	if !ok {
@@ -162,7 +162,8 @@ func (e *Engine) checkHashRestriction(v *keys.Version) error {
 			"finalise 3', or import a key without the restriction")
 }
 
-// importOnHost parses and seals an unwrapped key, which is PKCS#8 for a private key and raw bytes for a secret key.
+// importOnHost parses an unwrapped key and stores it, encrypted, in v. key is PKCS#8 for a private key and raw bytes
+// for a secret key.
 func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version, key secret.Bytes) error {
 	var public, private []byte
 	var err error
@@ -210,7 +211,8 @@ func (e *Engine) generateImportPair(ctx context.Context, i *keys.Import) error {
 	return err
 }
 
-// importAlgorithm is the algorithm in the derive.Owner of an import's private key.
+// importAlgorithm is the algorithm name in the associated data (derive.Owner) with which an import's private key is
+// encrypted.
 const importAlgorithm = "RSA"
 
 const maxWrappedKeyBytes = 16 << 10

@@ -21,7 +21,8 @@ func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[secret.By
 	})
 }
 
-// dekFor is like dek, but remembers the active version's key in the plan.
+// dekFor is like dek, but if v is the active version it also stores the key in p, so that later calls with the same
+// plan skip the cache lookup.
 func (e *Engine) dekFor(ctx context.Context, p *plan, v *keys.Version) (*cachedKey[secret.Bytes], error) {
 	if v != p.active {
 		return e.dek(ctx, v)

@@ -31,8 +31,8 @@ type LegacyPair = upstream.KeyPair
 
 // LegacyRequest imports key versions from an upstream CryptoServe deployment.
 type LegacyRequest struct {
-	// Import is the ID of the import for which the master key in Wrapped is wrapped. Both are empty if the master key
-	// is already imported.
+	// Import is the ID of the pending import whose public key wrapped the master key in Wrapped. Both fields are empty
+	// if the master key is already imported.
 	Import   string
 	Wrapped  []byte
 	Master   uint32 // number of an already imported master key, or 0
@@ -147,8 +147,8 @@ func (e *Engine) storeLegacyInHSM(ctx context.Context, m *keys.LegacyMaster, pai
 	}
 }
 
-// legacyPairs decrypts the private keys of new key pairs and seals them for this cluster. Pairs that are already
-// imported are counted and skipped, so an interrupted import can be repeated.
+// legacyPairs decrypts the private keys of upstream CryptoServe key pairs and re-encrypts them for storage in this
+// cluster. Pairs that are already imported are counted and skipped, so an interrupted import can be repeated.
 func (e *Engine) legacyPairs(
 	ctx context.Context, tenant usecase.TenantView, tenantID string, m *keys.LegacyMaster, list []LegacyPair,
 ) (added []keys.LegacyKey, known int, err error) {

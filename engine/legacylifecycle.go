@@ -68,8 +68,8 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 }
 
 // DestroyLegacy schedules an imported master key and all its key versions for destruction after the tenant's waiting
-// period, during which they cannot be used. If approval is required, it returns the approval request. It fails if a key
-// was used more recently than one waiting period ago. A reason is required.
+// period. The keys cannot be used while they wait. It fails if any of them was used recently, that is, less than one
+// waiting period ago. A reason is required. If the operation needs approval, DestroyLegacy returns the approval request.
 func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = legacyLabel(number)

@@ -20,7 +20,7 @@ type VersionInfo struct {
 	Active bool
 	// Shreddable reports whether destroying the version makes its key unrecoverable, even with the master key.
 	Shreddable bool
-	// Usage is the committed usage of all nodes plus this node's unflushed usage.
+	// Usage is the usage that all nodes have committed, plus the usage that this node has not committed yet.
 	Usage keys.Usage
 }
 
@@ -146,7 +146,7 @@ type Destruction struct {
 // maxWaitDays is the maximum waiting period, the same as in tenant settings.
 const maxWaitDays = 366
 
-// warnNotShreddable is the warning for a destruction that cannot shred the key.
+// warnNotShreddable warns that a destroyed version's key can still be derived from the master key.
 const warnNotShreddable = "this context derives its keys deterministically: the appliance will reject the " +
 	"destroyed version, but anyone with the master key can derive its key again"
 

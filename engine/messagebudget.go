@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// budgetBlock is the number of messages that a node reserves from a key version's message limit at a time, so the whole
-// limit takes 4,096 reservations. Messages left over when a node stops count as used.
+// budgetBlock is the number of messages that a node reserves at a time from a key version's limit of 2^32 messages.
+// Reserved messages that are unused when a node stops count as used.
 const budgetBlock = 1 << 20
 
 // rotateByCountTimeout bounds a rotation triggered by the message count.
@@ -26,8 +26,9 @@ type messageBudget struct {
 	refill    sync.Mutex // held while reserving the next block
 }
 
-// messageBudgets holds a budget for each active key version that has a message limit. The remainder of an older version
-// is discarded and counts as used, so there is about one budget per key.
+// messageBudgets holds this node's reservation for each active key version that has a message limit. After a rotation,
+// the unused part of the older version's reservation is discarded and counts as used, so the map holds about one entry
+// per key.
 type messageBudgets struct{ byKey sync.Map } // key version ID -> *messageBudget
 
 func (m *messageBudgets) forVersion(v *keys.Version) *messageBudget {
@@ -58,9 +59,9 @@ var errSuperseded = errors.New("engine: the key version is no longer active")
 var errMessageLimit = fault.New(fault.KeyState, "engine.usage",
 	"the key version has reached its message limit; rotate the context or named key")
 
-// spendMessage counts one message against the version's limit of keys.GCMRandomNonceLimit, reserving another block if
-// this node has none left. Once the reserved total reaches keys.RotateAt, the key is rotated. It returns errSuperseded
-// if the version is no longer active.
+// spendMessage counts one message against the version's message limit (keys.GCMRandomNonceLimit). If this node has used
+// up its reservation, it first reserves another block through the Raft log. Once all nodes together have reserved
+// keys.RotateAt messages, it rotates the key. It returns errSuperseded if the version is no longer active.
 func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	m := e.budgets.forVersion(v)
 	if m.remaining.Add(-1) >= 0 {
@@ -89,7 +90,8 @@ func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 }
 
 // rotateByCount rotates a key whose active version is near its message limit. A failure is only logged, because the
-// current block is still valid and the next reservation retries. The rotation continues if the caller disconnects.
+// node can still use the messages it has reserved, and the next reservation retries the rotation. The rotation
+// continues if the caller disconnects.
 func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
 	if !e.isActive(v) {
 		return

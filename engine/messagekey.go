@@ -24,7 +24,7 @@ const (
 // MessageKeyRequest describes a message key to issue; see package envelope.
 type MessageKeyRequest struct {
 	Context  string
-	Head     []byte // for decryption: the frame up to its nonce
+	Head     []byte // for decryption: the ciphertext up to its nonce
 	Messages int    // expected number of messages; 0 means 1,000
 }
 
@@ -40,7 +40,8 @@ type MessageKeyResult struct {
 	Warnings  []string
 }
 
-// MessageKey issues a key for client-side encryption. The data key from which it is derived never leaves the node.
+// MessageKey issues a key for client-side encryption. The key is derived from the context's data key, which never
+// leaves the node.
 func (e *Engine) MessageKey(ctx context.Context, c *usecase.Call, in *MessageKeyRequest) (MessageKeyResult, error) {
 	return e.issueMessageKey(ctx, c, rbac.MessageKey, in, e.newMessageKey)
 }
@@ -65,14 +66,15 @@ type issuedKey struct {
 	countUse func(messages int)
 }
 
-// actionPlan is the plan for one entry of messageKeyActions.
+// actionPlan is the authorization decision for one of the actions listed in messageKeyActions.
 type actionPlan struct {
 	*plan
 
 	action rbac.Action
 }
 
-// keyIssuer produces a message key. The first plan is for the action itself.
+// keyIssuer produces a message key. plans[0] authorizes the requested action; the others authorize the actions that the
+// key enables.
 type keyIssuer func(ctx context.Context, c *usecase.Call, plans []actionPlan, in *MessageKeyRequest,
 	r *audit.Record) (issuedKey, error)
 
@@ -93,7 +95,8 @@ func (e *Engine) issueMessageKey(
 	return out, nil
 }
 
-// issueMessageKeyAtEpoch issues a message key, restarting if the epoch changes after authorization.
+// issueMessageKeyAtEpoch issues a message key. It starts over if a write that may affect permissions or keys is applied
+// after the call was authorized.
 func (e *Engine) issueMessageKeyAtEpoch(
 	ctx context.Context, c *usecase.Call, action rbac.Action, in *MessageKeyRequest, r *audit.Record, issue keyIssuer,
 ) (MessageKeyResult, error) {
@@ -208,7 +211,7 @@ func (e *Engine) newMessageKey(
 	}, err
 }
 
-// messageKey returns a new message key and the prefix of its frames.
+// messageKey returns a new message key and the header that starts every ciphertext encrypted with it.
 func (m *encrypter) messageKey() (head, key []byte, err error) {
 	params := m.params
 	var secret []byte

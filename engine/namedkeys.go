@@ -154,7 +154,7 @@ func (e *Engine) RotateKey(ctx context.Context, c *usecase.Call, name string) (K
 	return e.rotateKey(ctx, c, name, "")
 }
 
-// rotateKey rotates a named key. If from is not empty, it must be the active version.
+// rotateKey rotates a named key. If from is not empty, it fails unless from is the ID of the active version.
 func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from string) (KeyInfo, error) {
 	return e.addKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
 		if from != "" && o.ActiveKey != from {

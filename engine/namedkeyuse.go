@@ -83,9 +83,9 @@ func (e *Engine) keyPlan(
 // maxCandidateVersions bounds the number of versions tried if the request does not specify one.
 const maxCandidateVersions = 16
 
-// processWithKey runs an operation that processes existing data with a named key. It calls work with the version keyID,
-// or with each usable version, newest first, until work returns true. If no version matches, it returns noMatchErr,
-// which may be nil.
+// processWithKey runs an operation that decrypts or verifies existing data with a named key. If keyID is set, it calls
+// work with that version. Otherwise it tries the usable versions, newest first, until work returns true. If no version
+// matches, it returns noMatchErr, which may be nil.
 func (e *Engine) processWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name, keyID string,
 	purpose keys.Purpose,
@@ -151,8 +151,8 @@ func (e *Engine) processWithKey(
 	return e.base.Finish(c, r, err)
 }
 
-// errNoVersionMatched means that work did not succeed with any version. Its kind is NotFound so that the operation is
-// retried if the state has changed.
+// errNoVersionMatched means that no key version could decrypt or verify the data. Its kind is NotFound because
+// RetryIfChanged retries that kind: this node may not yet have applied the write that created the right version.
 var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no key version matched")
 
 // candidates returns the usable versions of the plan's named key, newest first. If keyID is set, only that version is
@@ -185,8 +185,8 @@ func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {
 	return may, nil
 }
 
-// recheckProcess authorizes again if the epoch has changed since the plan was compiled. v is nil if no version matched.
-// Call RenewLease first.
+// recheckProcess is like recheckDecrypt for a named key: it confirms that the subject may still perform the operation
+// with v. v is nil if no version matched. Call RenewLease first.
 func (e *Engine) recheckProcess(
 	c *usecase.Call, action rbac.Action, p *plan, v *keys.Version, row algs.Row, r *audit.Record,
 ) error {
@@ -222,8 +222,9 @@ type SecretResult struct {
 	Warnings  []string
 }
 
-// processWithVersion is like processWithKey, but uses only the requested or active version. It is for operations whose
-// result does not reveal that the version was wrong.
+// processWithVersion is like processWithKey, but uses only the requested version, or the active one by default. It is
+// for decapsulation and key agreement, where trying several versions is impossible because a wrong one yields a
+// different secret rather than an error.
 func (e *Engine) processWithVersion(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, use KeyUse, purpose keys.Purpose,
 	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),

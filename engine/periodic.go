@@ -36,9 +36,13 @@ type taskState struct {
 	lastResealFailure storedKeyID
 }
 
-// RunDuties runs one round of periodic tasks. The leader rotates keys that are due by age or usage, destroys key
-// versions and deletes tenants whose waiting period is over, and re-encrypts stored keys under a new master key. Every
-// node then runs the backup schedule and erases destroyed keys from its own disk.
+// RunDuties runs one round of periodic tasks. The leader:
+//
+//   - rotates keys that are due by age or usage;
+//   - destroys key versions and deletes tenants whose waiting period is over;
+//   - re-encrypts stored keys under a new master key.
+//
+// Every node then runs the backup schedule and erases destroyed keys from its own disk.
 //
 // Each command specifies the state it expects, so if two nodes both believe that they are the leader, the second
 // command is rejected. A failed task does not stop the others.
@@ -132,9 +136,9 @@ func (e *Engine) shred(ctx context.Context, v *keys.Version, now int64) error {
 	return err
 }
 
-// rotateDue rotates a tenant's contexts and named keys that are due. Disabled ones are rotated only after a master key
-// rotation, so that they are safe to enable again. A suspended version is rotated only after it is resumed, because a
-// new version would defeat the suspension.
+// rotateDue rotates a tenant's contexts and named keys that are due. Disabled contexts and keys are not rotated by age
+// or usage. They are still rotated after a master key rotation, so that they are safe to enable again. A key whose
+// active version is suspended is not rotated until it is resumed, because a new version would defeat the suspension.
 func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 	e, tenantID := r.engine, t.ID
 	tenant := e.store.View().Tenant(tenantID)
@@ -172,9 +176,12 @@ func (r *taskRound) dueByAge(active *keys.Version, days uint16) bool {
 		(r.now.UnixMilli()-active.CreatedAt >= int64(days)*dayMillis || r.clock.Future(time.UnixMilli(active.CreatedAt)))
 }
 
-// replacedMasterKeys returns a predicate that reports whether an active version must be rotated because its master key
-// was rotated with RotateKeys set. A new cluster master key supersedes earlier cluster master keys; a new tenant master
-// key supersedes all earlier ones. Imported versions are exempt, because other systems use the same key.
+// replacedMasterKeys returns a predicate that reports whether an active key version must be rotated because the master
+// key it was created under has been replaced, with the RotateKeys option set.
+//
+// A new cluster master key replaces only earlier cluster master keys. A new tenant master key replaces all master keys
+// that the tenant used before. Imported versions are never rotated for this reason, because other systems use the same
+// key.
 func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active *keys.Version) bool {
 	list, current := view.MasterKeys(), view.Generation(tenant)
 	return func(active *keys.Version) bool {
@@ -192,14 +199,16 @@ func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active
 	}
 }
 
-// createdUnder returns the master key generation under which a version was created. Re-encrypting a stored key does not
-// change it, because an attacker who had the earlier master key may still have the key itself.
+// createdUnder returns the generation of the master key under which a version was created. Re-encrypting the stored key
+// under a newer master key does not change the result, because an attacker who had the earlier master key may already
+// have decrypted it.
 func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) uint32 {
 	if len(v.Sealed) == 0 {
 		return v.MasterKey()
 	}
-	// A key resealed before cluster protocol version 4 has no Origin, so also infer the generation from the creation
-	// time. Ignore activation times in the future, which would make every new version look older.
+	// A key that was re-encrypted before cluster protocol version 4 does not record its original generation in Origin,
+	// so also infer the generation from the key's creation time. A master key with an activation time in the future
+	// counts as already active. Otherwise every new version would appear to predate it.
 	byTime, own := uint32(1), false
 	for _, m := range masters {
 		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)

@@ -73,7 +73,8 @@ func strictness(e directory.Enforcement) int {
 	}
 }
 
-// tenantPolicies holds a tenant's enabled policies, strictest first. They are at least as recent as epoch.
+// tenantPolicies holds a tenant's enabled policies, strictest first. The epoch field is the store's epoch when they
+// were last checked against the replicated state.
 type tenantPolicies struct {
 	mu      sync.Mutex
 	epoch   uint64
@@ -108,7 +109,8 @@ func newPolicyCache() (*policyCache, error) {
 	return &policyCache{tenants: cache, rules: compiled}, nil
 }
 
-// forTenant returns a tenant's enabled policies as of epoch or later. The caller must read epoch before the tenant view.
+// forTenant returns a tenant's enabled policies, reloading them if epoch differs from the cached one. The caller must
+// read the store's epoch before it obtains tenant, so that old policies are never cached under a newer epoch.
 func (b *policyCache) forTenant(id string, tenant usecase.TenantView, epoch uint64) []*compiledPolicy {
 	policies, ok := b.tenants.GetIfPresent(id)
 	if !ok {

@@ -15,8 +15,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// policySet holds the policies that apply to a plan's action in one usage class, with the input common to all calls.
-// Static policies are evaluated once per algorithm.
+// policySet holds the policies that apply to one action in one usage class (protect or process), and the rule input
+// that is the same for every call. Static policies depend on neither data size nor time, so they are evaluated once per
+// algorithm. Dynamic policies are evaluated on every call.
 type policySet struct {
 	static, dynamic []*compiledPolicy
 	input           rules.Input // without algorithm, size and time
@@ -164,10 +165,12 @@ func (c *policySet) verdictFor(row algs.Row) *staticVerdict {
 	return v
 }
 
-// sizeUnknown is the size of a stream of unknown length. Dynamic policies are then evaluated at the end of the stream.
+// sizeUnknown stands in for the data size of a stream of unknown length. Policies that depend on size or time are then
+// evaluated at the end of the stream.
 const sizeUnknown = -1
 
-// sizeClientSide is the size of messages processed by the client with a message key. They violate every dynamic policy.
+// sizeClientSide stands in for the data size when the client encrypts or decrypts locally with a message key. The node
+// never sees those messages, so every policy that depends on size or time counts as violated.
 const sizeClientSide = -2
 
 // checkPolicies evaluates the plan's policies for an algorithm and data size, and returns their warnings. It adds the

@@ -119,7 +119,8 @@ type policyReplayer struct {
 	missing                             map[string]int
 }
 
-// replayVerdict is the policy's verdict on a call or batch item. A batch takes the highest verdict of its items.
+// replayVerdict is the proposed policy's verdict on a past call or batch item. The values are ordered: a batch gets the
+// greatest value among its items.
 type replayVerdict int
 
 const (

@@ -130,8 +130,9 @@ func algorithmsNamed(name string) []algs.Row {
 	return algs.Rows()
 }
 
-// candidateAlgorithms returns the algorithms that a frame decrypted by a key version could have used, since the audit
-// record omits it. For unknown keys, such as legacy keys, it returns every AEAD and hybrid algorithm.
+// candidateAlgorithms returns the algorithms that a ciphertext under a key version could have used. It is needed when
+// the audit record names the key version but not the algorithm. For an unknown key, such as one imported from upstream
+// CryptoServe, it returns every AEAD and hybrid algorithm.
 func (p *useDecoder) candidateAlgorithms(keyID string) []algs.Row {
 	rows, known := p.algorithmsByVersion[keyID]
 	if known {
@@ -181,7 +182,8 @@ func (p *useDecoder) input(kind loggedUseKey) *loggedInput {
 	return in
 }
 
-// usesForPolicy returns the uses as a policy sees them: one for each operation name that it evaluates.
+// usesForPolicy returns the key uses to which p applies. A use appears once for each value of the "operation" variable
+// with which the rule must be evaluated (see policyOperations).
 func usesForPolicy(p *directory.Policy, uses []loggedUse) (seen []loggedUse) {
 	for _, u := range uses {
 		for _, name := range policyOperations(p, u.Context.Name, u.action, u.class) {

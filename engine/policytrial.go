@@ -46,8 +46,8 @@ type PolicyVerdict struct {
 // trialPolicyName labels the unsaved rule of a trial. It is not a valid policy name.
 const trialPolicyName = "(expression)"
 
-// TestPolicy explains whether an operation would be allowed, with the same code as the operation itself. For a rewrap it
-// explains the encryption.
+// TestPolicy explains whether an operation would be allowed, using the same checks as the operation itself. For a
+// rewrap it evaluates only the encryption step.
 func (e *Engine) TestPolicy(_ context.Context, c *usecase.Call, in *PolicyTrial) (PolicyVerdict, error) {
 	r := c.Begin(rbac.TestPolicy)
 	r.Context, r.Resource = in.Context, in.Operation

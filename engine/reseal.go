@@ -84,8 +84,8 @@ func (e *Engine) resealDue(ctx context.Context) error {
 	return errors.Join(append(errs, commit())...)
 }
 
-// maxResealErrors aborts a round if the HSM is failing or keys are corrupt. The next round starts after the last failed
-// key.
+// maxResealErrors is the number of failed keys after which a round of re-encryption stops, as it should if the HSM is
+// failing or keys are corrupt. The next round starts after the last failed key.
 const maxResealErrors = 10
 
 // storedKeyID identifies a sealed key in the replicated state.
@@ -96,7 +96,8 @@ type storedKeyID struct {
 
 func storedKeyIDOf(k command.ResealedKey) storedKeyID { return storedKeyID{k.Of, k.Tenant, k.ID} }
 
-// startingAfter yields list rotated to start after last. If last is not in the list, the order is unchanged.
+// startingAfter yields the items of list that follow last, and then wraps around to the items up to and including last.
+// If last is not in the list, the order is unchanged.
 func startingAfter(
 	last storedKeyID, list iter.Seq2[derive.Owner, command.ResealedKey],
 ) iter.Seq2[derive.Owner, command.ResealedKey] {
@@ -116,9 +117,9 @@ func startingAfter(
 	}
 }
 
-// keysToReseal yields, with its owner, every host-protected key that is sealed under a master key older than its
-// tenant's active one. It skips keys under a retired master key, which an old backup can restore but no node can
-// decrypt.
+// keysToReseal yields every stored key that is encrypted under a master key older than its tenant's active one,
+// together with the derive.Owner needed to decrypt it. It skips keys under a retired master key: restoring an old
+// backup can bring such keys back, but no node can decrypt them.
 func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
 	view := e.store.View()
 	retired := map[uint32]bool{}

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// RewrapRequest describes a frame to re-encrypt with the context's active key version and algorithm.
+// RewrapRequest describes a ciphertext to re-encrypt with the context's active key version and algorithm.
 type RewrapRequest struct {
 	Context        string
 	Ciphertext     []byte
@@ -36,7 +36,7 @@ func (e *Engine) rewrap(
 	}, r)
 	defer clear(plain.Plaintext)
 	if err == nil {
-		err = e.base.ConfirmLease(c) // encrypt replaces the lease
+		err = e.base.ConfirmLease(c) // check now, because encrypt replaces the call's lease
 	}
 	if err != nil {
 		return EncryptResult{}, err
@@ -47,7 +47,7 @@ func (e *Engine) rewrap(
 	}, r)
 }
 
-// rewrappedItem is a re-encrypted batch item that has not been rechecked yet.
+// rewrappedItem is a re-encrypted batch item whose permissions have not yet been rechecked by finishRewrap.
 type rewrappedItem struct {
 	decryptPlan *plan
 	decrypted   decryptedFrame
@@ -55,7 +55,8 @@ type rewrappedItem struct {
 	record      audit.Record
 }
 
-// rewrapBatch re-encrypts all items before rechecking any, so that one lease covers every recheck.
+// rewrapBatch re-encrypts all items first and only then rechecks their permissions, so that one read lease covers all
+// the rechecks.
 func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequest, r *audit.Record) (BatchResult, error) {
 	p, err := e.authorize(c, rbac.RewrapBatch, in.Context)
 	if err != nil {
@@ -133,7 +134,8 @@ func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRe
 		return EncryptResult{}, err
 	}
 	if again {
-		// The lease covers the earlier items too, so confirm it before rewrap replaces it.
+		// The earlier items were rechecked under the call's current read lease. Confirm that it is still valid before
+		// rewrap replaces it.
 		if err := e.base.ConfirmLease(c); err != nil {
 			return EncryptResult{}, err
 		}

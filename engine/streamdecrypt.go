@@ -14,11 +14,13 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxUnsegmentedFrame bounds a frame without segments, which must fit in memory.
+// maxUnsegmentedFrame is the maximum size of a ciphertext that is not in streaming format, and so must be read into
+// memory whole.
 const maxUnsegmentedFrame = 17 << 20
 
-// DecryptStream decrypts a stream, or a frame without segments, from src. Only authenticated plaintext is written, but
-// a truncated stream is detected only at its end: the output is complete only if this returns nil.
+// DecryptStream decrypts the ciphertext in src, which may be in streaming format or a single message. Only
+// authenticated plaintext is written. A truncated stream is detected only at its end, so the output is complete only if
+// DecryptStream returns nil.
 func (e *Engine) DecryptStream(
 	ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin,
 ) error {
@@ -93,8 +95,8 @@ func (e *Engine) beginDecryptStream(
 	return e.streamKey(ctx, p, o, r)
 }
 
-// failAfterBarrier returns failure after the same log barrier as other decryption failures, so that timing does not
-// distinguish them.
+// failAfterBarrier waits for a Raft log barrier and then returns failure. Other decryption failures wait for a barrier
+// too, so response time does not reveal why a decryption failed.
 func (e *Engine) failAfterBarrier(ctx context.Context, c *usecase.Call, failure error) error {
 	_, err := e.base.RecordsChanged(ctx, c, failure)
 	return err

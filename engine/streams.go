@@ -40,8 +40,8 @@ type StreamInfo struct {
 	Length, Total int64
 }
 
-// Begin is called once a stream is authorized and its start recorded, and returns the destination of the output. After it, an
-// error can no longer be sent as a normal response.
+// Begin is a callback that returns the writer for a stream's output. It is called once the stream is authorized and its
+// start is audited. After Begin has been called, an error can no longer be sent as a normal error response.
 type Begin func(StreamInfo) (io.Writer, error)
 
 // EncryptStream encrypts src in constant memory (format 4 with segments). The final audit record is durable before the last
@@ -149,8 +149,8 @@ func (e *Engine) streamSuite(p *plan) (suite, error) {
 	return suite{row, nonEmpty(warning, "streams are encrypted with AES-256-GCM")}, nil
 }
 
-// streamWriter writes a stream to its destination. Before each segment it checks the lease, and rechecks permissions if
-// the epoch has changed.
+// streamWriter writes a stream to its destination. Before each segment it checks that the node's read lease is valid,
+// and rechecks the caller's permissions if a write may have changed them.
 type streamWriter struct {
 	ctx           context.Context // the call's context; the writer does not outlive it
 	call          *usecase.Call
@@ -168,8 +168,8 @@ type streamWriter struct {
 	segmentsSinceBarrier int
 }
 
-// A stream in a strict context waits for a log barrier before the first segment, at the end, and whenever one of these
-// limits is reached.
+// In a context with strict consistency, a stream waits for a Raft log barrier before its first segment and at its end.
+// In between, it waits for another whenever this much time or this many segments have passed since the last one.
 const (
 	strictBarrierInterval = time.Second
 	strictBarrierSegments = 64 // 4 MiB

@@ -51,16 +51,17 @@ func (e *Engine) defaultSuite(c *directory.Context) (suite, error) {
 	return suite{row, e.fipsWarnings(row)}, nil
 }
 
-// allowsOtherAlgorithms reports whether a context can encrypt with algorithms other than its default. Format 4 binds
-// each message key to its algorithm; format 3 and encapsulated keys do not.
+// allowsOtherAlgorithms reports whether a context can encrypt with algorithms other than its default. Only a format 4
+// context with an AEAD algorithm can, because format 4 derives a separate message key for each algorithm. Format 3 uses
+// the data key directly, and a hybrid key pair belongs to one algorithm.
 func allowsOtherAlgorithms(c *directory.Context) bool {
 	row, _ := algs.Lookup(c.Algorithm)
 	return c.Format == 4 && row.Class == algs.ClassAEAD
 }
 
 // chooseSuite selects the algorithm for an encryption. An explicitly requested algorithm must be allowed by the
-// context's policy and the FIPS mode. Otherwise it uses the usage's algorithm if that is allowed, and falls back to the
-// context's default.
+// context's policy and the FIPS mode. If the request gives only a usage, such as in_transit, chooseSuite takes the
+// algorithm from usageSuites if that is allowed. Otherwise it takes the context's default.
 func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 	if algorithm != "" {
 		return e.namedSuite(p, algorithm)

@@ -38,7 +38,8 @@ func (u *usageCounters) forVersion(v *keys.Version) *usageCounter {
 	return found.(*usageCounter)
 }
 
-// forLegacy returns the counters of an imported deployment in one context.
+// forLegacy returns the counters shared by all keys in k's context that were imported with the same upstream
+// CryptoServe master key.
 func (u *usageCounters) forLegacy(k *keys.LegacyKey) *usageCounter {
 	id := keys.LegacyUse(k.Master, k.Context)
 	if found, ok := u.byKey.Load(id); ok {
@@ -88,7 +89,8 @@ func (u *usageCounter) read(take func(*atomic.Uint64) uint64) keys.Usage {
 // countProtect counts operations with a plan's active version.
 func (e *Engine) countProtect(p *plan, n uint64) { p.counter.addProtect(n, e.coarseNow.Load()) }
 
-// countDecrypt counts a decrypted frame for its key version, or for the imported deployment that its key belongs to.
+// countDecrypt counts a decryption against its key version. Keys imported from upstream CryptoServe are counted per
+// master key and context instead.
 func (e *Engine) countDecrypt(o *decryptedFrame) {
 	if o.imported != nil {
 		e.counters.forLegacy(o.imported).addProcess(e.coarseNow.Load())
@@ -97,7 +99,7 @@ func (e *Engine) countDecrypt(o *decryptedFrame) {
 	e.countProcess(o.version)
 }
 
-// countProcess counts a processing operation. v may be nil.
+// countProcess counts one use of v on existing data, such as a decryption or verification. It does nothing if v is nil.
 func (e *Engine) countProcess(v *keys.Version) {
 	if v != nil {
 		e.counters.forVersion(v).addProcess(e.coarseNow.Load())
@@ -108,8 +110,9 @@ func (e *Engine) countProcess(v *keys.Version) {
 // counting itself.
 func (e *Engine) updateCoarseNow() { e.coarseNow.Store(e.now().UnixMilli()) }
 
-// FlushUsage commits this node's usage counts. Counts that fail to commit are retried on the next flush, so they may be
-// counted twice if the outcome was unknown. The appliance calls it every minute and before Close.
+// FlushUsage commits this node's usage counts. If a commit fails, its counts are included in the next flush. They are
+// counted twice if the commit that appeared to fail was in fact applied. The appliance calls FlushUsage every minute
+// and before Close.
 func (e *Engine) FlushUsage(ctx context.Context) error {
 	e.counters.flush.Lock()
 	defer e.counters.flush.Unlock()

@@ -1,9 +1,11 @@
 // Package clock decides how far the system clock can be trusted for irreversible operations.
 //
-// A Guard keeps a reference time that advances with the monotonic clock and is stored across restarts. The reference
-// follows the system clock only slowly, and not at all while the two differ by more than MaxGap. Deadlines are compared
-// with the earlier of the two and waiting periods start at the later, so an error in either direction delays a
-// deletion instead of causing one.
+// A Guard keeps a second clock, the reference time, which advances with the monotonic clock and is stored across
+// restarts. The reference time follows changes of the system clock only slowly, and not at all while the two differ by
+// more than MaxGap.
+//
+// Deadlines are compared with the earlier of the two times, and waiting periods start at the later one. A clock error
+// in either direction therefore delays a deletion instead of causing one.
 package clock
 
 import (
@@ -19,22 +21,24 @@ import (
 )
 
 const (
-	// MaxGap is how far the system clock may differ from the reference and still be trusted. Downtime counts toward
-	// it, because a node cannot tell downtime from a jump.
+	// MaxGap is how far the system clock may differ from the Guard's reference time and still be trusted. Downtime
+	// counts toward the gap, because a node cannot tell downtime from a forward jump of the clock.
 	MaxGap = 24 * time.Hour
 	// MaxSkew is how far two clocks may differ and still agree.
 	MaxSkew = 5 * time.Minute
 
-	// The reference moves toward the system clock by spending credit. Credit accrues at 1/creditRatio of running time,
-	// up to maxCredit, which covers an ordinary restart or reboot.
+	// These constants limit how fast the reference time follows the system clock. Each adjustment uses up an equal
+	// amount of credit. A node earns one second of credit per creditRatio seconds of running time and can save up to
+	// maxCredit, which is enough to catch up after an ordinary restart or reboot.
 	maxCredit   = 15 * time.Minute
 	creditRatio = 10
 )
 
-// Unknown is the reference of a node that has no evidence of the time. No deadline is due by it.
+// Unknown is the reference time of a node that has no evidence of the current time. It is so early that no deadline
+// counts as passed.
 var Unknown = time.Unix(1, 0)
 
-// Reading is the system clock and the reference at one moment.
+// Reading holds the system clock and the Guard's reference time, read at the same moment.
 type Reading struct {
 	Wall      time.Time `json:"wall"`
 	Reference time.Time `json:"reference"`
@@ -49,13 +53,15 @@ func (r Reading) Gap() time.Duration { return r.Wall.Sub(r.Reference) }
 // Trusted reports whether the system clock is within MaxGap of the reference.
 func (r Reading) Trusted() bool { return r.Gap().Abs() <= MaxGap }
 
-// Earliest returns the time to compare deadlines with.
+// Earliest returns the earlier of the system clock and the reference time. Use it to check whether a deadline has
+// passed.
 func (r Reading) Earliest() time.Time { return r.Wall.Add(-max(r.Gap(), 0)) }
 
-// Latest returns the later of the system clock and the reference.
+// Latest returns the later of the system clock and the reference time.
 func (r Reading) Latest() time.Time { return r.Wall.Add(-min(r.Gap(), 0)) }
 
-// Start returns when a waiting period begins. A zero period is due immediately, regardless of clock errors.
+// Start returns the start time for a waiting period of length wait. That is normally Latest, so that a clock error
+// cannot shorten the period. If wait is zero it is Earliest, so that the period is over immediately.
 func (r Reading) Start(wait time.Duration) time.Time {
 	if wait == 0 {
 		return r.Earliest()
@@ -63,18 +69,19 @@ func (r Reading) Start(wait time.Duration) time.Time {
 	return r.Latest()
 }
 
-// Future reports whether a stored timestamp must come from a clock that was ahead.
+// Future reports whether t is more than MaxSkew after both the system clock and the reference time. A stored timestamp
+// like that must have come from a clock that was ahead.
 func (r Reading) Future(t time.Time) bool { return t.Sub(r.Latest()) > MaxSkew }
 
-// Agrees reports whether two system clocks show the same time.
+// Agrees reports whether the system clocks of two readings are within MaxSkew of each other.
 func (r Reading) Agrees(other Reading) bool { return r.Wall.Sub(other.Wall).Abs() <= MaxSkew }
 
 // Config configures a Guard.
 type Config struct {
 	// File stores the guard's state. Empty keeps it in memory.
 	File string
-	// Anchor is the latest time known to have passed. It is the reference if File does not exist yet. Zero means the
-	// current time.
+	// Anchor is the latest time known to have passed. It is the initial reference time if File does not exist yet. Zero
+	// means the current time.
 	Anchor time.Time
 	// Wall is the system clock. Nil means time.Now.
 	Wall func() time.Time
@@ -161,7 +168,8 @@ func (g *Guard) advance() Reading {
 	return Reading{Wall: wall, Reference: s.Reference}
 }
 
-// Confirm accepts the system clock as it was in an earlier reading. A jump since that reading is still detected.
+// Confirm declares that the system clock was correct in r, an earlier reading, and resets the reference time to that
+// value. If the system clock has jumped since r was taken, the jump is still detected.
 func (g *Guard) Confirm(r Reading) error {
 	g.mu.Lock()
 	g.state.Reference, g.state.Credit = r.Wall.Round(0), maxCredit
@@ -170,16 +178,19 @@ func (g *Guard) Confirm(r Reading) error {
 	return g.Save()
 }
 
-// Rewind sets the reference to the time of restored data, so that the data's waiting periods resume from there.
-// It never sets it ahead of the system clock: a backup from a fast clock would otherwise excuse a later jump.
+// Rewind moves the reference time to the time of restored data, so that the waiting periods in that data resume from
+// there. It never sets the reference time ahead of the system clock. Otherwise a backup taken under a fast clock would
+// make a later forward jump look correct.
 func (g *Guard) Rewind(to time.Time) error {
 	return g.Confirm(Exact(Reading{Wall: g.config.Wall(), Reference: to}.Earliest()))
 }
 
-// Adopt updates the reference from a peer's reading. If both system clocks agree, it takes the peer's reference if that
-// is closer to them, because the peer kept running while this node was down or had its clock confirmed. If this node is
-// behind the time that the peer uses for deadlines, it advances its reference to that time, so that the peer does not
-// treat a newly started waiting period as expired.
+// Adopt updates this node's reference time from a peer's reading, in two cases:
+//
+//   - If this node is well behind the time that the peer uses for deadlines, it advances its reference time to that
+//     time. Otherwise the peer could treat a waiting period that this node starts as already over.
+//   - If the two system clocks agree and the peer's reference time is closer to them, this node takes it. That
+//     happens if the peer kept running while this node was down, or if the peer's clock was confirmed.
 func (g *Guard) Adopt(peer Reading) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

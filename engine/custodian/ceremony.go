@@ -43,8 +43,8 @@ func CheckThreshold(needed, shares int) error {
 	return nil
 }
 
-// New generates a recovery key and the given number of shares, any needed of which can decrypt it. The plaintext key is
-// not retained.
+// New generates a recovery key and the given number of shares. needed is the threshold: any set of that many shares can
+// decrypt the key. The plaintext key is not retained.
 func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, error) {
 	if err := CheckThreshold(needed, shares); err != nil {
 		return nil, nil, err
@@ -89,7 +89,7 @@ func ceremonyID(public []byte) string {
 	return hex.EncodeToString(sum[:ceremonyBytes])
 }
 
-// sealingKey derives the key that encrypts the recovery key from the shared secret.
+// sealingKey derives, from the secret that is split into shares, the key that encrypts the recovery key.
 func sealingKey(sharedSecret group.Scalar) (*seal.Key, error) {
 	b, err := sharedSecret.MarshalBinary()
 	if err != nil {

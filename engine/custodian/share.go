@@ -63,8 +63,8 @@ func digitsOf(position, value int) string {
 // ShareReader parses a share that is entered line by line. The zero value is ready to use.
 type ShareReader struct{ values []uint16 }
 
-// AddLine adds a line of groups to the share and reports whether it is complete. Headings are ignored. If a group is
-// wrong, none of the line is added, and the error names its position but never its digits.
+// AddLine adds a line of digit groups to the share and reports whether the share is complete. Headings are ignored. If
+// a group is wrong, none of the line is added, and the error names the group's position but never its digits.
 func (e *ShareReader) AddLine(line string) (done bool, err error) {
 	words := groupsIn(line)
 	values, err := parseGroups(words, len(e.values)+1)
@@ -84,7 +84,8 @@ func (e *ShareReader) NextLine() int { return len(e.values)/lineGroups + 1 }
 // StartsShare reports whether line is a valid first line of a share.
 func StartsShare(line string) bool { return lineNumber(groupsIn(line)) == 1 }
 
-// lineNumber returns the line of a share on which words are valid, or 0. Check digits depend on the position.
+// lineNumber returns which line of a printed share, counted from 1, has the digit groups in words, or 0 if none does.
+// It can tell because each group's check digits depend on the group's position.
 func lineNumber(words []string) int {
 	for line := 0; line < Lines && len(words) >= lineGroups; line++ {
 		if _, err := parseGroups(words, line*lineGroups+1); err == nil {

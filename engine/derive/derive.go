@@ -25,13 +25,15 @@ const (
 	Session           = "session"       // encrypts browser state during login; bound to the cluster ID
 	Backup            = "backup"        // encrypts backups; any cluster with this master key can read them
 	Authority         = "ca-key"        // encrypts the cluster CA key if the HSM cannot wrap it
-	purposeCustodians = "custodians"    // authenticates later generations wrapped for the custodians
+	purposeCustodians = "custodians"    // see CustodianProof
 )
 
 // keyBytes is the length of all derived keys except data keys.
 const keyBytes = 32
 
-// Info returns the HKDF-Expand info parameter for a purpose: lp("cryptoserve/1/" + purpose) lp(part)...
+// Info returns the HKDF-Expand info parameter for a purpose. With lp(x) for x prefixed by its length, it is
+//
+//	lp("cryptoserve/1/" + purpose) || lp(parts[0]) || lp(parts[1]) || ...
 func Info(purpose string, parts ...string) []byte {
 	info := lp.Append(nil, "cryptoserve/1/"+purpose)
 	for _, p := range parts {
@@ -40,8 +42,8 @@ func Info(purpose string, parts ...string) []byte {
 	return info
 }
 
-// HSM computes HKDF-Expand-SHA256 (RFC 5869 section 2.3) with a master key generation as the PRK. Generation 0 is an
-// alias for the first.
+// HSM computes HKDF-Expand-SHA256 (RFC 5869 section 2.3) with a master key as the PRK. Master keys are identified by a
+// generation number, which starts at 1 and increases with each rotation. Generation 0 is an alias for 1.
 type HSM interface {
 	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
 	// Generation returns the generation that protects a tenant's new keys, or the cluster's if tenant is empty. Held
@@ -55,8 +57,8 @@ func Key(ctx context.Context, t HSM, generation uint32, purpose string, parts ..
 	return t.ExpandWith(ctx, generation, Info(purpose, parts...), keyBytes)
 }
 
-// CustodianProof returns a MAC over the keys of a generation as wrapped for the custodians. Computing it requires the
-// first master key.
+// CustodianProof returns a MAC that authenticates a master key generation's keys, as wrapped under the custodians'
+// recovery key. Only a holder of the first master key can compute it.
 func CustodianProof(ctx context.Context, t HSM, generation uint32, wrapped ...[]byte) ([]byte, error) {
 	owner := binary.BigEndian.AppendUint32(nil, generation)
 	for _, w := range wrapped {
@@ -71,8 +73,9 @@ func CustodianProof(ctx context.Context, t HSM, generation uint32, wrapped ...[]
 	return bytes.Clone(proof.Reveal()), nil
 }
 
-// DEK returns the data key of a version, expanded with the info
-// lp("cryptoserve/1/dek") lp(tenant id) lp(context name) uint32(version) uint16(bits) lp(salt).
+// DEK derives the data key of a version. With lp(x) for x prefixed by its length, the HKDF info is
+//
+//	lp("cryptoserve/1/dek") || lp(tenant ID) || lp(context name) || uint32(version) || uint16(bits) || lp(salt)
 func DEK(ctx context.Context, t HSM, v *keys.Version) (secret.Bytes, error) {
 	return t.ExpandWith(ctx, v.Generation, dekInfo(v), int(v.Bits)/8)
 }
@@ -95,7 +98,9 @@ type Owner struct {
 // OwnerOf returns the owner of a version's private key.
 func OwnerOf(v *keys.Version) Owner { return Owner{v.Tenant, v.ID, v.Number, string(v.Algorithm)} }
 
-// associatedData is lp(tenant) lp(key id) uint32(version) lp(algorithm).
+// associatedData encodes o as follows, where lp(x) is x prefixed by its length:
+//
+//	lp(tenant) || lp(key ID) || uint32(version) || lp(algorithm)
 func (o Owner) associatedData() []byte {
 	aad := lp.Append(lp.Append(nil, o.Tenant), o.KeyID)
 	return lp.Append(binary.BigEndian.AppendUint32(aad, o.Version), o.Algorithm)

@@ -156,8 +156,8 @@ func (p *Manager) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec
 	return u, nil
 }
 
-// changeUser updates a user whose roles the caller may assign. It returns the updated record, or nil if the user was
-// deleted.
+// changeUser updates a user, provided that the caller is allowed to assign all of that user's roles. It returns the
+// updated record, or nil if the user was deleted.
 func (p *Manager) changeUser(
 	ctx context.Context, c *usecase.Call, action rbac.Action, id string,
 	build func(actor, u *directory.User) (command.Command, error),

@@ -118,8 +118,8 @@ func (p *Manager) newApplication(tenant string, user *directory.User, spec *Appl
 	return app
 }
 
-// setKey sets an application's credentials: its self-managed key if own has one, and otherwise a new Ed25519 key that
-// the appliance stores encrypted.
+// setKey sets an application's credentials. If own contains a public key or certificate, the application uses those.
+// Otherwise setKey generates an Ed25519 key, which the appliance stores encrypted.
 func (p *Manager) setKey(ctx context.Context, app *directory.Application, own ApplicationKey) error {
 	app.KeyID, app.PublicKey, app.SealedKey, app.Certificate = "appkey_"+usecase.RandomID(), own.PublicKey, nil, own.Certificate
 	if own.selfManaged() {
@@ -224,8 +224,8 @@ func notGrantableError(context string) error {
 		"you may not grant access to context "+context+" because it is not self-service; ask an administrator")
 }
 
-// ApplicationChange holds an application's new team, description and grants. If Before is not nil, the update is
-// rejected unless it equals the current grants.
+// ApplicationChange holds an application's new team, description and grants. Before, if not nil, holds the grants that
+// the caller last saw. The update is rejected if the current grants differ from them.
 type ApplicationChange struct {
 	Team        string
 	Description string

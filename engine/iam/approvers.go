@@ -10,9 +10,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// conflictingApprover returns a requester or earlier approver who might be the same person as approver, and the ID of
-// the user who could control both accounts. It returns nil if there is no conflict. The state machine applies the same
-// rule.
+// conflictingApprover checks whether approver is independent of the requester and the earlier approvers. If one user
+// could control both approver's account and one of theirs, it returns that other account and the controlling user's ID.
+// Otherwise it returns nil. The state machine applies the same rule.
 func conflictingApprover(view usecase.View, a *directory.Approval, approver *directory.User) (other *directory.User, both string) {
 	tenant := view.Tenant(approver.Tenant)
 	first := tenant.Record().FirstUserID(tenant.Users())

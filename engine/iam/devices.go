@@ -204,9 +204,10 @@ func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessi
 	return info, nil
 }
 
-// deviceSessionExpiry returns when the session of an approved device login expires: no later than the session that
-// approved it, so that a user cannot stay logged in without authenticating again. Before cluster protocol version 4
-// that session is not recorded, and the user's longest-lived session is the limit.
+// deviceSessionExpiry returns when the session from an approved device login expires. It never outlives the session
+// that approved it, so that a user cannot stay logged in indefinitely by approving device logins. Before cluster
+// protocol version 4, the approving session's expiry is not recorded, so the latest expiry among the user's sessions is
+// used instead.
 func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
 	ends := d.SessionEnds
 	if ends == 0 {

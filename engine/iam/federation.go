@@ -48,8 +48,8 @@ func (i *Identity) roles() []directory.Role {
 }
 
 // SignIn creates a session for an identity that a provider has authenticated. Users are matched by issuer and subject,
-// never by email address. An unknown identity becomes a user if it has mapped roles or, unless the provider manages
-// roles, an invitation.
+// never by email address. An unknown identity becomes a new user if the provider maps it to at least one role. If the
+// provider does not manage roles, an invitation also admits it.
 func (p *Manager) SignIn(
 	ctx context.Context, c *usecase.Call, principal *Identity, session [32]byte,
 ) (SessionInfo, error) {

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Application returns the current record of an application, or nil. It is for verifying a token's signature; each operation
-// authorizes separately.
+// Application returns the current record of an application, or nil, without checking permissions. Use it only to verify
+// a token's signature; each operation is authorized separately.
 func (p *Manager) Application(id string) *directory.Application {
 	return p.store.View().Application(id)
 }

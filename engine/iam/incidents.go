@@ -34,8 +34,8 @@ type UserIncident struct {
 	NewOwner         string
 }
 
-// ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. seen is as for
-// ContainApplication.
+// ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. seen is the digest of
+// the plan that the caller confirmed; if it is empty, the call only returns the plan.
 func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
 		func(actor *directory.User) (*incident.Plan, command.Command, error) {

@@ -81,8 +81,9 @@ func (p *Manager) DropInvitation(ctx context.Context, c *usecase.Call, id string
 	})
 }
 
-// invitation returns the valid invitation for a code's hash. The inviter must still be allowed to assign its roles, or
-// an owner about to be demoted could keep an invitation to regain access.
+// invitation returns the valid invitation for a code's hash. The inviter must still be allowed to assign the
+// invitation's roles. Otherwise an owner who is about to be demoted could create an invitation and use it later to
+// regain the role.
 func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invitation, error) {
 	i := view.Invitation(hash)
 	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, p.now().UnixMilli()) {

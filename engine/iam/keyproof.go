@@ -23,8 +23,9 @@ type KeyProof struct {
 // proofNameMax is the maximum length of a certificate common name (RFC 5280, ub-common-name).
 const proofNameMax = 64
 
-// checkProofs requires proof of possession for a self-managed key, because another tenant could otherwise register a
-// public key or certificate first. With only one tenant the proof is optional, but is verified if present.
+// checkProofs requires proof of possession when an application registers its own public key or certificate. Without the
+// proof, one tenant could register another tenant's key before its owner does. If the appliance has only one tenant,
+// the proof is optional, but is verified if present.
 func (p *Manager) checkProofs(c *usecase.Call, user *directory.User, key *ApplicationKey, names ...string) error {
 	tenants := p.store.View().Tenants()
 	if user == nil || !key.selfManaged() || len(key.Proofs) == 0 && len(tenants) < 2 {

@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// freshSessionAge is how recently a user must have logged in to add a passkey without a password. It keeps a stolen
-// session from being enough.
+// freshSessionAge is how recently a user must have logged in to add a passkey without entering a password. The limit
+// keeps an attacker with an older, stolen session from adding one.
 const freshSessionAge = 10 * time.Minute
 
 // passkeyAlgorithms lists the accepted passkey algorithms in order of preference. Every authenticator supports at least
@@ -101,7 +101,8 @@ func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *direc
 	case len(u.Passkeys) >= directory.PasskeysMax:
 		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you already have the maximum of %d passkeys; remove one first", directory.PasskeysMax))
 	}
-	// A device login never counts as fresh, because any session can approve one.
+	// A session from a device login never counts as a recent login, because even an old session can approve a device
+	// login.
 	fresh := s.Provider != providerDevice && p.now().Sub(time.UnixMilli(s.CreatedAt)) < freshSessionAge
 	switch {
 	case fresh && (s.Passkey != "" || u.Password == ""):
@@ -284,9 +285,9 @@ func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 	return info, nil
 }
 
-// passkeySessionExpiry returns when a session created with a passkey expires. Federated users must log in through their
-// identity provider first, and the new session expires with that one, so that a user removed at the provider loses
-// access.
+// passkeySessionExpiry returns when a session created with a passkey expires. A federated user must first log in
+// through their identity provider, and the passkey session expires no later than the session from that login. A user
+// who is removed at the provider therefore cannot keep access with a passkey.
 func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64, error) {
 	ends := p.now().Add(usecase.SessionLifetime).UnixMilli()
 	if u.Issuer == "" {

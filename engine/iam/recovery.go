@@ -20,10 +20,12 @@ const recoveryLifetime = 24 * time.Hour
 // RecoveryRoles are the roles that RecoverAccess can assign.
 var RecoveryRoles = []directory.Role{directory.Operator, directory.Owner}
 
-// RecoverAccess invites a new operator or tenant owner when no existing user can. It is requested on a node's host, so
-// the caller is the appliance. The state machine marks the new user, and all users are notified of the recovery for a
-// week. That requires cluster protocol version 3, so RecoverAccess finalizes it if necessary, since no operator is
-// available to do so.
+// RecoverAccess invites a new operator or tenant owner when no existing user is able to. It is requested on a node's
+// host, so the caller is the appliance. The state machine marks the new user as recovered, and all users are notified
+// of the recovery for a week.
+//
+// Marking the user requires cluster protocol version 3. If the cluster is still on an older version, RecoverAccess
+// finalizes version 3 itself, because no operator is available to do so.
 func (p *Manager) RecoverAccess(
 	ctx context.Context, c *usecase.Call, tenant string, roles []directory.Role, hash [32]byte,
 ) (*directory.Invitation, error) {

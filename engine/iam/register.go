@@ -24,8 +24,8 @@ type RegisterSpec struct {
 	Description string
 }
 
-// Registration is the result of RegisterApplication. Missing lists the requested contexts for which an existing
-// application has no grant, since registration grants access only to new applications.
+// Registration is the result of RegisterApplication. If the application already existed, its grants are not changed,
+// and Missing lists the requested contexts for which it has no grant.
 type Registration struct {
 	Application *directory.Application
 	New         bool

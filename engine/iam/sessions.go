@@ -73,8 +73,9 @@ func (p *Manager) startSession(
 	return p.recheckSession(ctx, c, u, hash)
 }
 
-// recheckSession returns a new session if the user's record is unchanged, and revokes the session otherwise. It needs
-// no lease, because this node has applied every log entry before the session's.
+// recheckSession returns a newly created session if the user's record still matches before, and revokes the session
+// otherwise. It needs no read lease: this node has just applied the log entry that created the session, and therefore
+// all earlier entries.
 func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *directory.User, hash [32]byte) (SessionInfo, error) {
 	view := p.store.View()
 	tenant := view.Tenant(before.Tenant)
@@ -195,7 +196,8 @@ const (
 	touchTimeout  = 5 * time.Second
 )
 
-// touchRetry limits the attempts for one session while the cluster has no leader.
+// touchRetry limits how often this node tries to record a session's last use, which matters while writes fail because
+// the cluster has no leader.
 var touchRetry = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 
 // touch records the use of a session in the background. Errors are only logged.

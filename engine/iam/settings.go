@@ -45,8 +45,9 @@ func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directo
 	})
 }
 
-// checkPasskeyRoles allows requiring passkeys for more roles only from a session that used a passkey. That shows that
-// the DNS name and certificate work with passkeys, so users will not be locked out.
+// checkPasskeyRoles lets the caller require passkeys for additional roles only if the caller logged in with a passkey.
+// Such a login shows that passkeys work with the appliance's DNS name and certificate, so the requirement will not lock
+// users out.
 func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settings) error {
 	if next.PasskeyRoles == nil {
 		next.PasskeyRoles = now.PasskeyRoles
@@ -64,7 +65,8 @@ func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settin
 	return nil
 }
 
-// checkRates rejects a burst without a rate: the bucket would never refill, although a rate of 0 means no limit.
+// checkRates rejects a rate limit that has a burst but a rate of 0. That is contradictory: a rate of 0 means no limit,
+// but a token bucket with that rate would never refill.
 func checkRates(s *directory.Settings) error {
 	for _, r := range []struct {
 		field string
@@ -78,8 +80,9 @@ func checkRates(s *directory.Settings) error {
 	return nil
 }
 
-// checkApproverCount rejects settings that require more approvers than the tenant has, or that could be weakened with
-// fewer approvers than they require.
+// checkApproverCount rejects settings that require more approvers than the tenant has. It also rejects settings in
+// which a settings change needs fewer approvers than some other operation, because that operation's rule could then be
+// bypassed by changing it.
 func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error {
 	maxValue := 0
 	for _, rule := range s.Approvals {

@@ -18,7 +18,8 @@ import (
 // TokenLeeway is the clock skew tolerated between the node that issued a token and this node.
 const TokenLeeway = 5 * time.Second
 
-// maxFamilies is the maximum number of valid refresh token families per application.
+// maxFamilies is the maximum number of valid refresh token families per application. A family is a chain of refresh
+// tokens, each of which replaces the previous one.
 const maxFamilies = 1000
 
 // StartRefresh stores a new refresh token family for an application in the caller's tenant. The caller must be the
@@ -133,8 +134,9 @@ func (p *Manager) RevokeToken(ctx context.Context, c *usecase.Call, what Revocat
 	if err := p.base.ChargeAnonymous(c); err != nil {
 		return p.base.FinishCoalesced(c, &r, err)
 	}
-	// Commit the revocation even if the token is unknown here or already revoked. Another node may have just issued it,
-	// and a client that retries after a lost response also needs the guarantee that no node accepts it.
+	// Commit the revocation even if this node does not know the token, because another node may have just issued it.
+	// Also commit it if the token is already revoked: a client that retries after a lost response still needs the
+	// guarantee that no node accepts the token.
 	alone := p.base.SingleNode()
 	view := p.store.View()
 	if what.Family != "" {

@@ -27,7 +27,8 @@ type secretPattern struct {
 	// group is the submatch that holds the secret. confirm, if set, filters out false positives.
 	group   int
 	confirm func(string) bool
-	// guessable secrets get no fingerprint, because it would let an attacker confirm a guess.
+	// guessable marks low-entropy secrets, such as passwords. Their marker has no hash prefix, because it would let an
+	// attacker confirm a guess.
 	guessable bool
 }
 

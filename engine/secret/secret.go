@@ -15,7 +15,7 @@ import (
 // Bytes is a secret byte string. The zero value is an empty secret. Concurrent reads are safe, but Destroy must not run
 // concurrently with a read.
 type Bytes struct {
-	p **[]byte // on a bad verb, fmt dereferences one pointer but never two
+	p **[]byte // two levels, because fmt follows one pointer when it reports a bad verb
 }
 
 // New returns a secret that takes ownership of b. The caller must not retain b.

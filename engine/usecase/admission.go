@@ -46,8 +46,8 @@ func (a *Admission) Preauthorize(ctx context.Context, c *Call, action rbac.Actio
 }
 
 // CatchUp waits until this node has applied all writes committed before the call, if the action reads or modifies
-// records. It fails with fault.StaleReplica. Without a lease it returns immediately, because the use case will reject
-// the request.
+// records. It returns fault.StaleReplica if the wait fails. If the node has no read lease, CatchUp returns nil
+// immediately, because the use case will reject the request anyway.
 func (a *Admission) CatchUp(ctx context.Context, c *Call, action rbac.Action) error {
 	if !readsRecords(action) || !a.HasLease() {
 		return nil
@@ -55,9 +55,9 @@ func (a *Admission) CatchUp(ctx context.Context, c *Call, action rbac.Action) er
 	return a.base.BarrierOnce(ctx, c)
 }
 
-// RetryCredential waits for a log barrier after a credential lookup failed. It returns nil if the lookup should be
-// repeated, and otherwise the error for the caller. An address that exceeds its barrier rate limit is denied without
-// waiting.
+// RetryCredential is called after a credential lookup failed, in case the credential was just issued by another node.
+// It waits for this node to catch up with the Raft log, and returns nil if the lookup should be repeated. Otherwise it
+// returns the error for the caller. An address that has triggered too many such waits is denied without waiting.
 func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) error {
 	if c.barrierDone || a.base.SingleNode() || !a.HasLease() || !a.base.allowBarrier(c) {
 		return denial
@@ -66,9 +66,9 @@ func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) 
 }
 
 // Reject audits a request that was rejected before reaching a use case, for example because of an invalid token or a
-// malformed body, and returns the error for the caller. Records for unauthenticated callers are rate limited per
-// address. Without a lease, an authentication failure becomes fault.StaleReplica, because the credential may be newer
-// than this node's state.
+// malformed body, and returns the error for the caller. Audit records for unauthenticated callers are rate limited per
+// address. If this node has no read lease, an authentication failure becomes fault.StaleReplica, because the credential
+// may be newer than this node's state.
 func (a *Admission) Reject(_ context.Context, c *Call, action rbac.Action, resource string, denial error) error {
 	if fault.Of(denial) == fault.Unauthenticated && !a.HasLease() {
 		denial = errStale
@@ -108,7 +108,8 @@ func (a *Admission) RecordOutcome(_ context.Context, c *Call, action rbac.Action
 	return a.base.Finish(c, &r, outcome)
 }
 
-// HasLease reports whether this node holds a read lease. Strict contexts require a log barrier instead.
+// HasLease reports whether this node holds a valid read lease, which lets it serve requests from its local state.
+// Contexts with strict consistency require a Raft log barrier instead.
 func (a *Admission) HasLease() bool { return !a.base.leaseExpired(a.base.Store.Lease()) }
 
 // ApplianceCall returns a call made by the appliance itself in a tenant, for initial setup and internal tasks.

@@ -8,9 +8,11 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// Finish writes the audit record of a use case that ended with err, and returns the error for the caller: err,
-// fault.StaleReplica if the call succeeded but its lease has expired, or fault.AuditUnavailable if the record could not be
-// written.
+// Finish writes the audit record of a use case that ended with err, and returns the error for the caller. That is
+// normally err, with two exceptions:
+//
+//   - fault.StaleReplica, if the use case succeeded but the call's read lease has expired.
+//   - fault.AuditUnavailable, if the audit record could not be written.
 func (b *Base) Finish(c *Call, r *audit.Record, err error) error {
 	if err == nil {
 		err = b.ConfirmLease(c)
@@ -28,7 +30,7 @@ func (b *Base) Finish(c *Call, r *audit.Record, err error) error {
 // Record writes an audit record and stores its receipt in the call.
 func (b *Base) Record(c *Call, r *audit.Record) error {
 	redactRecord(r)
-	if c.UserAgent != "" && b.Since3() { // releases before protocol version 3 cannot open a log with this field
+	if c.UserAgent != "" && b.Since3() { // older releases cannot open an audit log with this field
 		r.UserAgent = b.userAgents.redact(c.UserAgent)
 	}
 	r.Time = b.Now()

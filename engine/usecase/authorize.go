@@ -117,15 +117,19 @@ func (b *Base) SessionUser(view View, s *rbac.Subject) (*directory.User, error) 
 	return u, nil
 }
 
-// RecheckKeyless repeats AuthorizeKeyless after an operation that may have outlasted the lease.
+// RecheckKeyless repeats AuthorizeKeyless under a new read lease. Call it after slow work, during which the call's
+// lease may have expired.
 func (b *Base) RecheckKeyless(ctx context.Context, c *Call, action rbac.Action) error {
 	c.lease = 0
 	return b.AuthorizeKeyless(ctx, c, action)
 }
 
 // AuthorizeUser checks that a subject may perform a management action in its tenant. It returns the user, or nil if the
-// subject is the appliance. Users need a lease even for writes, because commands are built from local state. The
-// appliance does not: its permissions cannot be revoked, and its commands specify the state they expect.
+// subject is the appliance.
+//
+// For a user, this node must hold a read lease even if the action is a write, because commands are built from local
+// state. The appliance needs no lease: its permissions cannot be revoked, and its commands are rejected if the state
+// differs from what they expect.
 func (b *Base) AuthorizeUser(c *Call, action rbac.Action) (*directory.User, error) {
 	s := c.Subject
 	if s == nil {
@@ -155,7 +159,8 @@ func (b *Base) authorizedUser(s *rbac.Subject, action rbac.Action) (*directory.U
 	return nil, PermissionDenied(s, action, "")
 }
 
-// RecheckUser repeats AuthorizeUser after an operation that may have outlasted the lease.
+// RecheckUser repeats AuthorizeUser under a new read lease. Call it after slow work, during which the call's lease may
+// have expired.
 func (b *Base) RecheckUser(c *Call, action rbac.Action) error {
 	_, err := b.ReauthorizeUser(c, action)
 	return err

@@ -11,7 +11,9 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// EpochFor returns the current epoch and stores the first one seen in the call. Call it before reading records.
+// EpochFor returns the store's epoch, a counter that changes with every write that may affect permissions or keys. It
+// saves the first epoch of a call in c, so that RecordsChanged can later detect a change. Call it before reading
+// records.
 func (b *Base) EpochFor(c *Call) uint64 {
 	epoch := b.Store.Epoch()
 	if c.epoch == 0 {
@@ -30,14 +32,15 @@ func (b *Base) EpochFor(c *Call) uint64 {
 //
 // Concurrent calls share one barrier, and a standalone node never waits.
 
-// readsRecords reports whether an action returns or modifies records. Rewrapping is included, because a ciphertext left
-// under an old key version would be lost when that version is destroyed.
+// readsRecords reports whether an action returns or modifies records, and so must see the latest state. Rewrapping is
+// included: a lagging node could re-encrypt data under an old key version, and the data would be lost when that version
+// is destroyed.
 func readsRecords(a rbac.Action) bool {
 	return !strings.HasPrefix(string(a), "crypto.") || a == rbac.Rewrap || a == rbac.RewrapBatch
 }
 
-// barrierOnceTimeout bounds the wait for a log barrier. It exceeds the lease duration, so by then the node would reject
-// the request anyway.
+// barrierOnceTimeout bounds the wait for a Raft log barrier. It is longer than a read lease, so a node that cannot
+// complete a barrier in this time would reject the request anyway.
 const barrierOnceTimeout = 3 * time.Second
 
 // BarrierOnce waits for a log barrier, at most once per call.
@@ -50,8 +53,9 @@ func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
 	return b.barrier(ctx, c)
 }
 
-// RetryIfChanged runs work, and runs it again if it was rejected and the replicated state has since changed. Both
-// attempts share one audit record and count once against rate limits. r may be nil.
+// RetryIfChanged runs work. If work fails with an error that stale state could have caused, it waits for this node to
+// catch up with the Raft log, and runs work once more if the state has changed. Both attempts share the audit record r,
+// which may be nil, and count once against rate limits.
 func (b *Base) RetryIfChanged(ctx context.Context, c *Call, r *audit.Record, work func() error) error {
 	err := work()
 	if err == nil {
@@ -68,8 +72,9 @@ func (b *Base) RetryIfChanged(ctx context.Context, c *Call, r *audit.Record, wor
 	return work()
 }
 
-// RecordsChanged waits for a log barrier after a denial that depends on replicated state, and reports whether that
-// state changed. It waits regardless of the denial's cause, so that timing reveals nothing about keys.
+// RecordsChanged reports whether a denial should be reevaluated. If stale state could have caused it, RecordsChanged
+// waits for a Raft log barrier and reports whether the state changed. The decision to wait depends only on the error's
+// kind, not on its detailed cause, so that timing reveals nothing about keys.
 func (b *Base) RecordsChanged(ctx context.Context, c *Call, denial error) (bool, error) {
 	if c.barrierDone || c.lease == 0 || c.lease == unlimitedLease || !DependsOnRecords(denial) {
 		return false, denial
@@ -91,8 +96,9 @@ func DependsOnRecords(err error) bool {
 	}
 }
 
-// RequireUpToDate waits for a log barrier and requires a lease before records are read for an unauthenticated caller.
-// Rate-limited callers skip the barrier.
+// RequireUpToDate prepares to read records for an unauthenticated caller: it requires a read lease and waits for a Raft
+// log barrier. It skips the barrier if limited, the caller's rate limit error, is not nil, or if the caller's address
+// has triggered too many barriers.
 func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) error {
 	if err := b.RequireLease(c); err != nil || limited != nil || c.lease == unlimitedLease || !b.allowBarrier(c) {
 		return err
@@ -113,10 +119,12 @@ func (b *Base) allowBarrier(c *Call) bool {
 // charges holds the amounts that a call has charged to rate limits and budgets.
 type charges struct{ operations, records, bytes int }
 
-// BeginRetry prepares the call for a second attempt, which is not charged again for what the first one paid.
+// BeginRetry prepares the call for a second attempt. Amounts that the first attempt charged to rate limits and budgets
+// are not charged again.
 func (c *Call) BeginRetry() { c.epoch, c.prepaid, c.spent = 0, c.spent, charges{} }
 
-// deductPaid covers as much of n as possible from *paid and returns the remainder.
+// deductPaid offsets a charge of n against the prepaid amount *paid, which it reduces. It returns the part of n that is
+// still to be charged.
 func deductPaid(paid *int, n int) int {
 	covered := min(*paid, n)
 	*paid -= covered

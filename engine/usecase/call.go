@@ -20,17 +20,22 @@ type Call struct {
 	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next record for the
 	// same action and address includes the number of such calls.
 	AuditCoalesced bool
-	// FenceWait is the total time that this call's revocations waited for other nodes.
+	// FenceWait is the total time that this call's revocations waited for other nodes to apply them or lose their read
+	// lease.
 	FenceWait time.Duration
-	// lease is the lease read before the records that authorize the call, or 0. See fence.go.
+	// lease is the expiry of the node's read lease, as loaded before the records that authorize the call. It is 0 if
+	// none was loaded. See fence.go.
 	lease int64
-	// epoch is the first epoch that the call read for a plan, or 0.
+	// epoch is the store's epoch when the call was first authorized, or 0. RecordsChanged compares it with the current
+	// epoch.
 	epoch uint64
-	// barrierDone is set once the call has waited for a log barrier, which makes its denials final.
+	// barrierDone is set once the call has waited for a Raft log barrier. The node's state is then current, so later
+	// denials are not retried.
 	barrierDone bool
 	// spent is the amount charged to limits by the current attempt, and prepaid the amount charged by the previous one.
 	spent, prepaid charges
-	// periodic marks a periodic task, whose audit records may not use the audit disk reserve.
+	// periodic marks a periodic task. Its audit records may not use the disk space reserved for administrative
+	// operations.
 	periodic bool
 }
 

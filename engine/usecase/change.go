@@ -50,8 +50,8 @@ func (b *Base) ChangeAs(
 	if err != nil {
 		return b.Finish(c, r, err)
 	}
-	// Only authorized users and the appliance may use the audit disk reserve, which lets an administrator recover from
-	// a full disk.
+	// Administrative records may use the space reserved on the audit disk, so that an administrator can still act when
+	// the disk is full. The flag is set only after authorization, and never for periodic tasks.
 	r.Administrative = !c.periodic
 	if err := b.RecordStart(c, r); err != nil {
 		return err
@@ -65,9 +65,11 @@ func (b *Base) ChangeAs(
 	return b.Finish(c, r, err)
 }
 
-// A node serializes user-initiated rotations of the same context or key, so conflicts come only from other nodes. With
-// five nodes rotating continuously, 1% of rotations need more than maxRebuilds attempts. rotationWait leaves time to
-// commit within the 10-second request timeout.
+// Limits for user-initiated key rotations. A node runs rotations of the same context or key one at a time. Each waits
+// at most rotationWait for its turn, which leaves time to commit within the 10-second request timeout.
+//
+// A rotation that conflicts with one on another node is rebuilt and retried up to maxRebuilds times. With five nodes
+// rotating continuously, 1% of rotations need more attempts than that.
 const (
 	rotationWait = 4 * time.Second
 	maxRebuilds  = 20
@@ -89,8 +91,8 @@ func isRotation(cmd command.Command) bool {
 	}
 }
 
-// GuardCommand wraps a command with the user's revision and session, so that it is rejected if the user has lost
-// permission by the time it is applied.
+// GuardCommand wraps a command with the revision of the user's record and the user's session. The state machine checks
+// both when it applies the command, and rejects it if the user has lost permission in the meantime.
 func (b *Base) GuardCommand(s *rbac.Subject, user *directory.User, cmd command.Command) (command.Command, error) {
 	if user == nil {
 		return cmd, nil

@@ -17,7 +17,8 @@ import (
 // Call.lease holds the lease that was read before the records. Finish calls ConfirmLease before returning success, so a
 // use case that never read a lease fails.
 
-// unlimitedLease never expires. A standalone node always holds it, and a call holds it after a log barrier or commit.
+// unlimitedLease is a read lease that never expires. A standalone node always holds it. A call also gets it after a
+// Raft log barrier or a commit, because the node has then applied every write that preceded the call.
 const unlimitedLease = math.MaxInt64
 
 // errStale means that this node cannot confirm that its state is current.
@@ -42,8 +43,12 @@ func (b *Base) RequireReadable() error {
 	return nil
 }
 
-// CheckLease fails with fault.StaleReplica if the lease, which was read before the records, has expired. Otherwise it stores
-// the lease in the call and returns err, the result of reading the records. A strict context needs no lease here.
+// CheckLease completes an authorization. lease is the read lease that the caller loaded before reading the records, and
+// err is the result of the authorization.
+//
+// If the lease has expired, CheckLease returns fault.StaleReplica. Otherwise it stores the lease in the call and
+// returns err. If strict is set, the expiry is not checked, because a context with strict consistency waits for a Raft
+// log barrier later.
 func (b *Base) CheckLease(c *Call, lease int64, strict bool, err error) error {
 	if !strict && b.leaseExpired(lease) {
 		return errStale
@@ -54,8 +59,8 @@ func (b *Base) CheckLease(c *Call, lease int64, strict bool, err error) error {
 	return err
 }
 
-// RenewLease replaces the call's lease with the current one before permissions are rechecked. In a strict context it
-// waits for a log barrier instead.
+// RenewLease replaces the call's read lease with the node's current one. Call it before rechecking permissions. For a
+// context with strict consistency, it waits for a Raft log barrier instead.
 func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	if strict {
 		return b.barrier(ctx, c)
@@ -96,8 +101,9 @@ func (b *Base) ConfirmLease(c *Call) error {
 	return nil
 }
 
-// Commit proposes a command. Once the command is applied or rejected, this node has applied all earlier log entries, so
-// the result needs no lease. Wrap user commands with GuardCommand, so that permissions are rechecked at apply time.
+// Commit proposes a command to the Raft log and waits for its outcome. Once the command is applied or rejected, this
+// node has applied all earlier entries, so the call no longer needs a read lease. Wrap user commands with GuardCommand,
+// so that permissions are rechecked at apply time.
 func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
 	out, err := b.Store.Propose(ctx, cmd)
 	c.FenceWait += out.Fenced
@@ -107,5 +113,6 @@ func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
 	return err
 }
 
-// SkipLease exempts a call from the lease check. The call must not rely on a permission or return stored records.
+// SkipLease exempts a call from the read lease check in Finish. Use it only for a call that neither relies on a
+// permission nor returns stored records.
 func (c *Call) SkipLease() { c.lease = unlimitedLease }

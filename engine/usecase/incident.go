@@ -28,8 +28,9 @@ func planChanged(p *incident.Plan) error {
 		"the plan has changed since you reviewed it, so nothing was revoked; review the new plan and confirm again")}
 }
 
-// RunIncidentPlan returns the plan for an incident if seen is empty, and executes it if seen is the plan's digest or
-// AnyPlan. The command revokes everything that exists at apply time, including items created after the plan was
+// RunIncidentPlan previews or executes an incident response. seen is the digest of the plan that the caller confirmed.
+// If it is empty, RunIncidentPlan only returns the plan. If it matches the current plan or is AnyPlan, the response is
+// executed. The command revokes everything that exists at apply time, including items created after the plan was
 // computed.
 func (b *Base) RunIncidentPlan(
 	ctx context.Context, c *Call, action rbac.Action, id, seen string,

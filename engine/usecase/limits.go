@@ -38,7 +38,7 @@ type limits struct {
 	settings        sync.Map               // tenant ID -> *rates
 }
 
-// rates caches a tenant's rate limit settings for one epoch.
+// rates caches a tenant's rate limit settings until the store's epoch changes.
 type rates struct {
 	epoch                     uint64
 	address, subject, context limit.Rate
@@ -53,8 +53,9 @@ func newLimits() *limits {
 	}
 }
 
-// settingsActions are exempt from the configured limits, so that a wrong limit can be corrected. Every request is
-// compared with them, and scanning this short list is faster than a lookup in the action table.
+// settingsActions are the actions needed to change a tenant's settings. They are exempt from the configured rate
+// limits, so that a wrong limit can be corrected. They are kept in a slice because every request is checked against
+// them, and scanning a short list is faster than a lookup in the action table.
 var settingsActions = rbac.SettingsActions()
 
 // settingsRate is the fixed per-user rate limit for settingsActions.
@@ -103,7 +104,8 @@ func (b *Base) ratesOf(tenant string) *rates {
 	return r
 }
 
-// rateOf ignores a burst without a rate, which old settings may have: the bucket would never refill.
+// rateOf converts a rate limit setting to a limit.Rate. Old settings may have a burst with a rate of 0. rateOf treats
+// that as no limit, because the token bucket would never refill.
 func rateOf(r directory.Rate) limit.Rate {
 	if r.PerSecond == 0 {
 		return limit.Rate{}

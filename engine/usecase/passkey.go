@@ -8,8 +8,8 @@ import (
 )
 
 // A tenant can require passkeys for users with certain roles (appliance/docs/internals/adr/0032-passkeys.md). The
-// requirement applies to sessions: a session created without a passkey can only be used to obtain one that has a
-// passkey.
+// requirement is enforced per session. Such a user can still log in without a passkey, but must then present or enroll
+// one before the session is fully usable.
 
 // PasskeyNeed is the passkey step that a user must complete before a session is fully usable.
 type PasskeyNeed string

@@ -50,15 +50,16 @@ type View interface {
 	// BackupRuns returns the most recent backup runs, oldest first.
 	BackupRuns() []*directory.BackupRun
 	AuditHolds() []*directory.AuditHold // of all tenants, sorted by ID
-	// Custodians returns the recovery key for which the cluster's keys are wrapped.
+	// Custodians returns the custodians' recovery key, under which the cluster's keys are wrapped for disaster recovery.
 	Custodians() *directory.Custodians
-	// MasterKeys returns the master key generations after the first, in order. Generation returns the one that protects
-	// a tenant's new keys, or the cluster's if tenant is empty. Protects reports whether m protects new keys of the
-	// cluster or of any tenant.
+	// Each master key rotation creates a new, numbered generation. MasterKeys returns all generations except the first,
+	// in order. Generation returns the number of the one that protects a tenant's new keys, or the cluster's if tenant
+	// is empty. Protects reports whether m protects new keys of the cluster or of any tenant.
 	MasterKeys() []*directory.MasterKey
 	Generation(tenant string) uint32
 	Protects(m *directory.MasterKey) bool
-	// MasterNeeds counts the dependents of each generation at a time in Unix milliseconds. It scans every key.
+	// MasterNeeds counts, for each master key generation, the records that still depend on it at the given time in Unix
+	// milliseconds. It scans every key.
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// KeyInventory lists the key material in use. It reads every key version.
 	KeyInventory() keys.Inventory
@@ -93,8 +94,8 @@ type TenantView interface {
 	// LegacyKeyUniformTime is like LegacyKey, but its timing does not reveal whether the key exists.
 	LegacyKey(keyID string) *keys.LegacyKey
 	LegacyKeyUniformTime(keyID string) *keys.LegacyKey
-	// LegacyKeys iterates over the keys of imported deployments, of which there can be millions. LegacyCounts returns
-	// their counts by kind.
+	// LegacyKeys iterates over the keys imported from upstream CryptoServe, of which there can be millions.
+	// LegacyCounts returns only their counts by kind.
 	LegacyKeys() iter.Seq[*keys.LegacyKey]
 	LegacyCounts() []*keys.LegacyCount
 	LegacyMaster(number uint32) *keys.LegacyMaster
@@ -147,8 +148,8 @@ type Store interface {
 	Propose(ctx context.Context, c command.Command) (command.Outcome, error)
 	// View returns the latest applied state.
 	View() View
-	// Epoch changes whenever an applied command may have changed a permission, a context or a key version's state.
-	// Every operation reads it, at the cost of one atomic load.
+	// Epoch returns a counter that changes whenever an applied command may have changed a permission, a context or a
+	// key version's state. Cached authorization decisions are valid only until it changes. It costs one atomic load.
 	Epoch() uint64
 	// Leads reports whether this node believes that it is the leader. Two nodes may briefly both return true.
 	Leads() bool
@@ -156,9 +157,11 @@ type Store interface {
 	// the last compaction.
 	Compact(ctx context.Context) error
 
-	// Lease returns the time, on the store's own clock, until which this node may serve from local state: math.MaxInt64
-	// on a standalone node, or 0 without a lease. It costs one atomic load. Expired compares a lease with that clock.
-	// An operation reads the lease, then the records, and succeeds only if Expired then returns false. See the
+	// Lease returns the expiry of this node's read lease: the time, on the store's own clock, until which the node may
+	// serve from local state. It returns math.MaxInt64 on a standalone node and 0 if there is no lease, and costs one
+	// atomic load. Expired reports whether such a time has passed.
+	//
+	// An operation must call Lease, then read the records, and then succeed only if Expired returns false. See the
 	// revocation fence in DESIGN.md.
 	Lease() int64
 	Expired(lease int64) bool

@@ -41,7 +41,8 @@ func CheckNewText(field, text, stored string, limit int) error {
 	return CheckText(field, text, limit)
 }
 
-// CheckDescription is like CheckNewText, but also applies the byte limit of cluster protocol version 2.
+// CheckDescription is like CheckNewText. While the cluster is still on protocol version 2, it also applies that
+// version's limit on length in bytes.
 func (b *Base) CheckDescription(field, text, stored string, limit int) error {
 	if err := CheckNewText(field, text, stored, limit); err != nil {
 		return err

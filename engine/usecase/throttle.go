@@ -33,8 +33,9 @@ const (
 	attemptJoin
 )
 
-// networkFailureRate limits wrong passwords and codes per address, across all user names. A single user who keeps
-// failing gets 12 attempts per hour, so many users must fail before others at the same address are throttled.
+// networkFailureRate limits wrong passwords and codes per address, across all user names. It allows 120 failures per
+// hour, while backoff holds a single user who keeps failing to 12. Many users must therefore fail before others at the
+// same address are throttled.
 var networkFailureRate = limit.Rate{PerSecond: 1.0 / 30, Burst: 100}
 
 // Attempter identifies a source of failed attempts: a user name at an address, an authenticated user, or an address

@@ -19,7 +19,7 @@ type Base struct {
 	Store Store
 	Log   *slog.Logger
 	Now   func() time.Time
-	// Guard checks Now for irreversible operations. Nil trusts it.
+	// Guard protects irreversible operations from jumps of the system clock. If it is nil, Now is trusted.
 	Guard *clock.Guard
 	// RelyingParty is the WebAuthn relying party ID. If it is empty, this node neither accepts nor requires passkeys.
 	RelyingParty string
@@ -39,7 +39,8 @@ func New(store Store, audit AuditLog, log *slog.Logger, now func() time.Time, re
 		throttles: newThrottles(), rotations: NewKeyedLock()}
 }
 
-// Clock returns the time for starting a waiting period or deciding that one is over.
+// Clock returns a clock reading that is protected against jumps of the system clock. Use it to start a waiting period
+// or to decide that one is over.
 func (b *Base) Clock() clock.Reading {
 	if b.Guard == nil {
 		return clock.Exact(b.Now())

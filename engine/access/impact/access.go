@@ -138,8 +138,8 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 		f.messageKeyEffects(context), f.lastDecrypterEffects(a, []directory.Grant{g}))...), nil
 }
 
-// refreshTokenEffects counts the refresh tokens to be revoked. The count is excluded from the digest, because the
-// application refreshes continually.
+// refreshTokenEffects counts the refresh tokens that would be revoked. The count is left out of the plan digest,
+// because it changes as the application runs and would invalidate the user's confirmation.
 func (f *Facts) refreshTokenEffects(a *directory.Application) []Effect {
 	open := 0
 	for _, r := range f.Tenant.RefreshFamilies(a.ID) {

@@ -125,8 +125,8 @@ func (f *Facts) lastDecryptText(at int64) string {
 	return " The last decryption or verification was " + f.ago(time.UnixMilli(at)) + "."
 }
 
-// recency maps a timestamp to a coarse bucket for the plan digest, so that the plan changes if an idle key comes into
-// use but not as minutes pass.
+// recency maps a last-use time to a coarse bucket, such as "today", for the plan digest. The digest then changes if an
+// idle key comes into use, but not merely because minutes pass while the user reads the plan.
 func (f *Facts) recency(at int64) string {
 	switch since := f.Now.Sub(time.UnixMilli(at)); {
 	case at == 0:

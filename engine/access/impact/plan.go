@@ -16,7 +16,7 @@ import (
 type Plan struct {
 	Operation string
 	Target    string // as given in the request
-	Name      string // display name; typed to confirm at rbac.ConfirmName and above
+	Name      string // display name, which the user types to confirm at rbac.ConfirmName and above
 	Level     rbac.Confirmation
 	Effects   []Effect
 	// Approvers is the number of other users who must approve the operation.
@@ -25,8 +25,9 @@ type Plan struct {
 	owner Tenant
 }
 
-// Effect is one consequence of an operation. Text is shown to the user. Fact, which may be empty, goes into the plan
-// digest, so it omits counts and times that change while the user reads the plan.
+// Effect is one consequence of an operation. Text is shown to the user. Fact is the part that is hashed into the plan
+// digest, and may be empty. It omits counts and times that change while the user reads the plan, because any change
+// invalidates the confirmation.
 type Effect struct{ Text, Fact string }
 
 // effect returns an Effect whose entire text goes into the digest.

@@ -6,7 +6,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// recoveryFollowUp is the follow-up for every unauthorized access recovery.
+// recoveryFollowUp is the step that an operator must take after any unauthorized access recovery, that is, after an
+// attacker on a node's host invited a new operator or owner.
 var recoveryFollowUp = textItem("the attacker had access to a node's host, HSM and PIN: review who has that "+
 	"access, change the PIN and treat the node as compromised", "cryptoserve incident node NODE-ID")
 

@@ -5,9 +5,11 @@ import (
 )
 
 const (
-	// windowSlices is the number of slices per window. Usage within one slice expires together.
+	// windowSlices is the number of time slices into which a budget's sliding window is divided. All usage within one
+	// slice expires together.
 	windowSlices = 16
-	// maxSpends bounds the slices kept per key. It is reached only if the window has been lengthened.
+	// maxSpends is the maximum number of time slices stored per key. It is reached only if the window has been
+	// lengthened.
 	maxSpends = 2 * windowSlices
 )
 

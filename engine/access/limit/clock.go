@@ -17,7 +17,8 @@ type clock struct {
 	started bool
 }
 
-// at returns the monotonic time for now, and how far now lags behind it (at most raceTolerance).
+// at converts now to the clock's monotonic time t. If now is slightly earlier than the previous timestamp, as happens
+// when goroutines race, t does not move and behind is the difference (at most raceTolerance).
 func (c *clock) at(now time.Time) (t int64, behind time.Duration) {
 	if !c.started {
 		c.started, c.last = true, now

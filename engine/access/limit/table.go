@@ -37,14 +37,15 @@ type shard[K comparable, V any, P record[V]] struct {
 	capacity int
 	entries  map[K]*entry[K, V]
 	queue    queue[K, V] // min-heap by due time
-	// overflow is the record shared by all keys without an entry. It is reset once it is due.
+	// overflow is the record shared by all keys that get no entry because the shard is full. It is reset once its state
+	// equals that of a new key.
 	overflow    V
 	overflowing bool
 	_           [64]byte // padding against false sharing between shards
 }
 
-// entry is a key with its record. due is a lower bound on the record's due time and is refreshed lazily when the entry
-// reaches the head of the queue, so the queue costs nothing until the shard is full.
+// entry is a key with its record. due is a lower bound on the time at which the entry can be evicted. It is recomputed
+// only when eviction finds the entry at the head of the queue, so ordinary updates do not reorder the queue.
 type entry[K comparable, V any] struct {
 	key   K
 	due   int64
@@ -96,7 +97,7 @@ func (s *shard[K, V, P]) findOrInsert(key K, t int64) *V {
 	return &e.value
 }
 
-// evict removes one entry whose record is due. It returns false if there is none.
+// evict removes one entry whose state has returned to that of a new key. It returns false if there is none.
 func (s *shard[K, V, P]) evict(t int64) bool {
 	for {
 		first := s.queue[0]

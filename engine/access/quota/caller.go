@@ -7,13 +7,13 @@ type Caller struct {
 	// Network is the network of an unauthenticated caller (NetworkOf). The other fields are then empty.
 	Network string
 	Subject string // application or user ID
-	Creator string // ID of the user who created the application; they share an account
+	Creator string // ID of the user who created the application; the two share a quota
 	Tenant  string
 	// Privileged allows use of the capacity reserved for administrators and operators.
 	Privileged bool
 }
 
-// level is the kind of an account.
+// level is the kind of party that usage is charged to: a network, subject, creator or tenant.
 type level uint8
 
 const (

@@ -29,11 +29,12 @@ type Hold struct {
 
 	index int // in balances[0].holds
 
-	// waitingSince is 0 while the node is working. Otherwise it is the time at which the node started waiting for the
-	// client, negated if no request is in progress.
+	// waitingSince is 0 while the node is working on the request. While the node waits for the client to transfer data,
+	// it is the time at which the wait began. While no request is in progress, it is the negated time at which the hold
+	// became idle.
 	waitingSince atomic.Int64
-	// activeUntil is the time until which the client's transfers keep it active. A burst extends it to at most one
-	// second from now.
+	// activeUntil is the time up to which the client has met minBytesPerSecond. Each transfer advances it, but never
+	// beyond one second from now, so a burst cannot excuse a long stall.
 	activeUntil atomic.Int64
 }
 

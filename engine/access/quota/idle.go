@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// idleQueue caches the result of a scan for an account's idle holds, oldest first. Holds that become idle later sort
-// after all of them, so one scan serves many evictions.
+// idleQueue caches the result of a scan for an account's idle holds (resource claims), longest idle first. A hold that
+// becomes idle after the scan would sort after all of these, so one scan serves many evictions.
 type idleQueue struct {
 	found []idleHold
 	// lastEmptySearch is the time of the last scan that found nothing.

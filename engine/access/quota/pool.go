@@ -18,10 +18,11 @@ type Resource struct {
 	Reserved int64  // part of Capacity kept for administrators and operators
 	// Shares limits each account to a fraction of the capacity that others leave free.
 	Shares Shares
-	// Preemptive allows even an active hold to be evicted for a caller that holds less than its owner.
+	// Preemptive allows a hold to be evicted even while it is active, to make room for a caller that is using less of
+	// the resource than the hold's owner.
 	Preemptive bool
-	// Unbounded applies the share even to a caller's only hold, for resources where nothing else limits the size of one
-	// request.
+	// Unbounded marks a resource for which nothing else limits the size of one request. Normally a caller's only hold
+	// may exceed the caller's share; for such a resource it may not.
 	Unbounded bool
 }
 
@@ -60,7 +61,8 @@ type balance struct {
 	account
 	held      int64
 	holdCount int // number of holds charged to the account
-	// holds are those for which this is the narrowest account.
+	// holds lists the holds that belong directly to this network or subject. It is empty for creator and tenant
+	// accounts.
 	holds []*Hold
 	idle  idleQueue
 }
@@ -172,7 +174,8 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	if !h.privileged {
 		sum -= p.Reserved
 	}
-	// Each account's limit is its share of the parent account's limit, less what its siblings hold.
+	// Compute the limits from the widest account (the tenant) to the narrowest. An account may use its share of
+	// whatever the other accounts at its level leave free of the enclosing limit.
 	room, held := sum, p.held
 	for _, b := range slices.Backward(h.balances[:h.count]) {
 		limit := (room - held + b.held) * p.Shares.of(b.level) / 100
@@ -185,8 +188,8 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	return nil, p.held+n <= sum
 }
 
-// findVictim selects a hold to evict in favor of h, or returns nil. It chooses from the largest consumer within the
-// full account.
+// findVictim selects a hold to evict in favor of h, or returns nil. full is the account whose share is exhausted, or
+// nil if the whole pool is. The victim belongs to the largest consumer within that account or pool.
 func (p *Pool) findVictim(h *Hold, full *balance) *Hold {
 	if h.count == 0 {
 		return nil

@@ -14,8 +14,8 @@ type Queue struct {
 	mu            sync.Mutex
 	memory, calls int64 // currently available
 	waiting       []*waiter
-	grants        uint64             // sequence number of the latest grant
-	lastGrant     map[account]uint64 // latest grant of each account with running or queued work
+	grants        uint64             // number of calls started so far
+	lastGrant     map[account]uint64 // value of grants when each active account last had a call started
 	active        map[account]int    // number of running or queued calls per account
 }
 

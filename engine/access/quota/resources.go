@@ -3,8 +3,9 @@ package quota
 // This file defines a node's limited resources and their default capacities. appliance/docs/reference/limits.md
 // documents them.
 
-// fairShares gives a network 50% of the free capacity and a tenant 80%. Within a tenant, a creator gets 80% and an
-// application 50% of that, so a lone application can use about a third of the total.
+// fairShares lets an unauthenticated network use 50% of the free capacity and a tenant 80%. The applications of one
+// creator may use 80% of the tenant's limit, and one application 50% of the creator's. A lone application can therefore
+// use about a third of the total.
 var fairShares = Shares{Network: 50, Subject: 50, Creator: 80, Tenant: 80}
 
 // Connections limits open API connections, including idle ones and those in a TLS handshake.

@@ -67,7 +67,8 @@ var (
 // Reading the records of a tenant.
 var (
 	ListContexts = define("context.list", readers|anyApp, 0, NoConfirm, EventRead)
-	// ExplainContext resolves the layers of a context without creating it.
+	// ExplainContext shows which requirements and algorithm a data classification would yield, without creating a
+	// context.
 	ExplainContext   = define("context.explain", readers, 0, NoConfirm, EventRead)
 	ListKeys         = define("key.list", readers|anyApp, 0, NoConfirm, EventRead)
 	ReadKey          = define("key.read", readers|appEither, 0, NoConfirm, EventRead)

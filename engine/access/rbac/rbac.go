@@ -119,7 +119,8 @@ func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed
 	}
 }
 
-// policyListsAlgorithm reports whether the policy lists an algorithm, or restricts only ciphers and modes.
+// policyListsAlgorithm reports whether a context's list of allowed algorithms admits name. An empty list admits every
+// algorithm if the policy restricts ciphers or modes instead, and none otherwise.
 func policyListsAlgorithm(c *directory.Context, name algs.Name) bool {
 	if len(c.Allowed) == 0 {
 		return len(c.Ciphers)+len(c.Modes) != 0

@@ -59,8 +59,11 @@ func MayExempt(roles []directory.Role) bool {
 	return slices.Contains(roles, directory.Admin) || slices.Contains(roles, directory.Owner)
 }
 
-// MayAssign reports whether a user with these roles may assign or remove role r. To prevent privilege escalation,
-// administrators may assign only viewer and developer, owners any tenant role, and only operators the appliance roles.
+// MayAssign reports whether a user with these roles may assign or remove role r. The rules prevent privilege escalation:
+//
+//   - Administrators may assign viewer and developer.
+//   - Owners may also assign administrator and owner.
+//   - Only operators may assign the appliance roles: operator, auditor and backup.
 func MayAssign(roles []directory.Role, r directory.Role) bool {
 	has := func(r directory.Role) bool { return slices.Contains(roles, r) }
 	switch r {
@@ -75,7 +78,8 @@ func MayAssign(roles []directory.Role, r directory.Role) bool {
 	}
 }
 
-// listedLast preserves the order of the released GET /api/v1/roles where it differs from table order.
+// listedLast names, for each role, the actions that GET /api/v1/roles lists after all others instead of in table order.
+// It keeps the response order the same as in released versions.
 var listedLast = map[directory.Role][]Action{
 	directory.Auditor: {ReadCluster, ListJoins, ReadDigest, ReadMasterKeys},
 	directory.Backup:  {CreateBackup, ReadBackup},

@@ -53,8 +53,8 @@ const (
 type traits uint8
 
 const (
-	// mutating actions are those that an audit search for changes returns. They exclude key use, reads, logins, and
-	// routine writes such as token refreshes and scheduled backups.
+	// mutating actions are returned by an audit search for changes. Key use, reads, logins and routine writes, such as
+	// token refreshes and scheduled backups, do not have this trait.
 	mutating traits = 1 << iota
 	// signIn actions create a user session.
 	signIn
@@ -68,8 +68,9 @@ const (
 	beforePasskey
 )
 
-// Confirmation is the confirmation level of an action. The API sends its numeric value, and plan digests include it.
-// An action above NoConfirm has its plans in package impact, which may cover only its destructive form.
+// Confirmation says how a user must confirm an action. The API sends its numeric value, and plan digests include it.
+// For every action above NoConfirm, package impact has an entry that describes its effects. The entry may cover only
+// the destructive form of the action, such as revoking a grant for ChangeApplication.
 type Confirmation uint8
 
 // The confirmation levels.
