@@ -6,8 +6,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Package impact previews the effects of an operation. The methods in this file supply the inputs that it cannot read
-// from the replicated state. They perform no authorization, because the engine has already authorized the caller.
+// The methods in this file supply package impact, which previews destructive operations, with the inputs that are not
+// in the replicated state. They perform no authorization, because the engine has already authorized the caller.
 
 // NodeID returns the ID of this node.
 func (f *Fleet) NodeID() string { return f.config.NodeID }
