@@ -8,12 +8,14 @@ import (
 	"cryptoserve/cluster/rollback"
 )
 
-// skipCompacted removes the part of a request that this node's snapshot covers.
+// skipCompacted removes from an AppendEntries request the entries that this node's snapshot already covers.
 //
 // A leader repeats a request whose response was lost. If the follower has compacted its log in between, Raft cannot
-// read the preceding entry and rejects that request and every earlier one, so the follower never catches up. A request
-// that has the snapshot's last entry with the same term matches the log up to there (Raft paper, section 5.3), and
-// needs no further check. Any other request is returned unchanged.
+// read the entry that precedes the request. It rejects that request and every earlier one, so the follower never
+// catches up.
+//
+// If the request includes or directly follows the snapshot's last entry, with the same term, the two logs match up to
+// that entry (Raft paper, section 5.3) and Raft's check can be skipped. Any other request is returned unchanged.
 func skipCompacted(q *raft.AppendEntriesRequest, snapshot rollback.Position) *raft.AppendEntriesRequest {
 	last := slices.IndexFunc(q.Entries, func(l *raft.Log) bool {
 		return rollback.Position{Term: l.Term, Index: l.Index} == snapshot
@@ -28,7 +30,8 @@ func skipCompacted(q *raft.AppendEntriesRequest, snapshot rollback.Position) *ra
 	return &rest
 }
 
-// compactedAt returns where the newest snapshot ends if the log starts after the entry at index.
+// compactedAt reports whether the entry at index has been compacted out of the log. If so, it also returns the position
+// of the newest snapshot's last entry.
 func (n *Node) compactedAt(index uint64) (snapshot rollback.Position, ok bool) {
 	if first, err := n.storage.Logs().FirstIndex(); err != nil || max(index, 1) >= first {
 		return snapshot, false

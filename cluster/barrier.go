@@ -10,8 +10,9 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// barrierGroup lets concurrent callers share one barrier entry. A caller joins the next round, whose entry follows
-// everything committed before the call.
+// barrierGroup lets concurrent callers share one barrier, an empty log entry that a node waits for to know that it is
+// up to date. Each round appends one barrier. A caller joins the next round, not the running one, so that its barrier
+// follows everything committed before the call.
 type barrierGroup struct {
 	mu      sync.Mutex
 	next    *barrierRound
@@ -90,7 +91,7 @@ func (n *Node) awaitBarrier(ctx context.Context, get func(context.Context) (uint
 	}
 }
 
-// sharedBarrierIndex returns the barrier index of a round that starts after the call.
+// sharedBarrierIndex is like barrierIndex, but concurrent callers share one barrier entry.
 func (n *Node) sharedBarrierIndex(ctx context.Context) (uint64, error) {
 	return n.barriers.join(ctx, func() (uint64, error) {
 		ctx, cancel := context.WithTimeout(n.ctx, forwardTimeout)
@@ -99,7 +100,8 @@ func (n *Node) sharedBarrierIndex(ctx context.Context) (uint64, error) {
 	})
 }
 
-// barrierIndex returns the index of an entry that is appended after the call.
+// barrierIndex asks the leader to append a barrier entry and returns the entry's index. If mark is set, every node
+// retains its state at that index for a digest comparison.
 func (n *Node) barrierIndex(ctx context.Context, mark bool) (uint64, error) {
 	leader := n.leader()
 	switch leader {

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Raft timing. With these values, writes resume 0.7 s after a leader failure and full load causes no elections. A log
-// write must take less than half of leaderLease.
+// Raft timing. With these values, writes resume 0.7 s after a leader failure, and a cluster under full load holds no
+// spurious elections. For leadership to be stable, a log write must take less than half of leaderLease.
 const (
 	electionTimeout = 300 * time.Millisecond // also the heartbeat timeout
 	leaderLease     = 200 * time.Millisecond
@@ -42,8 +42,8 @@ type Config struct {
 	// StorageKey is 32 uniformly random bytes, stable across restarts. Everything in Dir is encrypted or authenticated
 	// under keys derived from it. The node keeps a reference, so zeroize it only after Close.
 	StorageKey secret.Bytes
-	// Covers holds the storage keys of the later master key generations in the HSM; see Node.Cover. The node keeps
-	// references to them.
+	// Covers maps each master key generation after the first to its storage key. These keys encrypt the outer layer
+	// that Node.Cover adds to the disk after a master key rotation. The node keeps references to them.
 	Covers map[uint32]secret.Bytes
 	// SnapshotThreshold is the number of entries between snapshots, and TrailingLogs the number of entries kept after
 	// one. The defaults are 8192 and 10240.
@@ -59,8 +59,10 @@ type Config struct {
 	// have been down since it changed.
 	Address string
 	// Join makes a node with an empty directory wait for a leader's configuration and log instead of bootstrapping a
-	// new cluster. Seeds are the members known from before the start or from the join. They are used for nodes missing
-	// from the local state, which is stale until there is a leader.
+	// new cluster.
+	//
+	// Seeds are the members that the node knew in its previous run or learned while joining. The local state may be
+	// stale until there is a leader, so the node looks up in Seeds any member that is missing from that state.
 	Join  bool
 	Seeds []directory.Member
 	// Learn receives the active members reported by a peer during startup, so that the Network can admit them while
@@ -70,10 +72,11 @@ type Config struct {
 	Clock fence.Clock
 	// Program is the software version, for display.
 	Program string
-	// Unfit returns a reason, such as an HSM failure, why this node cannot serve although its replicated state is
-	// healthy, or "". It may be nil.
+	// Unfit reports a problem outside this package, such as an HSM failure, that keeps the node from serving. It
+	// returns the reason, or "" if there is none. Unfit may be nil.
 	Unfit func() string
-	// Resuming is called before Resume on another member unblocks this node; an error prevents that. May be nil.
+	// Resuming, if not nil, is called when another member's Node.Resume is about to unblock this node. If it returns an
+	// error, this node stays blocked.
 	Resuming func(from string, acceptLoss bool) error
 
 	disableRollbackGuard bool                                                                    // for tests

@@ -40,7 +40,8 @@ func (a *submitError) Error() string { return a.err.Error() }
 func (a *submitError) Unwrap() error { return a.err }
 
 // replicate commits an encoded command through the leader of a multi-node cluster. The command is applied at most once
-// despite retries. If fenced is set, replicate returns only when no node serves from the earlier state.
+// despite retries. Set fenced for a command that revokes a permission: replicate then also waits until every node has
+// applied the command or lost its lease.
 func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
@@ -189,8 +190,8 @@ func mayBeLogged(err error) bool {
 		!errors.Is(err, raft.ErrEnqueueTimeout)
 }
 
-// mayForward reports whether a member may forward a command to the leader. It may not create or reset the cluster,
-// write ticks, or report on behalf of another member.
+// mayForward reports whether the member from may forward a command to the leader. A member may not forward commands
+// that create the cluster, add or reset members, renew leases (Tick), or report on behalf of another member.
 func mayForward(from string, once command.Once) bool {
 	inside, ok := state.Innermost(once)
 	if !ok {
@@ -259,7 +260,8 @@ func (n *Node) servePropose(ctx context.Context, from string, c proposeRequest) 
 	}
 }
 
-// checkCommandVersion rejects a command that needs a newer protocol version than the finalized one.
+// checkCommandVersion rejects a command that needs a newer cluster protocol version than the one that the cluster has
+// finalized.
 func (n *Node) checkCommandVersion(c command.Command) error {
 	cluster := n.View().Cluster()
 	allowed := cluster.ProtocolVersion()
@@ -289,7 +291,7 @@ func (n *Node) peerIDs() []string {
 	return ids
 }
 
-// awaitPeerApplied blocks until a peer has applied and published all entries up to index.
+// awaitPeerApplied blocks until a peer has applied all entries up to index and made them visible to its readers.
 func (n *Node) awaitPeerApplied(ctx context.Context, node string, index uint64) error {
 	return n.call(ctx, node, methodApplied, indexRequest{index}, nil)
 }

@@ -44,8 +44,8 @@ type fsm struct {
 	closed        <-chan struct{} // aborts a snapshot in progress; may be nil
 	disk          *storage.Store  // if nil, all imported keys stay in memory
 	newLegacyKeys atomic.Int64    // imported keys added to memory since the last snapshot
-	// diskKeyErr is the error from reading an imported key from disk, after which stop shuts the node down. If stop is
-	// nil, only the state machine stops.
+	// diskKeyErr holds the error if an imported key could not be read from disk. stop is then called to shut the node
+	// down. If stop is nil, only the state machine stops.
 	diskKeyErr atomic.Pointer[error]
 	stop       func(error)
 
@@ -151,7 +151,8 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	return outcome, nil
 }
 
-// applyTick passes a tick to the fence and retains the state if the tick is marked.
+// applyTick applies a tick, the log entry that renews leases, by passing its renewals to the fence. If t.Mark is set,
+// it also retains the current state for a digest comparison.
 func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 	refreshes := make([]fence.Refresh, 0, len(t.Refreshes))
 	for _, r := range t.Refreshes {
@@ -167,7 +168,9 @@ func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 	}
 }
 
-// publish stores the new view, then advances the epoch, then notifies the fence. Readers and waiters rely on this order.
+// publish makes an applied batch visible. It stores the new view of the state, advances the epoch so that cached
+// authorization decisions are discarded, and then reports the applied index to the fence. Readers and waiters rely on
+// this order.
 func (f *fsm) publish(e effects) {
 	v := state.NewView(f.db, e.applied)
 	f.view.Store(v)
@@ -199,7 +202,8 @@ func (f *fsm) clusterChanged(v *state.View) {
 	}
 }
 
-// markedViews retains the states at the most recent marked ticks.
+// markedViews retains the state at each of the latest ticks that have Mark set, so that Node.Digests can compare all
+// nodes at the same log index.
 type markedViews struct {
 	mu    sync.Mutex
 	views []*state.View

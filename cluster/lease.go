@@ -12,7 +12,7 @@ import (
 
 const fenceLease = fence.Lease
 
-// encodedTick is an empty tick, used as a barrier entry.
+// encodedTick is a Tick command that renews no leases. It has no effect on the state and serves as a barrier entry.
 var encodedTick = mustEncode(command.Tick{})
 
 func mustEncode(c command.Command) []byte {
@@ -35,7 +35,8 @@ func (n *Node) Expired(lease int64) bool { return n.fence.Expired(lease) }
 // cluster.
 func (n *Node) LeaseLeft() time.Duration { return n.fence.Remaining() }
 
-// refreshLoop periodically sends a new nonce to the leader, so that a tick renews this node's lease.
+// refreshLoop periodically sends the leader a lease renewal request with a new nonce. The lease is renewed when this
+// node applies the tick (a log entry) that contains the nonce.
 func (n *Node) refreshLoop() {
 	n.every(n.ctx, fence.RefreshInterval, func(ctx context.Context) {
 		leader := n.leader()
@@ -63,8 +64,9 @@ func (n *Node) serveRefresh(from string, c refreshRequest) error {
 	return nil
 }
 
-// tickLoop runs on the leader and appends the collected nonces as ticks. Ticks also let the watchdog verify that the
-// leader can still commit.
+// tickLoop periodically appends a tick, the log entry that renews the leases of the nodes that have requested it. It
+// acts only while this node is the leader. The regular entries also let the watchdog verify that the leader can still
+// commit.
 func (n *Node) tickLoop() {
 	n.every(n.ctx, fence.TickInterval, func(ctx context.Context) {
 		taken := n.refreshes.Take()
@@ -75,7 +77,7 @@ func (n *Node) tickLoop() {
 	})
 }
 
-// tick appends a tick with the given nonces and waits until this node has applied it.
+// tick appends a log entry that grants the given lease renewal requests, and waits until this node has applied it.
 func (n *Node) tick(ctx context.Context, taken []fence.Refresh) error {
 	var t command.Tick
 	for _, r := range taken {
@@ -89,8 +91,8 @@ func (n *Node) tick(ctx context.Context, taken []fence.Refresh) error {
 	return err
 }
 
-// announceCommit makes the leader append an empty tick, so that followers learn of the latest commit immediately.
-// Otherwise they learn of it with the next entry, or up to two commit timeouts later.
+// announceCommit makes the leader append an empty entry, which tells the followers the latest commit index immediately.
+// Otherwise they learn it with the next entry, or up to two commit timeouts later.
 func (n *Node) announceCommit() {
 	select {
 	case n.commitAnnouncements <- struct{}{}:

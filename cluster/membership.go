@@ -70,8 +70,9 @@ func (r *reconcileState) gracePeriodOver(id string) bool {
 	return time.Since(r.removed[id]) >= removalGracePeriod
 }
 
-// updateConnections closes the connections of removed members; Member already rejects new ones. changed forces a
-// recheck of all connections, as needed when this node acquires a lease and stops trusting its seeds.
+// updateConnections closes the existing connections of removed members; Member already rejects new ones. If changed is
+// set, it verifies the membership of every connected peer again. That is needed when this node acquires a lease,
+// because it then stops trusting Config.Seeds.
 func (n *Node) updateConnections(r *reconcileState, changed bool) {
 	for _, m := range n.View().Members() {
 		if m.ID == n.cfg.NodeID {
@@ -162,8 +163,8 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 	return nil
 }
 
-// awaitTermBarrier makes a new leader apply everything committed in earlier terms. With stale records it could add a
-// removed node again.
+// awaitTermBarrier makes a new leader apply everything committed in earlier terms before it changes the Raft
+// configuration. A leader with stale member records could add a removed node again.
 func (n *Node) awaitTermBarrier(ctx context.Context) error {
 	term := n.raft.CurrentTerm()
 	if n.barrierTerm == term {

@@ -78,8 +78,9 @@ func (n *Node) Address(id string) (address string, ok bool) {
 	return m.Address, true
 }
 
-// addressChange is a new address that a member announced. It applies until the address in the member record changes.
-// Two surviving nodes need it, because they cannot update the record until they have found each other.
+// addressChange is a new address that a member announced at startup. It overrides the member record until the address
+// in the record changes. The record alone is not enough: updating it takes a quorum, which the nodes may be able to
+// form only after they have found each other.
 type addressChange struct{ from, to string }
 
 // recordAddressChange stores the address that a member announced.
@@ -89,9 +90,9 @@ func (n *Node) recordAddressChange(id, address string) {
 	}
 }
 
-// member returns a member record. A node that has just started has a stale or empty state, so it falls back to its
-// seeds and to members learned from peers. Once it holds a lease, only its state counts; otherwise a compromised member
-// could introduce nodes that outlive its own removal.
+// member returns a member record, or nil. A node that has just started has a stale or empty state, so it falls back to
+// Config.Seeds and to the members that peers reported. Once the node holds a lease, it uses only the replicated state.
+// Otherwise a compromised member could report fake members, which would still be accepted after its own removal.
 func (n *Node) member(id string) *directory.Member {
 	if m := n.View().Member(id); m != nil {
 		return m

@@ -65,7 +65,8 @@ type Node struct {
 	resumed             atomic.Bool              // an operator unblocked this node
 	shutdown            atomic.Bool              // see PlanShutdown
 
-	// solo is set while this node is the only server in the Raft configuration and needs no ticks.
+	// solo is set while this node is the only server in the Raft configuration. It then has an unlimited lease and
+	// appends no lease renewals.
 	solo                atomic.Bool
 	refreshes           fence.Collector // collected on the leader
 	commitAnnouncements chan struct{}
@@ -252,8 +253,8 @@ func (n *Node) startSingleNode(ctx context.Context) error {
 	}
 }
 
-// Ready blocks until this node has applied everything committed before the call and has at least half of a lease left,
-// which is enough to renew it in time.
+// Ready blocks until this node has applied everything committed before the call and its lease has at least half of its
+// duration left. That leaves enough time to renew the lease before it expires.
 func (n *Node) Ready(ctx context.Context) error {
 	if n.solo.Load() {
 		return nil
@@ -303,8 +304,9 @@ type (
 // View returns the newest applied state. It is one atomic load.
 func (n *Node) View() *View { return n.fsm.view.Load() }
 
-// Epoch returns a counter that changes whenever a command may have changed a permission, context or key version state.
-// It changes after View reflects the command. It is one atomic load.
+// Epoch returns a counter for invalidating cached authorization decisions. It changes whenever a command may have
+// changed a permission, a context or the state of a key version, and only after View reflects that command. It is one
+// atomic load.
 func (n *Node) Epoch() uint64 { return n.fsm.epoch.Load() }
 
 // Digest returns the last applied index and the digest of the state at that index.

@@ -13,16 +13,20 @@ import (
 	"cryptoserve/cluster/storage"
 )
 
-// Most imported keys are read from the latest snapshot instead of being held in memory; see state/legacykeys.go. Each
-// snapshot offloads them, and a snapshot is triggered when too many are in memory.
+// To save memory, most imported keys are offloaded: they are read on demand from the latest snapshot file (see
+// state/legacykeys.go). Each snapshot offloads the keys that it contains, and the node takes a snapshot when too many
+// keys are in memory.
 const (
 	// offloadMinKeys is the number of imported keys at which offloading begins.
 	offloadMinKeys = 1000
 	// unloadBatchSize is the number of keys evicted per transaction. A batch delays log entries by about 1 ms.
 	unloadBatchSize = 500
-	// A snapshot is triggered when the keys added or changed since the last one reach an eighth of the total, which
-	// bounds the write amplification of an import. It is also triggered when no keys have changed for offloadIdleDelay,
-	// which exceeds the pauses during resealing. Fewer than offloadMinNewKeys may stay in memory.
+	// These constants decide when a snapshot is taken to offload keys. At least offloadMinNewKeys keys must have been
+	// added or changed since the last snapshot. In addition, one of the following must hold:
+	//
+	//   - Those keys are at least an eighth of all imported keys. This bounds how often a large import rewrites the
+	//     snapshot.
+	//   - No key has changed for offloadIdleDelay, which is longer than the pauses while keys are being resealed.
 	offloadMinNewKeys     = offloadMinKeys
 	offloadNewKeysDivisor = 8
 	offloadIdleDelay      = 10 * time.Minute
@@ -32,8 +36,8 @@ const (
 	// offloadTrailingLogs is the number of log entries kept after an offload snapshot. It is small because import
 	// entries are 256 KiB each and are read at every start.
 	offloadTrailingLogs = 64
-	// verifyTimeDivisor limits the share of time that a node spends reading its offloaded keys after a start, to find
-	// damage before a key is needed.
+	// After a start, the node reads all offloaded keys in the background to find corruption before a key is needed. It
+	// spends at most 1/verifyTimeDivisor of the elapsed time on this.
 	verifyTimeDivisor = 10
 )
 
@@ -89,7 +93,8 @@ func (f *fsm) offloadKeys(id string, s *fsmSnapshot) error {
 	for part := range slices.Chunk(s.view.LegacyKeysInMemory(), unloadBatchSize) {
 		moved = moved && f.updateLayout(s.db, func(txn *memdb.Txn) { state.Unload(txn, part) })
 	}
-	// Older views pin the evicted keys or the previous snapshot file. A new epoch makes their holders take a new view.
+	// Older views keep the evicted keys in memory or the previous snapshot file open. Advancing the epoch makes callers
+	// that cache a view fetch a new one.
 	f.epoch.Add(1)
 	f.markedViews.clear()
 	return nil
@@ -120,7 +125,8 @@ func (u cancelableLoader) LoadFrame(encoded []byte) (records uint64, leave bool,
 	return u.Loader.LoadFrame(encoded)
 }
 
-// updateLayout changes where records are stored, between log entries, unless db has been replaced by a restore.
+// updateLayout runs how, a transaction that moves records between memory and disk without changing their content. It
+// returns false and changes nothing if a restore has replaced db or a key could not be read from disk.
 func (f *fsm) updateLayout(db *memdb.MemDB, how func(*memdb.Txn)) bool {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()

@@ -101,9 +101,9 @@ func (n *Node) isVoter(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
-// Digests returns the state digest of each active member at a common index, in order of ID. It appends a marked tick,
-// at which every node retains its state. A node has no digest if it does not reach that index in time or skips it by
-// installing a snapshot.
+// Digests returns the state digest of each active member at a common log index, in order of ID. To fix that index, it
+// appends an entry at which every node retains its state. A node has no digest if it does not reach the entry in time
+// or skips it by installing a snapshot.
 func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	ids := n.activeIDs()
 	found := make([]directory.NodeDigest, len(ids))

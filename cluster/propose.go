@@ -73,8 +73,10 @@ func (n *Node) stoppedErr() error {
 	}
 }
 
-// commitSolo encrypts and commits a command in a single-node cluster. It does not retry if the outcome is unknown. A
-// node added concurrently may hold a lease older than the entry, so a fenced command then waits as in replicate.
+// commitSolo encrypts and commits a command in a single-node cluster. It does not retry if the outcome is unknown.
+//
+// fenced means that the command revokes a permission. If a second node was added meanwhile, that node may still serve
+// from the older state, so commitSolo waits until it has applied the command or lost its lease.
 func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
 	if err := errors.Join(context.Cause(ctx), n.stoppedErr()); err != nil {
 		return command.Outcome{}, unavailable(err)
@@ -88,7 +90,7 @@ func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (com
 		return command.Outcome{}, n.raftError(err)
 	}
 	if !fenced || outcome.Refused != 0 || n.solo.Load() {
-		return outcome, nil // no node is added while solo is set, so none preceded the entry
+		return outcome, nil // still the only node, so there is no peer to wait for
 	}
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()

@@ -10,9 +10,10 @@ import (
 
 var errReencryptIncomplete = errors.New("data under an older master key remains on disk")
 
-// Cover adds an outer layer of encryption to this node's disk, under the storage key of a later master key generation.
-// Every later start needs that key in Config.Covers. Cover returns once all data on disk has the layer. It is
-// idempotent, and the node keeps serving while it runs.
+// Cover adds an outer layer of encryption to this node's Raft log and snapshots after a master key rotation. storageKey
+// is the storage key derived from the new master key, whose number is generation. Every later start needs that key in
+// Config.Covers. Cover returns once all data on disk has the layer. It is idempotent, and the node keeps serving while
+// it runs.
 func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.Bytes) error {
 	release, err := n.lockSnapshots(ctx)
 	if err == nil {

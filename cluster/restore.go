@@ -73,8 +73,9 @@ func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
 	}
 }
 
-// restore requires a state that does not change: local proposals are blocked, the barrier applies earlier entries, and
-// a leader change is detected by its new term.
+// restore merges the backup into the current state and installs the result as a Raft snapshot. The state must not
+// change in between. To ensure that, the caller blocks local proposals, a barrier applies all earlier entries, and the
+// restore fails if the term changes.
 func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	if err := n.stoppedErr(); err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore failed and nothing was changed; check "+

@@ -13,7 +13,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// This file holds the two exceptions to the rollback guard: a cluster shutdown and an operator's confirmation. See
+// The rollback guard keeps a starting node out of Raft until its peers confirm that its disk was not rolled back. This
+// file holds the two exceptions: a planned shutdown of the whole cluster, and an operator's confirmation. See
 // DESIGN.md, "Shutdown and resume".
 
 const (
@@ -22,7 +23,8 @@ const (
 	resumeTimeout = 5 * time.Second
 )
 
-// Blockage describes a quorum that is present but that the rollback guard keeps from electing a leader.
+// Blockage describes the state in which a quorum of voters is running but cannot elect a leader, because their startup
+// check cannot rule out that a node was restored from an older copy.
 type Blockage struct {
 	// RolledBack is set when a blocked node is known to have been restored from an older copy.
 	RolledBack bool `cbor:"1,keyasint,omitempty"`
@@ -45,11 +47,13 @@ type resumeRequest struct {
 	AcceptLoss bool `cbor:"1,keyasint,omitempty"`
 }
 
-// PlanShutdown declares that the whole cluster is stopping, so that Close writes the shutdown marker. A node that has
-// not passed the rollback guard since it started writes none.
+// PlanShutdown declares that the whole cluster is stopping. Close then writes a shutdown marker, which lets any quorum
+// restart without waiting for the remaining nodes. A node that has not passed its startup rollback check writes no
+// marker.
 func (n *Node) PlanShutdown() { n.shutdown.Store(true) }
 
-// markShutdown runs after Raft has stopped. verified is whether the node had passed the rollback guard.
+// markShutdown writes the shutdown marker if PlanShutdown was called and verified is set, meaning that the node passed
+// its startup rollback check. Raft must have stopped.
 func (n *Node) markShutdown(verified bool) error {
 	if !n.shutdown.Load() || !verified {
 		return nil
@@ -69,8 +73,8 @@ func (n *Node) guardState() guardResponse {
 	return r
 }
 
-// guardStates returns the guard state of each voter that responds, including this node. A voter that runs a previous
-// version has the zero state.
+// guardStates returns the state of the rollback guard on each voter that responds, including this node. A voter whose
+// software predates this RPC is reported with the zero state.
 func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guardResponse {
 	states := map[string]guardResponse{n.cfg.NodeID: n.guardState()}
 	var mu sync.Mutex
@@ -92,8 +96,9 @@ func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guar
 	return states
 }
 
-// reviewQuorum examines the voters that responded to the rollback check. If they form a quorum whose newest log ends at
-// a cluster shutdown, the guard trusts that quorum. It also records whether any of them is blocked, for Status.
+// reviewQuorum examines the voters that responded to the startup rollback check. If they form a quorum and the newest
+// of their logs ends at a planned cluster shutdown, it tells the guard to accept that quorum. It also records whether
+// any of them is blocked, for Status.
 func (n *Node) reviewQuorum(voters []string, comparisons map[string]rollback.Comparison) {
 	n.rollbackCheckVoters.Store(&voters)
 	if len(comparisons)+1 <= len(voters)/2 {
@@ -190,7 +195,8 @@ func (n *Node) serveResume(from string, c resumeRequest) error {
 	return n.unblock(c.AcceptLoss)
 }
 
-// unblock takes effect in the next round of the rollback check, which verifies again that a quorum is present.
+// unblock tells the rollback guard to accept any quorum. This takes effect in the next round of the rollback check,
+// which verifies again that a quorum is present.
 func (n *Node) unblock(acceptLoss bool) error {
 	if acceptLoss && n.storage.RolledBack() { // otherwise the next start would report the same rollback again
 		if err := n.storage.ResetExternalMark(n.lastPosition().Index); err != nil {

@@ -22,7 +22,8 @@ const (
 	// rollbackRecheckInterval is how often a node that is catching up repeats the check, because the entries it waits
 	// for may have been truncated.
 	rollbackRecheckInterval = 5 * time.Second
-	// maxCountedTicks caps tick counts. It exceeds the threshold in package rollback.
+	// maxCountedTicks is the number at which a log comparison stops counting ticks (lease renewal entries). It only has
+	// to exceed maxTickLag in package rollback, the count above which two logs are inconsistent.
 	maxCountedTicks = 8
 )
 
@@ -95,7 +96,8 @@ func (n *Node) learnMembers(members []directory.Member) {
 }
 
 // awaitRollbackCatchUp waits until this node has caught up. It returns false if the check must be repeated. The node
-// requests no lease meanwhile, because ticks that name it are the evidence of a rollback.
+// requests no lease meanwhile: peers detect a rollback by the node's lease renewals in their logs, so new renewals
+// would distort that evidence.
 func (n *Node) awaitRollbackCatchUp() bool {
 	for end := time.Now().Add(rollbackRecheckInterval); n.guard.Reason(n.lastPosition()) != ""; {
 		if !n.sleep(n.ctx, rollbackCheckInterval) {
@@ -146,7 +148,7 @@ func voterIDs(servers []raft.Server) []string {
 	return voters
 }
 
-// seedIDs returns the sorted IDs of this node and of the seeds that have not been removed.
+// seedIDs returns the sorted IDs of this node and of the members in Config.Seeds that have not been removed.
 func (n *Node) seedIDs() []string {
 	ids, view := []string{n.cfg.NodeID}, n.View()
 	for _, m := range n.cfg.Seeds {
@@ -221,9 +223,9 @@ func (n *Node) lastPosition() rollback.Position {
 	return end
 }
 
-// countTicksAfter counts the ticks after index that name node (any node if empty), up to maxCountedTicks. gap is the
-// number of entries after index that cannot be inspected, because they were compacted into a snapshot and applied
-// before this node started.
+// countTicksAfter counts the ticks (lease renewal entries) after index that renew the lease of node, or of any node if
+// node is empty. It stops at maxCountedTicks. gap is the number of entries after index that cannot be inspected,
+// because they were compacted into a snapshot and applied before this node started.
 func (n *Node) countTicksAfter(ctx context.Context, index uint64, node string) (count, gap int) {
 	end, applied := n.lastPosition().Index, n.View().Applied()
 	count, since := n.fsm.ticks.countBetween(index, applied, node)
@@ -253,8 +255,8 @@ func (n *Node) countTicksAfter(ctx context.Context, index uint64, node string) (
 	return min(count, maxCountedTicks), gap + cappedDistance(end, max(index, applied, last))
 }
 
-// countTicksInLog counts the ticks in [from, to] that name node (any node if empty), up to maxCountedTicks. complete is
-// false if an entry could not be read.
+// countTicksInLog counts the log entries in [from, to] that renew the lease of node, or of any node if node is empty.
+// It stops at maxCountedTicks. complete is false if an entry could not be read.
 func (n *Node) countTicksInLog(ctx context.Context, from, to uint64, node string) (count int, complete bool) {
 	for i := from; i <= to && count < maxCountedTicks; i++ {
 		var l raft.Log

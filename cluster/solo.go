@@ -60,8 +60,8 @@ func (n *Node) endSolo() {
 	n.fence.SetSolo(false)
 }
 
-// renewSoloLease restores a single node's unlimited lease, which the fence drops on every snapshot restore. That is
-// safe because this node initiated the restore and has published its result.
+// renewSoloLease gives a single-node cluster its unlimited lease back after a restore, because installing a snapshot
+// ends every lease. This is safe because the node performed the restore itself and already serves the restored state.
 func (n *Node) renewSoloLease() {
 	n.soloMu.Lock()
 	defer n.soloMu.Unlock()

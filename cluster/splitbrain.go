@@ -7,8 +7,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// HasLease reports whether a node holds a lease, which only a cluster with a quorum grants. It is for nodes that
-// Recover removed, which this node's own Network no longer dials.
+// HasLease asks member m whether it holds a lease, which shows that m belongs to a cluster with a quorum. Use it to
+// detect a split brain after Recover has removed m. The caller supplies the network, because a node's own Network does
+// not dial removed members.
 func HasLease(ctx context.Context, network Network, m *directory.Member) (bool, error) {
 	request, err := command.Marshal(struct{}{})
 	if err != nil {

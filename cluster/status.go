@@ -18,7 +18,8 @@ type Status struct {
 	Voteless  string // why it cannot vote yet and which nodes it needs; empty if it can
 	Waits     bool   // it cannot vote because it needs more voters, not because it is catching up
 	Resumed   bool   // an operator has unblocked it since it started
-	// Blocked is set while this node cannot vote and Resume would let its quorum continue.
+	// Blocked is set while this node cannot vote and the startup rollback check blocks a quorum of running voters.
+	// Node.Resume unblocks them.
 	Blocked *Blockage
 	// LogWrite is the slowest recent write to the Raft log. At 50 ms (a quarter of the leader lease) the disk needs
 	// attention, and at 100 ms leadership becomes unstable.

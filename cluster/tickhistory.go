@@ -7,7 +7,8 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// tickHistory records which nodes recent ticks named, so that this information survives log compaction.
+// tickHistory records the log indexes of each node's latest lease renewals (ticks). The rollback check needs them even
+// after the log has been compacted.
 type tickHistory struct {
 	mu    sync.Mutex
 	since uint64              // all ticks after this index were recorded

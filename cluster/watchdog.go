@@ -8,14 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// watchdog detects a leader whose entries do not commit, which Raft does not. A leader whose disk hangs keeps sending
-// heartbeats and stays leader (hashicorp/raft#503), and one with an incomplete leadership transfer rejects every entry
-// (hashicorp/raft#696).
+// watchdog detects a leader that cannot commit entries. Raft itself misses two such cases. A leader whose disk hangs
+// keeps sending heartbeats and stays leader (hashicorp/raft#503). A leader whose leadership transfer never completes
+// rejects every entry (hashicorp/raft#696).
 type watchdog struct {
 	timeout  time.Duration
 	isLeader func() bool
-	// localDiskSlow reports whether this node's disk is the cause. If the followers are, stopping early does not help:
-	// a restarted node responds only after replaying its log, and the next leader would wait just as long for this one.
+	// localDiskSlow reports whether this node's disk is the cause of a stall. If the followers are the cause, the
+	// watchdog waits longer, because stopping this node would not help: after a restart it responds only once it has
+	// replayed its log, so the next leader would stall too.
 	localDiskSlow func() bool
 	// onTrip is called when the watchdog has tripped, and may be nil.
 	onTrip func()
@@ -82,8 +83,9 @@ func (w *watchdog) watch() (stop func(err error)) {
 	}
 }
 
-// recordTransferRejection records that Raft rejected an entry because of a leadership transfer. Ticks arrive ten times
-// per second, so a rejection after a long gap belongs to a new transfer.
+// recordTransferRejection records that Raft rejected an entry because of a leadership transfer, and trips the watchdog
+// if the transfer has outlasted the timeout. The leader submits lease renewals up to ten times per second, so a
+// rejection after a long gap must belong to a new transfer.
 func (w *watchdog) recordTransferRejection(now int64) {
 	last := w.lastRejectedAt.Swap(now)
 	if now-last > int64(w.timeout) {

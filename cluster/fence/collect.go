@@ -9,15 +9,17 @@ import (
 // maxNodes limits the size of a Collector. It is far above any real cluster size.
 const maxNodes = 64
 
-// Collector holds each node's latest refresh until the leader's next tick. The zero value is ready to use, and it is
-// safe for concurrent use. Add only refreshes from active members, under their authenticated IDs, because revocations
-// wait for every node that a tick names.
+// Collector holds each node's latest lease renewal request until the leader appends the next tick, the log entry that
+// renews the leases. The zero value is ready to use, and it is safe for concurrent use.
+//
+// Add only requests from active members, under their authenticated IDs, because a revocation waits for every node that
+// a tick names.
 type Collector struct {
 	mu     sync.Mutex
 	newest map[string]Nonce
 }
 
-// Add stores a refresh, replacing the node's previous one. It returns false if there are too many nodes.
+// Add stores a lease renewal request, replacing the node's previous one. It returns false if there are too many nodes.
 func (c *Collector) Add(r Refresh) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -31,8 +33,9 @@ func (c *Collector) Add(r Refresh) bool {
 	return true
 }
 
-// Take removes and returns the collected refreshes, sorted by node. It returns nil if there are none and no tick is
-// needed. If the tick fails to commit, the nodes' next refreshes replace the lost ones.
+// Take removes and returns the collected renewal requests, sorted by node, for the leader to append to the log. It
+// returns nil if there are none. Requests lost because that entry fails to commit need no retry, since nodes keep
+// sending new ones.
 func (c *Collector) Take() []Refresh {
 	c.mu.Lock()
 	defer c.mu.Unlock()

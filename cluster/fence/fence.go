@@ -9,12 +9,13 @@ import (
 )
 
 const (
-	// Lease is how long a node may serve from local state, measured from its Refresh. It must exceed the worst-case
-	// failover plus one refresh and one tick interval, or leases would lapse at every failover.
+	// Lease is how long a node may serve from local state, measured from when it requested the renewal. It must exceed
+	// the worst-case failover time plus RefreshInterval and TickInterval, or leases would lapse at every failover.
 	Lease = 2 * time.Second
-	// RefreshInterval is how often a node sends a new nonce to the leader.
+	// RefreshInterval is how often a node asks the leader to renew its lease.
 	RefreshInterval = 250 * time.Millisecond
-	// TickInterval is how often the leader appends the nonces that it has collected.
+	// TickInterval is how often the leader appends a tick, the log entry that grants the renewal requests collected
+	// since the previous tick.
 	TickInterval = 100 * time.Millisecond
 	// Drift bounds the relative rate difference between two nodes' clocks. NTP slews each by at most 5e-4.
 	Drift = 1.0 / 1000
@@ -25,10 +26,12 @@ const (
 // infiniteLease is the lease in a single-node cluster, where no other node can revoke a permission.
 const infiniteLease = math.MaxInt64
 
-// maxOutstanding limits the nonces awaiting a tick. At the normal rate, one lease period has eight.
+// maxOutstanding limits the lease renewal requests that this node has sent but not yet seen in the log. At the normal
+// rate, a node sends eight per lease period.
 const maxOutstanding = 32
 
-// Nonce identifies one reading of a node's clock. Only the process that created it knows the reading.
+// Nonce is the random ID of a lease renewal request. The requesting node remembers when it created the nonce, and
+// measures the resulting lease from that time.
 type Nonce [16]byte
 
 // Refresh is a node's lease renewal request, as sent to the leader and stored in a tick.
@@ -49,8 +52,8 @@ type Config struct {
 	Lease time.Duration
 }
 
-// Fence implements one node's roles as lease holder and revocation coordinator. It is safe for concurrent use, but only
-// the state machine's goroutine may call Applied, Advance and Restored.
+// Fence tracks this node's lease, and lets the node wait after a revocation until no peer can serve from an older
+// state. It is safe for concurrent use, but only the state machine's goroutine may call Applied, Advance and Restored.
 type Fence struct {
 	node           string
 	clock          Clock
@@ -80,7 +83,7 @@ type outstandingNonce struct {
 	at    int64
 }
 
-// grant is a lease that takes effect once index is published.
+// grant is a lease that takes effect once the log entry at index is visible to readers.
 type grant struct {
 	index uint64
 	until int64
@@ -108,9 +111,9 @@ func New(config Config) *Fence {
 	return f
 }
 
-// Refresh records the clock and returns a new nonce for that reading. The reading precedes any use of the nonce, so
-// delays can only shorten the resulting lease. It may be called more often than RefreshInterval; beyond maxOutstanding
-// nonces, the newest is replaced.
+// Refresh starts a lease renewal. It records the current time and returns a new nonce to send to the leader. The lease
+// is measured from the recorded time, so delays can only shorten it. Refresh may be called more often than
+// RefreshInterval; if maxOutstanding nonces are pending, it replaces the newest.
 func (f *Fence) Refresh() Nonce {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -126,8 +129,9 @@ func (f *Fence) Refresh() Nonce {
 	return n.nonce
 }
 
-// Applied reports that the tick at index was applied, though not necessarily published. A lease that it grants takes
-// effect at Advance(index). It must be called for every tick, including during log replay.
+// Applied reports that the state machine has applied the tick at index, which contains the given renewal requests. The
+// entry need not be visible to readers yet, so a lease that it grants takes effect only at Advance(index). Applied must
+// be called for every tick, including during log replay.
 func (f *Fence) Applied(index uint64, ticks []Refresh) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -174,9 +178,10 @@ func (f *Fence) Advance(index uint64) {
 	}
 }
 
-// Restored reports that a snapshot is about to replace the state. Call it before publishing the new state, and call
-// Advance with the snapshot's index afterward. It ends this node's lease, including an unlimited one, and voids
-// outstanding nonces. The snapshot's ticks are unknown, so every peer's lease is assumed to have just been renewed.
+// Restored reports that a snapshot is about to replace the state. Call it before the new state becomes visible to
+// readers, and call Advance with the snapshot's index afterward. It ends this node's lease, including an unlimited one,
+// and voids pending renewal requests. A snapshot does not record lease renewals, so the Fence assumes that every peer's
+// lease has just been renewed.
 func (f *Fence) Restored() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -195,12 +200,14 @@ func (f *Fence) Revoke() {
 	f.dropGrants()
 }
 
-// SetSolo turns single-node mode, with its unlimited lease, on or off.
+// SetSolo turns single-node mode, with its unlimited lease, on or off. Turn it on only if all of the following hold:
 //
-// Turn it on only if the latest configuration, committed or not, has no other voter or non-voter, no former member can
-// still hold a lease, and a barrier has confirmed that the whole log is published. Turn it off before adding a node to
-// Raft. That ends the unlimited lease immediately, even for requests in progress, and leaves only leases granted by
-// ticks.
+//   - The latest Raft configuration, committed or not, has no other voter or non-voter.
+//   - No former member can still hold a lease.
+//   - A barrier has confirmed that the whole log is applied and visible to readers.
+//
+// Turn it off before adding a node to Raft. That ends the unlimited lease immediately, even for requests in progress,
+// and leaves only the leases granted through the log.
 func (f *Fence) SetSolo(alone bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -221,8 +228,8 @@ func (f *Fence) Expired(lease int64) bool {
 	case infiniteLease:
 		return f.lease.Load() != infiniteLease
 	}
-	// The order matters. A backward jump between any two of these reads is detected either here or by another
-	// goroutine, which revokes the lease before it updates lastReading.
+	// Load lastReading, then the clock, then the lease. In this order a backward clock jump is always detected: either
+	// here, or by another goroutine, which revokes the lease before it updates lastReading.
 	seen := f.lastReading.Load()
 	now := f.clock()
 	if now < seen {

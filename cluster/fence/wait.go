@@ -17,12 +17,12 @@ const (
 	maxSleep = 100 * time.Millisecond
 )
 
-// WaitPeerFunc blocks until node reports that it has published all entries up to index; see WaitApplied. It must return
-// promptly when ctx is canceled.
+// WaitPeerFunc blocks until node reports that all entries up to index are applied and visible to its readers; see
+// WaitApplied. It must return promptly when ctx is canceled.
 type WaitPeerFunc func(ctx context.Context, node string, index uint64) error
 
-// WaitApplied blocks until this node has applied and published all entries up to index. It is the server side of
-// WaitPeerFunc.
+// WaitApplied blocks until all entries up to index are applied on this node and visible to readers. It is the server
+// side of WaitPeerFunc.
 func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		f.mu.Lock()
@@ -96,14 +96,15 @@ func unconfirmedError(index uint64, left map[string]peerDeadline, cause error) e
 		"permission for a few more seconds; retry to confirm: %w", index, strings.Join(nodes, ", "), cause)
 }
 
-// peerDeadline is the time until which to wait for a peer. It is valid only while Fence.steppedBack equals steppedBack.
+// peerDeadline is the time by which a peer's lease has certainly expired. steppedBack is the number of backward clock
+// jumps seen when the deadline was computed; a further jump invalidates the deadline.
 type peerDeadline struct {
 	until       int64
 	steppedBack uint64
 }
 
-// peerDeadlines returns a deadline for each peer that may still hold a lease. The deadlines cover all entries applied
-// so far, because later ticks follow them in the log.
+// peerDeadlines returns the latest possible lease expiry of each peer that may still hold a lease. Later renewals do
+// not matter: a peer obtains one only after applying every entry that this node has applied so far.
 func (f *Fence) peerDeadlines(others []string) map[string]peerDeadline {
 	f.mu.Lock()
 	defer f.mu.Unlock()

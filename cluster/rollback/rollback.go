@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// maxTickLag is the number of ticks, half a second's worth, by which the logs of two nodes that stopped together may
-// differ. A running node is named in two of every five ticks.
+// maxTickLag is the number of ticks by which the logs of two nodes that stopped together may differ. A tick is the log
+// entry that renews leases. The leader appends one every 100 ms, and each running node is named in two of every five.
 const maxTickLag = 5
 
 // Position is the term and index of a log entry. The zero value comes before all.
@@ -23,21 +23,23 @@ func (p Position) Before(q Position) bool {
 type Comparison struct {
 	Term uint64   // the other node's current term
 	End  Position // last entry of its log
-	// Missed is the number of ticks in the other log, after the end of this one, that name this node.
+	// Missed is the number of lease renewals (ticks) for this node that the other log has after the end of this node's
+	// log. A high count shows that this node ran for longer than its own log records.
 	Missed int
-	// Lacks is the number of ticks in this log after the end of the other one.
+	// Lacks is the number of ticks in this node's log after the end of the other node's log.
 	Lacks int
 	// Gap is the number of entries between the two log ends that were compacted and cannot be inspected.
 	Gap int
 }
 
-// consistent reports whether the two logs agree within maxTickLag, in which case this node has acknowledged nothing
-// that the other lacks.
+// consistent reports whether the two logs end within maxTickLag ticks of each other, as they do when both nodes stopped
+// together. Entries that cannot be inspected count as ticks.
 func (a Comparison) consistent() bool {
 	return a.Missed+a.Gap <= maxTickLag && a.Lacks+a.Gap <= maxTickLag
 }
 
-// Guard restricts a node's participation in Raft. It is safe for concurrent use. The zero value allows everything.
+// Guard restricts a node's participation in Raft after a start, until a rollback of its disk is ruled out or repaired.
+// It is safe for concurrent use. The zero value allows everything.
 type Guard struct {
 	restrictions atomic.Pointer[restrictions]
 	// Set by Trust.
@@ -125,7 +127,7 @@ func (g *Guard) Waiting() bool {
 	return l != nil && l.waiting
 }
 
-// Blocked reports whether the node waits although a quorum of voters responded.
+// Blocked reports whether the node is still excluded from Raft even though a quorum of voters has responded.
 func (g *Guard) Blocked() bool {
 	l := g.restrictions.Load()
 	return l != nil && l.waiting && l.quorum
@@ -147,9 +149,10 @@ func (g *Guard) RequiredTerm(term uint64) (behind uint64) {
 	return 0
 }
 
-// MayElect reports whether this node may vote for a candidate, which may be itself. The term must be one in which the
-// node cannot have voted, and the candidate's log or its own must contain everything that it may have acknowledged.
-// newest is the term that a candidate must exceed.
+// MayElect reports whether this node may vote for a candidate, which may be itself. Two conditions must hold. First,
+// term must be higher than any term in which the node may have voted before it started. Second, the candidate's log or
+// the node's own must contain every entry that the node may have acknowledged. newest is the term that a candidate must
+// exceed.
 func (g *Guard) MayElect(term uint64, candidate, own Position) (ok bool, newest uint64) {
 	l := g.restrictions.Load()
 	switch {

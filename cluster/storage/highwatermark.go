@@ -16,25 +16,29 @@ const (
 	markBytes = len(markMagic) + 8 + macBytes
 )
 
-// highWaterMark is a file, magic(8) || index(8) || HMAC(32), with the index of the last entry that was durable when it
-// was written. The log must reach at least that index. bbolt does not checksum its pages, so without the mark, losing
-// the newest entries would be undetectable.
+// highWaterMark is a file that records the index of the last durable log entry:
 //
-// Raising the mark is not synced, except for the first group in the WAL. After a power failure it may be lower than the
-// log, which is harmless, but never higher. Lowering it is synced before the entries are deleted.
+//	magic(8) || index(8) || HMAC(32)
+//
+// The log must reach at least that index. bbolt does not checksum its pages, so without the mark, losing the newest
+// entries would be undetectable.
+//
+// Raising the mark is not synced to disk, except on the first write after each WAL checkpoint. After a power failure
+// the mark may therefore be behind the log, which is harmless, but never ahead of it. Lowering the mark is synced
+// before the entries are deleted.
 type highWaterMark struct {
 	file *os.File
 	keys *Keys
 	name string
 }
 
-// The other marks use the same format but are only hints: a missing or damaged one restarts at 0, and a power failure
-// may leave it lower.
+// These two files have the format of highWaterMark but are only hints. A missing or damaged file is treated as index 0,
+// and a power failure may leave an older index in it.
 const (
 	// appliedFile holds the last applied index. Entries up to it are committed, so no leader may truncate them.
 	appliedFile = "applied"
-	// externalMarkFile holds the last log index and is stored outside the directory. A log that ends before it was
-	// rolled back.
+	// externalMarkFile holds the last log index and is stored outside the Raft directory. If the log ends before that
+	// index, the directory was rolled back to an older copy.
 	externalMarkFile = "raft.mark"
 )
 

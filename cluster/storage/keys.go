@@ -30,8 +30,8 @@ type Keys struct {
 	outer   outerKeys
 }
 
-// NewKeys derives the MAC key as HKDF-Expand-SHA256(storage key, lp("cryptoserve/log-mac/1"), 32). storageKey must not
-// be modified while the Keys are in use.
+// NewKeys derives the MAC key as HKDF-Expand-SHA256(storage key, lp("cryptoserve/log-mac/1"), 32), where lp prefixes a
+// string with its length. storageKey must not be modified while the Keys are in use.
 func NewKeys(storageKey secret.Bytes, cluster string) (*Keys, error) {
 	sealing, err := seal.New(storageKey)
 	if err != nil {
@@ -44,7 +44,7 @@ func NewKeys(storageKey secret.Bytes, cluster string) (*Keys, error) {
 	return &Keys{cluster: cluster, seal: sealing, mac: mac}, nil
 }
 
-// associatedData returns lp(purpose) || lp(cluster ID).
+// associatedData returns purpose followed by the cluster ID, each prefixed with its length.
 func (k *Keys) associatedData(purpose string) []byte {
 	return lp.Append(lp.Append(nil, purpose), k.cluster)
 }
@@ -59,7 +59,7 @@ func (k *Keys) OpenCommand(data []byte) ([]byte, error) {
 	return k.seal.Open(nil, k.associatedData("cryptoserve/log/1"), data)
 }
 
-// computeMAC returns HMAC(key, lp(purpose) || lp(cluster ID) || data).
+// computeMAC returns HMAC-SHA256(key, associatedData(purpose) || data).
 func (k *Keys) computeMAC(purpose string, data []byte) []byte {
 	h := hmac.New(sha256.New, k.mac)
 	h.Write(k.associatedData(purpose))

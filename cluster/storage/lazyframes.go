@@ -32,8 +32,8 @@ type SnapshotFile struct {
 	id                string
 }
 
-// newSnapshotFile opens a snapshot and verifies its header against meta. It sets meta.Size to the size without the
-// outer layer.
+// newSnapshotFile opens a snapshot and verifies its header against meta. It sets meta.Size to the snapshot's size
+// without the outer encryption layer (see outerlayer.go).
 func newSnapshotFile(file *os.File, keys *Keys, meta *raft.SnapshotMeta) (*SnapshotFile, error) {
 	content, size, err := keys.openOuterSnapshot(file, meta.Size)
 	if err != nil {
@@ -54,17 +54,18 @@ func (f *SnapshotFile) Close() error {
 
 // RecordLoader receives the records of a snapshot.
 type RecordLoader interface {
-	// LoadFrame loads one frame and returns its record count. If leave is true, the records stay on disk. All such
-	// frames must be consecutive.
+	// LoadFrame loads one frame (a decrypted chunk of the snapshot) and returns its record count. It returns leave =
+	// true if the records should stay on disk and be read on demand. All such frames must be consecutive.
 	LoadFrame(encoded []byte) (records uint64, leave bool, err error)
-	// Summary returns data that LoadSummary can load at the next start instead of the frames left on disk. A failed
-	// LoadSummary must change nothing.
+	// Summary describes the frames left on disk. At the next start, LoadSummary receives that description, so that
+	// those frames need not be read. A failed LoadSummary must change nothing.
 	Summary() ([]byte, error)
 	LoadSummary(summary []byte) error
 }
 
-// LazyFrames is the run of snapshot frames whose records stay on disk and are read on demand, numbered from 0. It is
-// safe for concurrent use. Its file is closed when it is garbage collected.
+// LazyFrames gives access to the consecutive frames (encrypted chunks) of a snapshot whose records stay on disk and are
+// read on demand. The frames are numbered from 0. It is safe for concurrent use. Its file is closed when it is garbage
+// collected.
 type LazyFrames struct {
 	snapshot string
 	file     *os.File
@@ -144,7 +145,8 @@ func (f *SnapshotFile) Load(loader RecordLoader) (applied uint64, _ *LazyFrames,
 	return header.Applied, s, nil
 }
 
-// load reads the records, skipping the lazy frames if known is a matching index.
+// load passes the snapshot's records to loader. If known is a cached index that matches the snapshot, load skips the
+// frames that stay on disk and reports skipped.
 func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameIndex) (skipped bool, err error) {
 	for {
 		at, err := r.position()

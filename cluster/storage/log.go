@@ -251,8 +251,9 @@ func (s *logStore) drop(lowest, highest, last uint64) error {
 // deleteBatchSize is the number of entries deleted per transaction. A batch delays concurrent writes by about 10 ms.
 const deleteBatchSize = 2048
 
-// verify reads the whole log and returns its entry count. The entries must be consecutive and extend at least to reach.
-// Those after the snapshot index covered are cached for Raft.
+// verify reads the whole log and returns its entry count. The entries must be consecutive and extend at least to reach,
+// the high-water mark. covered is the last index in the latest snapshot; later entries are cached, because Raft reads
+// them next.
 func (s *logStore) verify(reach, covered uint64) (n int, err error) {
 	first, err := s.FirstIndex()
 	if err != nil {

@@ -39,15 +39,18 @@ const (
 var ErrNoOuterKey = errors.New("this node's HSM lacks the master key under which its disk is encrypted; restore " +
 	"the node's original HSM, or remove the node from the cluster and join the host as a new node")
 
-// outerKeys holds the storage keys of later master key generations. It is safe for concurrent use.
+// outerKeys holds the keys of the outer encryption layer: one storage key for each master key generation after the
+// first. It is safe for concurrent use.
 type outerKeys struct {
 	mu   sync.RWMutex
 	keys map[uint32]*seal.Key
-	// current is the generation used for writes, or 0: the highest that was read from disk or set with UseOuterKey.
+	// current is the master key generation used for writes: the highest one found on disk or set with UseOuterKey. It
+	// is 0 if the disk has no outer layer.
 	current uint32
 }
 
-// AddOuterKey registers the storage key of a later generation. It must not be modified while the Keys are in use.
+// AddOuterKey registers the storage key of a master key generation after the first, for use in the outer encryption
+// layer. storageKey must not be modified while the Keys are in use.
 func (k *Keys) AddOuterKey(generation uint32, storageKey secret.Bytes) error {
 	key, err := seal.New(storageKey)
 	if err != nil {
@@ -62,7 +65,8 @@ func (k *Keys) AddOuterKey(generation uint32, storageKey secret.Bytes) error {
 	return nil
 }
 
-// UseOuterKey selects the generation for future writes, unless a later one is already in use.
+// UseOuterKey makes future writes use the storage key of the given master key generation, unless a later generation is
+// already in use.
 func (k *Keys) UseOuterKey(generation uint32) error {
 	_, err := k.activateOuterKey(generation)
 	return err
@@ -138,7 +142,7 @@ func (k *Keys) openOuter(l *raft.Log) error {
 	return err
 }
 
-// outerGeneration returns the generation of an entry's outer layer, or 1 if it has none.
+// outerGeneration returns the master key generation of an entry's outer encryption layer, or 1 if it has none.
 func outerGeneration(l *raft.Log) (generation uint32, sealed []byte) {
 	if l.Type != raft.LogCommand || len(l.Data) < outerMarkerBytes || l.Data[0] != outerMarker {
 		return 1, l.Data
@@ -165,7 +169,8 @@ func (k *Keys) newOuterWriter(w io.Writer) (*outerWriter, error) {
 	return &outerWriter{frames, make([]byte, 0, outerFrameBytes)}, err
 }
 
-// Write buffers the last frame, which finish seals as final.
+// Write encrypts b in frames of outerFrameBytes. It keeps the last frame buffered, so that finish can mark that frame
+// as final.
 func (c *outerWriter) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
 		if len(c.buffer) == outerFrameBytes {
@@ -251,7 +256,8 @@ func (c *outerReader) open(number int64) (err error) {
 	return err
 }
 
-// EncryptedUnder reports whether all commands and snapshots on disk have an outer layer of at least this generation.
+// EncryptedUnder reports whether all commands and snapshots on disk have an outer encryption layer under the given
+// master key generation or a later one.
 func (s *Store) EncryptedUnder(generation uint32) (bool, error) {
 	metas, err := s.snaps.List()
 	if err != nil {
@@ -289,7 +295,7 @@ func (s *Store) EncryptedUnder(generation uint32) (bool, error) {
 	return true, nil
 }
 
-// outerGeneration returns the generation of a snapshot's outer layer, or 1 if it has none.
+// outerGeneration returns the master key generation of a snapshot's outer encryption layer, or 1 if it has none.
 func (s *snapshotStore) outerGeneration(id string) (uint32, error) {
 	f, err := s.file(id)
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Scratch stores frames that do not fit in memory in an unlinked file, encrypted under an ephemeral key. Nothing
-// readable remains after a power failure or on a stolen disk, and the file is released when the Scratch is garbage
-// collected.
+// Scratch is temporary storage for data that does not fit in memory. It writes chunks (frames) to an unlinked file,
+// encrypted under an ephemeral key, so nothing readable remains after a power failure or on a stolen disk. The file is
+// released when the Scratch is garbage collected.
 type Scratch struct {
 	file    *os.File
 	writer  *seal.FrameWriter

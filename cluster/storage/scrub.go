@@ -82,7 +82,7 @@ func (s *scrubber) scrubRange(f *os.File, from int64) (next, size int64, err err
 // wrapLog returns a log store that takes the scrubber's lock for every operation.
 func (s *scrubber) wrapLog(store raft.LogStore) raft.LogStore { return &lockedLogStore{store, &s.mu} }
 
-// wrapStable does the same for a stable store.
+// wrapStable returns a stable store that takes the scrubber's lock for every operation.
 func (s *scrubber) wrapStable(store raft.StableStore) raft.StableStore {
 	return &lockedStableStore{store, &s.mu}
 }

@@ -9,8 +9,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// shutdownFile holds HMAC(term(8) || index(8)) of the last log entry at the latest cluster shutdown. It is never
-// removed: the next entry invalidates it.
+// shutdownFile marks a planned shutdown of the whole cluster. It holds HMAC(term(8) || index(8)) of the last log entry
+// at that time. The file is never removed, because it stops matching the log as soon as another entry is appended.
 const shutdownFile = "shutdown"
 
 // shutdownMarker reads and writes shutdownFile.

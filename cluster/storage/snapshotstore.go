@@ -25,9 +25,9 @@ const retainedSnapshots = 2
 // SnapshotVersion is the snapshot metadata version of Raft protocol version 3.
 const SnapshotVersion raft.SnapshotVersion = 1
 
-// snapshotStore is a strict raft.FileSnapshotStore. The original skips snapshots with an unreadable meta.json, and Raft
-// falls back to an older snapshot if the latest fails to load; both silently lose acknowledged writes. This store
-// exposes only the latest snapshot and reports a damaged one as an error.
+// snapshotStore wraps raft.FileSnapshotStore to report damage instead of hiding it. FileSnapshotStore skips snapshots
+// with an unreadable meta.json, and Raft falls back to an older snapshot if the latest fails to load. Both silently
+// lose acknowledged writes. This store exposes only the latest snapshot and returns an error if it is damaged.
 type snapshotStore struct {
 	files        *raft.FileSnapshotStore
 	dir          string
@@ -235,7 +235,8 @@ const unfinishedSuffix = ".tmp"
 // dropUnfinished removes partial snapshots left by a crash. It must be called before Raft starts.
 func (s *snapshotStore) dropUnfinished() error {
 	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinishedSuffix))
-	// A frame index written during its snapshot's removal is the only file left in the directory.
+	// If a frame index was written while its snapshot was being removed, the directory remains with only that file.
+	// Remove such directories too.
 	indexes, wrong := filepath.Glob(filepath.Join(s.dir, "*", frameIndexFile))
 	err = errors.Join(err, wrong)
 	for _, path := range indexes {

@@ -37,14 +37,15 @@ type Config struct {
 	// Bootstrap writes the initial Raft state to an empty directory. If it is nil, the node waits for a leader to send
 	// it.
 	Bootstrap func(raft.LogStore, raft.StableStore, raft.SnapshotStore) error
-	// ExternalMarkDir is an optional directory that is not restored together with Dir. A mark in it reveals a rollback
-	// of Dir.
+	// ExternalMarkDir is an optional directory that is not restored together with Dir. The store records the last log
+	// index there, so that Open can detect that Dir was rolled back to an older copy.
 	ExternalMarkDir string
 	// MustExist makes Open fail if the directory has no log.
 	MustExist bool
 	// OnLogConflict is called with ErrLogConflict when a leader's attempt to truncate committed entries is rejected.
 	OnLogConflict func(error)
-	// Closed aborts the retries of a term that cannot be saved; see stableStore.
+	// Closed is closed when the node shuts down. The store then stops retrying a failed write of the Raft term; see
+	// stableStore.
 	Closed <-chan struct{}
 	// Wrap, if not nil, wraps the underlying stores. It is for tests.
 	Wrap func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
@@ -154,7 +155,8 @@ func Open(cfg Config) (_ *Store, err error) {
 	return s, nil
 }
 
-// openOptionalMarks opens the marks that detect a leader truncating committed entries and a rollback of the directory.
+// openOptionalMarks opens the two index files that serve as hints: appliedFile, which detects a leader that truncates
+// committed entries, and externalMarkFile, which detects a rollback of the directory.
 func (s *Store) openOptionalMarks(cfg Config) error {
 	var applied, reached uint64
 	var err error
@@ -174,8 +176,8 @@ func (s *Store) openOptionalMarks(cfg Config) error {
 	return err
 }
 
-// RolledBack reports whether the directory is known to have been rolled back. A false result proves nothing, because
-// the external mark may have been rolled back with it.
+// RolledBack reports whether the directory is known to have been rolled back to an older copy. A false result proves
+// nothing, because the evidence in Config.ExternalMarkDir may have been rolled back too.
 func (s *Store) RolledBack() bool { return s.rolledBack }
 
 // SetApplied records the last applied index. Entries up to it are never truncated from the end of the log.
@@ -317,7 +319,8 @@ func (s *Store) TermOf(index uint64) (uint64, error) {
 // ClearLog deletes all log entries. A snapshot must cover them.
 func (s *Store) ClearLog() error { return s.logs.clear() }
 
-// ResetExternalMark sets the external mark to index, accepting the loss of any later entries.
+// ResetExternalMark overwrites the last log index recorded in Config.ExternalMarkDir. The next start then does not
+// report the loss of entries after index as a rollback.
 func (s *Store) ResetExternalMark(index uint64) error {
 	if s.externalMark == nil {
 		return nil

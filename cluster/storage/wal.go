@@ -24,12 +24,12 @@ const (
 var keyWALID = []byte("Tail")
 
 // wal is a log store that puts a preallocated write-ahead log in front of raft.db, so that a write costs one sync
-// instead of bbolt's two. WAL entries are also kept in memory. When the file is full, the log is truncated or the node
-// is closed, they are moved to raft.db in one transaction and the WAL restarts under a new ID. A clean shutdown removes
-// the file.
+// instead of bbolt's two. WAL entries are also kept in memory. A checkpoint moves them to raft.db in one transaction
+// and restarts the WAL under a new ID. That happens when the file is full, the log is truncated or the node is closed.
+// A clean shutdown removes the file.
 //
-// The high-water mark is synced with the first group. Loss of the WAL is therefore detected even after a power failure,
-// and by older versions that do not know the file.
+// The first write after a checkpoint also syncs the high-water mark to disk. A lost WAL then leaves raft.db behind the
+// mark, which is detected even after a power failure, and even by older versions that ignore the WAL.
 type wal struct {
 	store  raft.LogStore // raft.db
 	stable *stableStore  // also raft.db
@@ -108,7 +108,8 @@ func (t *wal) clear() error {
 	return t.file.Sync()
 }
 
-// flushAndMark checkpoints the WAL, so that the next group syncs a mark that covers all existing entries.
+// flushAndMark checkpoints the WAL. The next write is then the first in the WAL, so it syncs a high-water mark that
+// covers all existing entries.
 func (t *wal) flushAndMark() error {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()

@@ -24,7 +24,8 @@ const (
 	walIDBytes = 16
 )
 
-// groupBytes returns the padded size of a group with the given bytes of entries.
+// groupBytes returns the size on disk, including padding, of a WAL group whose encoded entries take the given number of
+// bytes.
 func groupBytes(entries int) int64 {
 	return (int64(entries) + 4 + macBytes + blockBytes - 1) / blockBytes * blockBytes
 }
@@ -70,7 +71,8 @@ func readEntries(b []byte) (list []raft.Log, err error) {
 	return list, err
 }
 
-// sealGroup returns the encoded group for offset at.
+// sealGroup encodes entries as one WAL group to be written at file offset at. It adds the length, the MAC and the
+// padding.
 func (k *Keys) sealGroup(id []byte, at int64, entries []byte) []byte {
 	b := make([]byte, 0, groupBytes(len(entries)))
 	b = append(binary.BigEndian.AppendUint32(b, uint32(len(entries))), entries...) //nolint:gosec // as above
@@ -97,9 +99,9 @@ func (k *Keys) openGroup(id []byte, tail []byte, at int64) ([]byte, bool) {
 	return rest[:n], hmac.Equal(rest[n:n+macBytes], k.groupMAC(id, at, rest[:n]))
 }
 
-// readGroups returns the entries of all groups up to the first invalid one, which is normally a write interrupted by a
-// power failure. If a valid group follows it, damaged is true, because a group is written only after its predecessor is
-// durable.
+// readGroups returns the entries in the WAL up to the first group with an invalid MAC. Such a group is normally a write
+// that a power failure interrupted. If a valid group follows it, the file is corrupt and damaged is true, because a
+// group is written only after its predecessor is durable.
 func (k *Keys) readGroups(id, tail []byte) (list []raft.Log, damaged bool, err error) {
 	at, size := int64(0), int64(len(tail))
 	for at < size {

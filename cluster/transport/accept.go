@@ -19,7 +19,8 @@ func (t *Transport) accept() {
 	for {
 		conn, err := t.listener.Accept()
 		if err == nil {
-			// Register before spawning, so that eviction follows arrival order.
+			// Register the connection before starting its goroutine, so that pending handshakes are evicted in arrival
+			// order.
 			p := t.handshakes.add(conn)
 			if p == nil || !t.spawn(func() { t.handleIncoming(conn, p) }) {
 				_ = conn.Close()

@@ -18,8 +18,8 @@ const (
 	redialDelay = 100 * time.Millisecond
 
 	watchInterval      = 500 * time.Millisecond
-	maxUnansweredTicks = 4  // ticks without data after a ping before disconnecting
-	idlePingTicks      = 30 // ticks between pings on an idle connection
+	maxUnansweredTicks = 4  // watchIntervals without data after a ping before disconnecting
+	idlePingTicks      = 30 // watchIntervals between pings on an idle connection
 )
 
 // Call sends a request to a node and returns its response. ctx's deadline is passed to the peer. The caller must not
@@ -313,8 +313,8 @@ func (c *clientConn) handleFrame(f frame) error {
 	return nil
 }
 
-// keepAliveLoop closes the connection if the peer stops responding. It counts ticks instead of elapsed time, so that a
-// pause of this process is not blamed on the peer.
+// keepAliveLoop closes the connection if the peer stops responding. It counts timer ticks instead of measuring elapsed
+// time, so that a pause of this process is not mistaken for an unresponsive peer.
 func (c *clientConn) keepAliveLoop() {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
