@@ -79,7 +79,9 @@ func recordAdminRestriction(txn *memdb.Txn, u *directory.User, c command.Command
 	}
 }
 
-// updatedAdminRevocations returns the grants revoked by administrators after the grants change from before to after.
+// updatedAdminRevocations returns the new value of Application.RevokedByAdmin after an administrator changes the
+// application's grants from before to after. already is the previous value. A permission that is granted again leaves
+// the list.
 func updatedAdminRevocations(already, before, after []directory.Grant) []directory.Grant {
 	var list []directory.Grant
 	add := func(context string) {

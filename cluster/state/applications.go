@@ -127,9 +127,10 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	return accepted
 }
 
-// certificateInUse reports whether another application's claim to a certificate's key prevents a from using it. A claim
-// from another tenant without proof of possession does not: certificates are public, so registering one first must not
-// give an attacker the data that its real owner encrypts.
+// certificateInUse reports whether a certificate's key is registered to another application in a way that prevents a
+// from using it. A registration in another tenant counts only if that application proved possession of the private key.
+// Certificates are public, so an attacker could otherwise register one first and receive the data that its real owner
+// encrypts.
 func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Application) bool {
 	if len(certificate) == 0 {
 		return false
@@ -138,8 +139,8 @@ func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Applicati
 	return other != nil && other.ID != a.ID && (other.Tenant == a.Tenant || other.Proved || !since3(txn))
 }
 
-// reclaimCertificate removes a's certificate from any other application. With more than one tenant the engine requires
-// proof of possession before it proposes a certificate, so a is then marked as Proved.
+// reclaimCertificate removes a's certificate from any other application. It also sets a.Proved if the cluster has more
+// than one tenant, because the engine then verifies possession of the private key before it proposes the command.
 func reclaimCertificate(txn *memdb.Txn, a *directory.Application) {
 	a.Proved = len(a.Certificate) > 0 && since3(txn) && len(all[directory.Tenant](txn, tableTenants, indexID)) > 1
 	if len(a.Certificate) == 0 {

@@ -114,8 +114,8 @@ func requesterUnchanged(txn *memdb.Txn, a *directory.Approval) bool {
 }
 
 // decideApproval records a decision and executes the request's command once it has enough approvals. Each user other
-// than the requester counts once. The engine authorizes the approver, and the enclosing Guarded command keeps that
-// authorization valid.
+// than the requester counts once. The approver's permission is not checked here: the engine checks it, and the
+// enclosing command.Guarded is rejected if the approver's account has changed since.
 func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 	a := first[directory.Approval](txn, tableApprovals, indexID, c.Tenant, c.ID)
 	d := c.Decision

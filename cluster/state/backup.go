@@ -176,7 +176,8 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	}
 	txn.Commit()
 	s.view = NewView(db, header.Index)
-	// The trailer's digest verified the bytes; this check verifies the loaded tables.
+	// The trailer check covered the bytes that were read. Compute the digest again from the loaded tables, which
+	// differs if records were duplicated or out of order.
 	now := s.view.Digest()
 	if err := s.view.DiskKeyError(); err != nil {
 		return nil, err

@@ -20,9 +20,9 @@ type StoredOutcome struct {
 // logIndexKey formats a log index as 20 digits, so that keys sort numerically.
 func logIndexKey(index uint64) string { return fmt.Sprintf("%020d", index) }
 
-// applyOnce applies the command at index unless an earlier entry carried it. The proposer had applied After when it
-// created the command, so the first occurrence follows After. As long as After is within DedupWindow of index, the
-// outcome of that occurrence is still stored.
+// applyOnce applies the command wrapped in c, or returns the stored outcome if an earlier entry had the same ID. Any
+// earlier occurrence comes after c.After, the last index that the proposer had applied. Outcomes are kept for
+// DedupWindow entries, so if c.After is older than that, a duplicate cannot be ruled out and the command is rejected.
 func applyOnce(txn *memdb.Txn, index uint64, c command.Once) command.Outcome {
 	if before := first[StoredOutcome](txn, tableOutcomes, indexID, string(c.ID[:])); before != nil {
 		return before.Outcome

@@ -35,11 +35,13 @@ func (b *Backup) restoreDeletions(txn *memdb.Txn) {
 	}
 }
 
-// replayDeletions applies the tenant and context deletions made since the backup to a private copy of it, which
-// replaces m.backup. The merge then treats a reused name like any other record that is newer than the backup.
+// replayDeletions keeps a restore from bringing back tenants and contexts that were deleted after the backup. It
+// repeats those deletions on a private copy of the backup and makes that copy m.backup. If a deleted name has since
+// been reused, the merge then treats the new record like any other that is newer than the backup.
 func (m *merger) replayDeletions(b *Backup) {
-	// Before version 4 a deletion left no record. But a state that logged this backup descends from it, so any key
-	// that it lacks was deleted. Without that proof the state may have lost writes, which the restore must repair.
+	// Before protocol version 4, a deletion left no record, so it has to be inferred. If the current state lists the
+	// run that created this backup, it once had all of the backup's keys, and any that it lacks were deleted. Otherwise
+	// a missing key may be a lost write, which the restore must bring back.
 	descends := m.sameLineage && slices.ContainsFunc(m.current.BackupRuns(), func(r *directory.BackupRun) bool {
 		return r.Succeeded() && !r.Restore && !r.Rehearse && r.Index == b.Index && r.Digest == b.Digest
 	})
@@ -83,8 +85,9 @@ func (m *merger) deletion(tenant, version string) *deletedRecord {
 	return first[deletedRecord](m.current.txn, tableDeleted, indexID, tenant, version)
 }
 
-// freeReusedNames drops from txn the contexts and named keys of the destroyed versions whose names are in use again.
-// Their settings, such as the algorithm and minimum version, must not apply to the unrelated keys with that name.
+// freeReusedNames drops from txn each context or named key that owns one of the destroyed versions, if the current
+// state has reused its name. The old settings, such as the algorithm and minimum version, must not apply to the
+// unrelated new key.
 func (m *merger) freeReusedNames(txn *memdb.Txn, destroyed []*keys.Version) {
 	seen := map[[3]string]bool{}
 	for _, v := range destroyed {

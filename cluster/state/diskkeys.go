@@ -13,7 +13,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Frames provides random access to the frames of a file, numbered from 0. Each frame holds consecutive encoded records.
+// Frames provides random access to the frames of a file, numbered from 0. A frame is a chunk that holds consecutive
+// encoded records.
 type Frames interface {
 	Frame(i int) ([]byte, error)
 }
@@ -72,12 +73,12 @@ func (s *diskKeys) find(key string) *keys.LegacyKey {
 	return s.findInFrame(i, key)
 }
 
-// findUniformTime is like find but always reads a frame.
+// findUniformTime is like find, but always reads a frame, so that its timing does not reveal whether the key exists.
 func (s *diskKeys) findUniformTime(key string) *keys.LegacyKey {
 	return s.findInFrame(max(s.frameOf(key), 0), key)
 }
 
-// mayContain reports whether frame i has a key with the same fingerprint.
+// mayContain reports whether frame i may contain key, judging by the 16-bit key hashes in the in-memory index.
 func (s *diskKeys) mayContain(i int, key string) bool {
 	of := fingerprint(key)
 	for all := s.fingerprints[i]; len(all) > 0; all = all[2:] {
@@ -88,7 +89,8 @@ func (s *diskKeys) mayContain(i int, key string) bool {
 	return false
 }
 
-// fingerprint returns a 16-bit hash of a primary key. It is persisted; see summaryHeader.
+// fingerprint returns a 16-bit hash of a primary key. Fingerprints are stored on disk, so read the note at
+// summaryHeader before changing the hash.
 func fingerprint(key string) uint16 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(key)) // never returns an error

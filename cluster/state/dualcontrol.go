@@ -38,8 +38,9 @@ func countOtherApprovers(txn *memdb.Txn, user string, at int64) int {
 	return len(p.SecondApprovers(u))
 }
 
-// recordOperatorRemoval records the time if a user's command has reduced the number of that user's second approvers
-// below before.
+// recordOperatorRemoval sets Cluster.OperatorEnded if a command of the user by has left that user with fewer possible
+// second approvers. before is their number before the command. Dual control then stays in force for a grace period, so
+// an operator cannot bypass it by removing the others.
 func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	if before <= countOtherApprovers(txn, by, at) {
 		return
@@ -49,8 +50,8 @@ func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	put(txn, tableCluster, &next)
 }
 
-// recentlyRecovered reports whether a user gained access through an access recovery whose notice period is still
-// running.
+// recentlyRecovered reports whether a user's account came from an access recovery less than
+// directory.RecoveryNoticePeriod ago.
 func recentlyRecovered(txn *memdb.Txn, user string, at int64) bool {
 	u := first[directory.User](txn, tableUsers, indexID, user)
 	return u != nil && u.Recovered(at) != 0

@@ -61,7 +61,8 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	return out
 }
 
-// actingUser returns the user on whose behalf a command speaks, or "" for a command that only changes records.
+// actingUser returns the user that a command names as its author, such as a requester or approver, or "" if it names
+// none. applyGuarded requires this to be the authenticated user.
 func actingUser(c command.Command) string {
 	switch c := c.(type) {
 	case command.RequestApproval:

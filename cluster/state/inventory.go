@@ -14,7 +14,7 @@ func (v *View) KeyInventory() keys.Inventory {
 			found[k.ID] = keys.InventoryEntry{Count: 1, Generation: k.MasterKey()}
 		}
 	}
-	for _, group := range legacyCounts(v.txn, "") { // there can be millions of these keys, so they are counted
+	for _, group := range legacyCounts(v.txn, "") { // counted by group, because there can be millions
 		name := fmt.Sprintf("legacy/%s/%s/%d/%s", group.Tenant, group.Context, group.Master, group.Algorithm)
 		found[name] = keys.InventoryEntry{Count: found[name].Count + group.Keys, Generation: group.SealedUnder}
 	}

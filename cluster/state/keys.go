@@ -49,8 +49,8 @@ func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, numb
 	return accepted
 }
 
-// consumeImport deletes the import key pair that a version was imported with. It writes on success, so it must be the
-// last check.
+// consumeImport validates the pending import with this ID, through which v was imported, and deletes its single-use key
+// pair. It modifies txn on success, so callers must run it after all other checks.
 func consumeImport(txn *memdb.Txn, id string, v *keys.Version, protection keys.Protection) command.Outcome {
 	if id == "" {
 		if v.Imported {
@@ -228,15 +228,16 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 	return accepted
 }
 
-// legacyKeyVerified reports whether an imported key version is known to be correct. A key pair was verified when its
-// private key was decrypted during the import, and a derived key is verified once it has decrypted a ciphertext in its
-// context. Other keys may come from a wrong master secret or salt.
+// legacyKeyVerified reports whether an imported key version is known to be correct. A key pair is, because the import
+// decrypted its private key. A derived key counts as correct once a key of the same imported master key has decrypted a
+// ciphertext in its context. Until then, it may have been derived from a wrong master secret or salt.
 func legacyKeyVerified(txn *memdb.Txn, k *keys.LegacyKey) bool {
 	u := first[keys.Usage](txn, tableUsage, indexID, keys.LegacyUse(k.Master, k.Context))
 	return k.Algorithm != "" || u != nil && u.Processed > 0
 }
 
-// destroyLegacy destroys an imported master key with its key versions, or since version 4 schedules that.
+// destroyLegacy destroys an imported master key and its key versions. Since protocol version 4, a nonzero c.Wait makes
+// it schedule the destruction instead.
 func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	m := first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(c.Master))
 	if m == nil || m.Tenant != c.Tenant || m.Destroyed() {
@@ -273,8 +274,9 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	return accepted
 }
 
-// eraseLegacyMaster erases an imported master key. The record keeps its number, which is never reused, the key check
-// value that identifies its HSM object, and its tenant while that exists, so that a restore does not bring the key back.
+// eraseLegacyMaster erases the key material of an imported master key. The record remains, so that a restore does not
+// bring the key back. It keeps the key's number, which is never reused, and the key check value that identifies its HSM
+// object. tenant becomes the record's tenant, and is empty if the tenant is being deleted.
 func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directory.Context, tenant string) {
 	for _, one := range contexts {
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))

@@ -12,11 +12,11 @@ import (
 )
 
 // Upstream CryptoServe generated a key pair per message in some contexts, so an imported deployment can have millions
-// of keys. tableLegacy holds only the keys added or changed since the latest snapshot; the rest are read from the
-// snapshot file. The functions in this file present both as one table. Elsewhere, only offload.go accesses them
-// directly.
+// of keys. The in-memory table tableLegacy therefore holds only the keys added or changed since the latest snapshot.
+// The rest are read from the snapshot file. The functions in this file present both sets as one table, and other code,
+// except offload.go, must go through them.
 //
-// Like the record counts, the tables below are derived data and are excluded from snapshots and digests.
+// The tables below are derived data and are excluded from snapshots and digests.
 const (
 	tableDiskKeys   = "shelf"      // at most one *diskKeys
 	tableTombstones = "tombstones" // deletions of keys on disk
@@ -26,8 +26,9 @@ const (
 // legacyTableNumber identifies tableLegacy in snapshots.
 const legacyTableNumber = 12
 
-// tombstone marks keys on disk as deleted: one replaced key (id), all keys of a master key (master), or, with neither
-// set, all keys of a tenant.
+// tombstone hides deleted imported keys that are still in the immutable snapshot file. If id is set, it covers that
+// key. If master is set, it covers all keys of that imported master key. If neither is set, it covers all keys of the
+// tenant.
 type tombstone struct {
 	tenant string
 	master uint32

@@ -10,8 +10,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Loader reads a snapshot into a state. Frames that contain only imported keys are indexed and left in the file. It
-// implements storage.RecordLoader.
+// Loader reads a snapshot into a state, one frame (a chunk of encoded records) at a time. Frames that contain only
+// imported keys are not loaded into memory: they are indexed and later read from the file on demand. Loader implements
+// storage.RecordLoader.
 type Loader struct {
 	txn            *memdb.Txn // nil to build only the index
 	index          diskKeyIndex
@@ -104,8 +105,9 @@ var (
 	errMixedFrame = errors.New("the frame has records of other tables")
 )
 
-// A summary is a summaryHeader followed by the first key and the fingerprints of each frame. It is persisted, so a
-// change to this format, to fingerprint or to LegacyKey.Kind requires a new version number in storage.indexPurpose.
+// summaryHeader starts a summary, the encoded diskKeyIndex that is cached on disk. It is followed by the first key and
+// the fingerprints of each frame. A change to this format, to the fingerprint function or to LegacyKey.Kind requires a
+// new version number in storage.indexPurpose, which invalidates the cached summaries.
 type summaryHeader struct {
 	Last   string             `cbor:"1,keyasint"`
 	Counts []keys.LegacyCount `cbor:"2,keyasint"`

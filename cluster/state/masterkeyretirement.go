@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// retireMasterKey marks an unused generation for deletion from the HSMs. It also deletes the custodians' copy; backups
-// created under that generation contain their own.
+// retireMasterKey marks an unused master key generation for deletion from the HSMs. It also deletes the copy that is
+// wrapped for the custodians' recovery key. Backups created under that generation still contain their own copy.
 func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome {
 	m, by := masterKeyOf(txn, c.Generation), first[directory.User](txn, tableUsers, indexID, c.By)
 	switch {
@@ -71,15 +71,16 @@ func dropCustodianCopy(txn *memdb.Txn, generation uint32) {
 // duration of any request.
 const masterKeyDrainMillis = 10 * 60 * 1000
 
-// recentlyReplaced reports whether a running request may still create a record under a generation. A replacement that
-// is dated far in the future comes from a clock that has since been corrected, and does not extend the wait.
+// recentlyReplaced reports whether master key m was replaced so recently that a request in flight may still create a
+// record under it. A replacement time far in the future was written by a wrong clock and is ignored.
 func recentlyReplaced(txn *memdb.Txn, m *directory.MasterKey, now int64) bool {
 	at := replacedAt(txn, m)
 	return at != 0 && now < at+masterKeyDrainMillis && (at <= now+masterKeyDrainMillis || !since4(txn))
 }
 
-// replacedAt returns the activation time of the next generation with the same owner (cluster or tenant). It returns 0
-// if there is none, as after the tenant's deletion.
+// replacedAt returns when master key before was replaced: the activation time of the next generation with the same
+// owner (the cluster or a tenant). It returns 0 if there is no such generation, for example because the tenant was
+// deleted.
 func replacedAt(txn *memdb.Txn, before *directory.MasterKey) int64 {
 	for _, m := range all[directory.MasterKey](txn, tableMasterKeys, indexID) {
 		if m.Tenant == before.Tenant && m.Generation > before.Generation && m.ActiveAt != 0 {
@@ -101,7 +102,7 @@ func dropMasterKey(txn *memdb.Txn, c command.DropMasterKey) command.Outcome {
 	return accepted
 }
 
-// recordDiskGeneration records the generation under which a member's disk is encrypted.
+// recordDiskGeneration records that a member has re-encrypted its disk under a master key generation.
 func recordDiskGeneration(txn *memdb.Txn, c command.CoverDisk) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {

@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// maxMasterKeys limits the live generations of the cluster and all tenants together. Every HSM stores all of them.
+	// maxMasterKeys limits the master key generations that are activated and not retired, counted across the cluster
+	// and all tenants. Every HSM stores all of them.
 	maxMasterKeys = 100
-	// maxFirstMasterKeys is the count at which tenants can no longer get their first master key. It leaves room to
-	// rotate every key in use.
+	// Once maxFirstMasterKeys master keys exist, a tenant without its own master key cannot get one. The remaining
+	// capacity is reserved for rotating the keys in use.
 	maxFirstMasterKeys = maxMasterKeys / 2
-	// maxGenerations limits the generations ever created, because the records of retired ones are kept.
+	// maxGenerations limits the master key generations ever created, because the records of retired ones are kept.
 	maxGenerations = 10_000
 )
 
@@ -62,8 +63,8 @@ func tenantExists(txn *memdb.Txn, id string) bool {
 	return first[directory.Tenant](txn, tableTenants, indexID, id) != nil
 }
 
-// mayProtect reports whether a tenant's keys may use a generation: it must be live and belong to the cluster or to that
-// tenant.
+// mayProtect reports whether a tenant's keys may be protected by a master key generation. The generation must be
+// activated and not retired, and belong to the cluster or to that tenant.
 func mayProtect(txn *memdb.Txn, tenant string, generation uint32) bool {
 	if generation <= 1 {
 		return true
@@ -195,8 +196,9 @@ func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outc
 	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.ActiveAt = c.At })
 }
 
-// cancelRotation removes the record of a generation whose keys do not exist yet. Otherwise the record stays: it tells
-// every node, including one that is down, to delete its copy, and it keeps the number from being used again.
+// cancelRotation cancels a pending master key rotation. If no HSM has generated the new keys yet, it deletes the
+// generation's record. Otherwise it marks the generation as retired, which tells every node, including one that is
+// down, to delete its copy, and keeps the number from being reused.
 func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
@@ -221,15 +223,15 @@ func loseMasterKey(txn *memdb.Txn, c command.LoseMasterKey) command.Outcome {
 	return accepted
 }
 
-// heldByMember reports whether an active member has a generation.
+// heldByMember reports whether the HSM of any active member holds master key m.
 func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
 	return slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
 		return h.HeldAt != 0 && isActiveMember(txn, h.Node)
 	})
 }
 
-// restoreMasterKeys adds the generations that only the backup has, because restored keys depend on them. Their holders
-// are cleared, since the target may be a different cluster.
+// restoreMasterKeys adds the records of master key generations that only the backup has, because restored keys depend
+// on them. It clears their lists of holding nodes, since the backup may be restored into a different cluster.
 func (b *Backup) restoreMasterKeys(txn *memdb.Txn) {
 	for _, m := range b.view.MasterKeys() {
 		if m.ActiveAt != 0 && masterKeyOf(txn, m.Generation) == nil {

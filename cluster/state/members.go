@@ -17,14 +17,14 @@ var (
 	nodeVersionTooOld = rejection(fault.Conflict, "the node's program is older than the version that the cluster was finalised at")
 )
 
-// tooLongBeforeVersion3 reports whether protocol version 3 is not yet finalized and any of the texts exceeds the byte
-// limit of earlier versions.
+// tooLongBeforeVersion3 enforces the text length limit of protocol versions 1 and 2. It reports whether any of the
+// texts exceeds that limit, and is always false once version 3 is finalized.
 func tooLongBeforeVersion3(txn *memdb.Txn, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(s string) bool { return len(s) > directory.TextBytesBefore3 }) && !since3(txn)
 }
 
-// validReason reports whether a reason is within the length limit, which counts bytes before protocol version 3 and
-// characters since.
+// validReason reports whether a reason is within directory.ReasonMax. The limit counts characters from protocol version
+// 3 on, and bytes before that.
 func validReason(txn *memdb.Txn, reason string) bool {
 	return len(reason) <= directory.ReasonMax || utf8.RuneCountInString(reason) <= directory.ReasonMax && since3(txn)
 }

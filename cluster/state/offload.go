@@ -7,10 +7,11 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Imported keys are evicted from a running state in two steps: SwitchFrames, then Unload in batches.
+// After a snapshot, imported keys are evicted from memory in two steps. SwitchFrames makes lookups use the new snapshot
+// file, and Unload then removes the in-memory copies in batches.
 
-// SwitchFrames points txn at the frames of the snapshot that l has read. before is the state from which that snapshot
-// was written; later changes are preserved.
+// SwitchFrames makes txn read imported keys from the new snapshot that l has indexed. before is the state from which
+// that snapshot was written. Changes made since then are preserved.
 func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, onReadError func(error)) {
 	next := newDiskKeys(&l.index, frames, onReadError)
 	for _, key := range l.mixedFrameKeys { // the new frames do not include these
@@ -37,7 +38,8 @@ func (v *View) LegacyKeysInMemory() []*keys.LegacyKey {
 	return all[keys.LegacyKey](v.txn, tableLegacy, indexID)
 }
 
-// Unload evicts keys that were in memory before SwitchFrames, unless they have changed since or are not on disk.
+// Unload evicts from memory the listed imported keys, which the snapshot passed to SwitchFrames contains. It skips keys
+// that have changed since that snapshot or that cannot be looked up on disk.
 func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	s := diskKeysOf(txn)
 	for _, k := range list {

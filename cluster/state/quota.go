@@ -138,16 +138,18 @@ func isTenantAdmin(txn *memdb.Txn, id string) bool {
 	return u != nil && (u.Has(directory.Admin) || u.Has(directory.Owner))
 }
 
-// pendingRecord is a record that awaits an action, with its creator.
+// pendingRecord is a candidate for pickEviction: a pending import or device login, with its creator and creation time.
 type pendingRecord[R any] struct {
 	record  *R
 	creator string
 	since   int64
 }
 
-// pickEviction returns the pending record to evict to make room for a new one from creator, or nil if there is room. A
-// creator at the limit each loses their own oldest record. At the overall limit all, the creator with the most records
-// loses their oldest, so no creator can lock others out.
+// pickEviction returns the pending record to evict to make room for a new one from creator, or nil if there is room.
+// The parameter each is the limit per creator, and all is the overall limit.
+//
+// A creator who has reached their limit loses their own oldest record. At the overall limit, the creator with the most
+// records loses their oldest, so that no creator can lock others out.
 func pickEviction[R any](waiting []pendingRecord[R], creator string, each, all int) *R {
 	has := map[string]int{}
 	for _, w := range waiting {

@@ -73,8 +73,10 @@ func revokeFamilies(txn *memdb.Txn, application string) {
 	dropAll(txn, tableRefresh, indexOwner, application)
 }
 
-// revokeFamiliesAt is revokeFamilies for a revocation by time. That time does not cover access tokens that were issued
-// while the clock was ahead, which would become valid later, so their families stay on record as revoked.
+// revokeFamiliesAt revokes an application's refresh token families when its tokens issued up to the time at are
+// revoked. Most families are simply deleted. But a token issued while the clock was ahead is dated after at, and would
+// become valid later. Its family is therefore kept and marked as revoked, which also invalidates the family's access
+// tokens.
 func revokeFamiliesAt(txn *memdb.Txn, application string, at int64) {
 	for _, f := range all[directory.RefreshFamily](txn, tableRefresh, indexOwner, application) {
 		if issued := f.ExpiresAt - directory.RefreshLifetime.Milliseconds(); issued > at && since4(txn) {

@@ -11,7 +11,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// resealKeys replaces sealed keys with their resealed form. It skips keys that have changed since they were resealed.
+// resealKeys replaces stored keys with copies that the proposer encrypted under a newer master key. It skips keys that
+// have changed since the proposer read them.
 func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	if c.At <= 0 {
 		return rejection(fault.Malformed, "the keys were sealed anew at no time")

@@ -205,7 +205,8 @@ func encodedRecord(record any) []byte {
 const (
 	// countedFormat is the ciphertext format whose keys have a message budget.
 	countedFormat = 3
-	// budgetAfterRestore lets nodes keep encrypting while the context rotates. If the whole budget was used since the
-	// backup, a key encrypts 2^32 + 2^20 messages, 0.02% above the limit of SP 800-38D section 8.3.
+	// budgetAfterRestore is the number of messages that a restored format 3 key version may still encrypt. It lets
+	// nodes keep encrypting while the context rotates its key. In the worst case, the key had used its whole budget
+	// since the backup and encrypts 2^32 + 2^20 messages in total, 0.02% above the limit of SP 800-38D section 8.3.
 	budgetAfterRestore uint64 = 1 << 20
 )

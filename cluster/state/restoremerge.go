@@ -9,15 +9,16 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// merger merges the records of a backup with the safeguards of the current state. The stricter rule wins and revoked
-// permissions stay revoked, so that an operator cannot use a restore to undo a tenant administrator's restrictions.
+// merger combines the records of a backup with the safeguards of the current state, such as disabled accounts, revoked
+// permissions and limits. Where the two differ, the stricter value wins, so that an operator cannot use a restore to
+// undo a tenant administrator's restrictions.
 //
-// A scheduled destruction is not a safeguard: the current schedule applies, and a waiting period that has elapsed since
-// the backup restarts.
+// Scheduled destructions are handled differently. If the record still exists, its current schedule applies. If only the
+// backup has the record, its waiting period is extended so that users have time to cancel.
 type merger struct {
 	backup, current *View
-	// sameLineage is set if the current state belongs to the backup's cluster or was restored from this backup. Records
-	// missing from it have then been deleted.
+	// sameLineage is set if the current state belongs to the backup's cluster or was restored from this backup. In that
+	// case, a record that only the backup has was deleted after the backup.
 	sameLineage bool
 	at          int64
 	// tenantDeleted is set if a tenant in the backup has since been deleted.
@@ -55,7 +56,8 @@ func (m *merger) deletedSinceBackup(tenant string, created int64) bool {
 	return m.sameLineage && m.current.Tenant(tenant).Record() != nil && !m.droppedByRestore(created)
 }
 
-// droppedByRestore reports whether an earlier restore went back to a backup from before a record was created.
+// droppedByRestore reports whether a record created at the given time would have been lost in an earlier restore,
+// because it was created between that restore's backup and the restore itself.
 func (m *merger) droppedByRestore(created int64) bool {
 	runs := m.current.BackupRuns()
 	for _, restore := range runs {
@@ -78,7 +80,7 @@ func (m *merger) destroyedMaster(tenant string, number uint32) *keys.LegacyMaste
 	if now == nil || now.Tenant != tenant || !now.Destroyed() {
 		return nil
 	}
-	// A cluster that was restored from this backup's cluster has another ID, but the same keys.
+	// A cluster that was rebuilt from a backup has a new ID but the same keys, so also compare the key check values.
 	then := first[keys.LegacyMaster](m.backup.txn, tableMasters, indexID, numberKey(number))
 	if m.sameLineage || then != nil && slices.Equal(then.KCV, now.KCV) {
 		return now
@@ -331,7 +333,8 @@ func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 			next.Reason = now.Reason
 		}
 		weak := r.State == keys.Active || r.State == keys.Deactivated
-		// A version that became active again could not be destroyed when its waiting period ends.
+		// Keep the current state of a version that is scheduled for destruction if its state in the backup, such as
+		// active, would not allow that destruction.
 		pending := now.DestroyAt != 0 && !r.State.MayBecome(keys.Destroyed)
 		compromised := r.State != keys.Compromised && now.State == keys.Compromised
 		if weak && now.State == keys.Suspended || compromised || pending {

@@ -11,12 +11,15 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// mergeNewer returns the restored form of a current record that the backup lacks, or nil to drop it.
+// mergeNewer returns the restored form of a current record that the backup lacks, or nil to drop it. Keys are kept,
+// because data may be encrypted with them:
 //
-// Keys are kept because data may be encrypted with them. For a tenant in the backup, that means every key version,
-// along with its context or named key if the backup lacks that too. If the backup has the context or named key, the
-// newer version is deactivated and the backup's version is active. A tenant that the backup lacks is kept if it has
-// keys. Enabled policies are also kept.
+//   - In a tenant that the backup has, every newer key version is kept, along with its context or named key.
+//   - If the backup has that context or named key, the newer version is deactivated and the backup's version is
+//     active.
+//   - A tenant that the backup lacks is kept if it has keys.
+//
+// Enabled policies are also kept.
 func (m *merger) mergeNewer(record any) any {
 	tenant := tenantOf(record)
 	if master, ok := record.(*keys.LegacyMaster); ok && tenant == "" {
@@ -52,7 +55,8 @@ func (m *merger) mergeNewer(record any) any {
 
 // mergeNewerTenant keeps a record of a tenant that the backup lacks.
 func (m *merger) mergeNewerTenant(tenant string, record any) any {
-	// After a tenant was deleted, even one without keys may have the only remaining operators.
+	// Drop a newer tenant without keys, unless one of the backup's tenants has been deleted. The newer tenant may then
+	// have the only remaining operators.
 	if now := m.current.Tenant(tenant); len(now.Versions()) == 0 && len(now.LegacyMasters()) == 0 && !m.tenantDeleted {
 		return nil
 	}

@@ -44,8 +44,9 @@ func revokeAllPending(txn *memdb.Txn, u *directory.User) {
 	}
 }
 
-// revokePendingOfSession revokes what a user left pending since the start of a session that they end from another
-// session, which suggests a compromise. An ordinary sign-out revokes nothing.
+// revokePendingOfSession handles a user who ends one of their sessions from another session, which suggests a
+// compromise. It revokes the pending invitations and approvals that the user created since the ended session began. An
+// ordinary sign-out revokes nothing.
 func revokePendingOfSession(txn *memdb.Txn, g command.Guarded, c command.EndSession) {
 	s := first[directory.Session](txn, tableSessions, indexID, string(c.Hash[:]))
 	u := userOf(txn, g.Tenant, g.User)

@@ -26,9 +26,10 @@ const (
 	// decisions. New credentials, counters and requests do not have this effect.
 	changesPermissions effect = 1 << iota
 	// revokesPermissions means that a permission may be revoked, so the proposer responds only once no node honors it.
-	// Things that only commands consume (one-time codes, refresh token exchanges, budgets and requests) need no wait,
-	// because commands are totally ordered. Rotation revokes nothing: data encrypted under the previous version stays
-	// valid.
+	//
+	// One-time codes, budgets and pending requests do not need this effect: they are used only by other commands, which
+	// the log orders after the revocation. Key rotation does not need it either, because data encrypted under the
+	// previous version stays valid.
 	revokesPermissions
 	// removesKeys means that key material is deleted from the state but remains in older log entries and snapshots.
 	removesKeys

@@ -10,8 +10,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// scan iterates, in index order, over the records whose key starts with the parts in within and whose next key part is
-// in span. It seeks to the first match, so its cost does not depend on the preceding records.
+// scan iterates over part of an index, in order. Index keys consist of several strings. within gives the leading ones,
+// such as the tenant ID, and span selects a range of the next one. scan seeks to the first match, so its cost does not
+// depend on the preceding records.
 func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, within ...any) iter.Seq[*R] {
 	if span == (directory.Span{}) && len(within) == 1 {
 		return scanTenant[R](txn, table, index, within[0])

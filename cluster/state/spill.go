@@ -2,7 +2,8 @@ package state
 
 import "cmp"
 
-// Scratch is temporary storage for frames outside memory. Frames can be read after Complete.
+// Scratch is temporary storage for imported keys that do not fit in memory. Add appends a frame (a chunk of encoded
+// records), and the frames can be read once Complete has been called.
 type Scratch interface {
 	Frames
 	Add(frame []byte) error

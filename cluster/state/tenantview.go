@@ -82,8 +82,8 @@ func (t *TenantView) LegacyKey(keyID string) *keys.LegacyKey {
 	return legacyKey(t.view.txn, t.id, keyID)
 }
 
-// LegacyKeyUniformTime is like LegacyKey, but its timing does not reveal whether the key exists. If any keys are on
-// disk, it always reads a frame.
+// LegacyKeyUniformTime is like LegacyKey, but its timing does not reveal whether the key exists. If any imported keys
+// are stored on disk, it searches them even when the in-memory index rules the key out.
 func (t *TenantView) LegacyKeyUniformTime(keyID string) *keys.LegacyKey {
 	return legacyKeyUniformTime(t.view.txn, t.id, keyID)
 }

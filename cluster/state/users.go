@@ -31,8 +31,8 @@ func userOf(txn *memdb.Txn, tenant, id string) *directory.User {
 	return u
 }
 
-// checkLastRoleHolder rejects reducing a user's roles to left if the tenant would lose its last owner or the appliance
-// its last operator.
+// checkLastRoleHolder rejects a change that would leave a tenant without an owner or the appliance without an operator.
+// left lists the roles that u would still have afterward.
 func checkLastRoleHolder(txn *memdb.Txn, u *directory.User, left ...directory.Role) command.Outcome {
 	switch {
 	case !slices.Contains(left, directory.Owner) && u.IsLastWithRole(directory.Owner, all[directory.User](txn, tableUsers, indexName+"_prefix", u.Tenant)):
@@ -248,8 +248,9 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 	u.Tenant, u.Roles, u.Status, u.Revision = i.Tenant, i.Roles, directory.Enabled, 0
 	u.Controls, u.Passkeys = nil, nil
 	if u.Issuer == "" && since3(txn) && firstUser(txn, i.Tenant) != "" {
-		// The inviter knew the code and so could control the account. That does not apply to identity provider
-		// accounts, or to the tenant's first user, whom its creator designates.
+		// The inviter knew the invitation code and could have created this account for themselves, so record that for
+		// dual control. The exceptions are identity provider accounts and the tenant's first user, who is necessarily
+		// chosen by the tenant's creator.
 		u.Controls = controlBy(txn, i.CreatedBy, u.ID, true)
 	}
 	if u.Issuer != "" && since3(txn) {
@@ -289,8 +290,8 @@ func firstUser(txn *memdb.Txn, tenant string) string {
 	return first[directory.Tenant](txn, tableTenants, indexID, tenant).FirstUserID(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant))
 }
 
-// controlBy returns the controls to add to account of when user by modifies it. A user's control over their own account
-// is not recorded.
+// controlBy returns the entries to add to User.Controls when the user with ID by creates or modifies the account with
+// ID of. For made, see directory.ControlBy. Changes to one's own account are not recorded.
 func controlBy(txn *memdb.Txn, by, of string, made bool) []directory.Control {
 	u := first[directory.User](txn, tableUsers, indexID, by)
 	if u == nil || by == of {
@@ -364,7 +365,8 @@ func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {
 	case user == nil || user.Tenant != s.Tenant:
 		return rejection(fault.NotFound, "the user does not exist")
 	case !maySignIn(txn, user):
-		// The proposer may have read the record before the user was disabled: enabling them would revive the session.
+		// The user may have been disabled after the proposer checked. A session stored now would become usable when the
+		// user is enabled again.
 		return disabledUser
 	case s.Hash == [32]byte{}:
 		// The zero hash means "none" in commands that name a session to keep.

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// StreamLayer implements raft.StreamLayer when A is raft.ServerAddress. Addresses have the form NODE@HOST:PORT, so that
-// a message never reaches a different member that has taken over the address. Raft would attribute the response to the
-// wrong node and count one replica twice.
+// StreamLayer implements raft.StreamLayer when A is raft.ServerAddress. Addresses have the form NODE@HOST:PORT, and
+// Dial verifies the node ID. Otherwise a message could reach a different member that has taken over the address, and
+// Raft would count that member's acknowledgment twice.
 type StreamLayer[A ~string] struct {
 	t *Transport
 	q *streamQueue
