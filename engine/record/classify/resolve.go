@@ -19,7 +19,7 @@ const (
 	AuditMinimal  AuditLevel = "minimal"
 )
 
-// Derived is the fifth layer, computed from the other four.
+// Derived holds the protection requirements that Resolve computes from a context's Layers.
 type Derived struct {
 	MinimumSecurityBits  uint16 // cipher key length; compare with algs.Row.KeyBits, not SecurityBits
 	QuantumResistant     bool
@@ -37,7 +37,7 @@ type Suite struct {
 	Signing, Hash, KDF, MAC algs.Name
 }
 
-// Detail explains a resolution.
+// Detail explains how Resolve arrived at its recommendation.
 type Detail struct {
 	Summary      string
 	Factors      []Factor

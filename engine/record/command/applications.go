@@ -29,13 +29,14 @@ type SetApplicationKey struct {
 	PublicKey   []byte `cbor:"4,keyasint"`
 	SealedKey   []byte `cbor:"5,keyasint,omitempty"`
 	Certificate []byte `cbor:"6,keyasint,omitempty"`
-	// NotBefore, if not 0, replaces an application's NotBefore that a wrong clock set in the future. No token becomes
-	// valid again, because old tokens name the old key. Since protocol version 4.
+	// NotBefore, if not 0, replaces Application.NotBefore. It repairs a value that a wrong clock set in the future.
+	// Lowering the value revives no revoked token, because those tokens were signed with the replaced key. It requires
+	// cluster protocol version 4.
 	NotBefore int64 `cbor:"7,keyasint,omitempty"`
 }
 
-// RevokeApplicationTokens revokes an application's refresh token families and the access tokens issued up to and
-// including the second of NotBefore. The key is unchanged.
+// RevokeApplicationTokens revokes an application's refresh token families and the access tokens issued at or before
+// NotBefore, compared in whole seconds. The application's signing key is unchanged.
 type RevokeApplicationTokens struct {
 	Tenant      string `cbor:"1,keyasint"`
 	Application string `cbor:"2,keyasint"`

@@ -2,9 +2,12 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// RequestApproval adds a pending approval request and drops the tenant's requests that were decided or expired 90 days
-// before its CreatedAt. At the limit of 1,000 per tenant, the oldest decided or expired requests are dropped early; if
-// all are pending, the command is rejected. The requester must be enabled and have the given revision.
+// RequestApproval adds a pending approval request. The requester must be enabled, and their user record must still have
+// the revision stored in the request.
+//
+// The command also drops the tenant's requests that were decided or expired more than 90 days ago. A tenant can have
+// 1,000 requests. At that limit, the oldest decided or expired requests are dropped early; if all are pending, the
+// command is rejected.
 type RequestApproval struct {
 	Approval directory.Approval `cbor:"1,keyasint"`
 }

@@ -76,10 +76,10 @@ func decodeNested(outer Command, data []byte) (Command, error) {
 // that introduces an unknown command and not later, when it is executed.
 type wrapper interface{ Inner() (Command, error) }
 
-// Inner decodes the deduplicated command.
+// Inner decodes the command that o wraps.
 func (o Once) Inner() (Command, error) { return decodeNested(o, o.Command) }
 
-// Inner decodes the guarded command.
+// Inner decodes the command that g wraps.
 func (g Guarded) Inner() (Command, error) { return decodeNested(g, g.Command) }
 
 // Inner decodes the command that awaits approval.

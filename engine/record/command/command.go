@@ -70,8 +70,9 @@ type RotateRefresh struct {
 	ExpiresAt int64    `cbor:"5,keyasint"` // expiry of the next token
 }
 
-// LeaseUsage draws Count messages from a key version's budget. The outcome reports the number granted, capped by what
-// remains of keys.GCMRandomNonceLimit, and the total drawn so far. A version that cannot encrypt grants none.
+// LeaseUsage reserves Count messages from a key version's message budget, which is keys.GCMRandomNonceLimit in total.
+// The outcome reports the number granted, which is lower than Count if the budget runs out, and the total reserved so
+// far. A version that cannot encrypt grants none.
 type LeaseUsage struct {
 	Key   string `cbor:"1,keyasint"`
 	Count uint64 `cbor:"2,keyasint"`
@@ -120,8 +121,9 @@ type DropImport struct {
 	ID     string `cbor:"2,keyasint"`
 }
 
-// DestroyLegacy destroys an imported master key and its key versions, unless one of them decrypted data within Wait
-// before At. Since cluster protocol version 4, a nonzero Wait only schedules the destruction for At+Wait.
+// DestroyLegacy destroys an imported master key and its key versions. It is rejected if any of them decrypted data in
+// the Wait milliseconds before At. Since cluster protocol version 4, a nonzero Wait only schedules the destruction for
+// At+Wait.
 type DestroyLegacy struct {
 	Tenant string `cbor:"1,keyasint"`
 	Master uint32 `cbor:"2,keyasint"`
@@ -130,9 +132,9 @@ type DestroyLegacy struct {
 	Reason string `cbor:"5,keyasint"`
 }
 
-// Guarded wraps a user's command. It is applied only if the user and session are unchanged since the operation was
-// authorized; otherwise it is rejected with fault.Unauthenticated. Approval requests and decisions inside it must name
-// the same user.
+// Guarded wraps a command that a user issued, so that it cannot take effect after the user has lost access. The inner
+// command is applied only if the user and session are unchanged since the operation was authorized; otherwise it is
+// rejected with fault.Unauthenticated. An approval request or decision inside it must name the same user.
 type Guarded struct {
 	Tenant   string   `cbor:"1,keyasint"`
 	User     string   `cbor:"2,keyasint"`
@@ -145,9 +147,9 @@ type Guarded struct {
 	NoPasskey bool `cbor:"7,keyasint,omitempty"`
 }
 
-// Outcome is the result of applying a command and is identical on every node. If Refused is nonzero, the state is
-// unchanged unless the command's documentation says otherwise. Detail is frozen protocol text; use Err for a
-// user-facing error.
+// Outcome is the result of applying a command and is identical on every node. If Refused is nonzero, the command was
+// rejected, and the state is unchanged unless the command's documentation says otherwise. Detail is hashed into the
+// state digest and so can never be reworded; use Err for a user-facing error.
 type Outcome struct {
 	// Fields 1 and 2 are reserved for state.StoredOutcome, which embeds Outcome.
 	Refused fault.Kind  `cbor:"3,keyasint,omitempty"`

@@ -18,11 +18,15 @@ type ContainApplication struct {
 	Disable     bool   `cbor:"4,keyasint,omitempty"`
 }
 
-// ContainPerson revokes all of a user's credentials (sessions, approved device logins, password and passkeys) and their
-// pending invitations and approvals. Left also disables the user. A nonzero NotBefore revokes the tokens of the
-// applications that the user created, as ContainApplication does. Heir, if set, takes over those applications. A
-// nonzero RecoveredAt is when the user's access recovery was found to be unauthorized; the user may then be contained
-// even as the last owner.
+// ContainPerson responds to a user's compromise or departure. It revokes all of the user's credentials (sessions,
+// approved device logins, password and passkeys) and their pending invitations and approvals. The optional fields
+// extend this:
+//
+//   - Left also disables the user.
+//   - NotBefore revokes the tokens of the applications that the user created, as ContainApplication does.
+//   - Heir is the ID of the user who takes over those applications.
+//   - RecoveredAt is when the access recovery that created the user was found to be unauthorized. It allows the
+//     command even if the user is the tenant's last owner.
 type ContainPerson struct {
 	Tenant    string `cbor:"1,keyasint"`
 	User      string `cbor:"2,keyasint"`
@@ -33,8 +37,9 @@ type ContainPerson struct {
 	RecoveredAt int64 `cbor:"6,keyasint,omitempty"`
 }
 
-// ContainNode removes a member as RemoveMember does. It revokes every session except Keep, because session tokens may
-// have passed through the node, and all open invitations and join requests.
+// ContainNode responds to a compromised node. It removes the member as RemoveMember does, and revokes all open
+// invitations and join requests. It also revokes every session except Keep, because session tokens may have passed
+// through the node.
 type ContainNode struct {
 	Member string   `cbor:"1,keyasint"`
 	At     int64    `cbor:"2,keyasint"`

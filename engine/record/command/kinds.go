@@ -10,8 +10,8 @@ var latestVersion uint32 = 4
 // to its finalized version, which every active member supports.
 func LatestVersion() uint32 { return latestVersion }
 
-// kinds lists the command types by their envelope number, which must never be changed or reused. The argument is the
-// protocol version that must be finalized before the type may be written.
+// kinds lists the command types, indexed by the type number in their encoding, which must never be changed or reused.
+// The argument of kindOf is the cluster protocol version that must be finalized before the type may be written.
 var kinds = [...]kind{
 	1:  kindOf[CreateCluster](1),
 	2:  kindOf[CreateTenant](1),

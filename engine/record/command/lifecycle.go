@@ -59,15 +59,17 @@ type CancelLegacyDestruction struct {
 	Master uint32 `cbor:"2,keyasint"`
 }
 
-// ShredLegacy destroys an imported master key with its key versions. It is rejected unless the key is due at At.
+// ShredLegacy carries out the destruction that DestroyLegacy scheduled for an imported master key and its key versions.
+// It is rejected if At is before the scheduled time.
 type ShredLegacy struct {
 	Tenant string `cbor:"1,keyasint"`
 	Master uint32 `cbor:"2,keyasint"`
 	At     int64  `cbor:"3,keyasint"`
 }
 
-// PostponeDeletions delays by By milliseconds every scheduled destruction and tenant deletion that is due no later than
-// Until. It preserves the remaining waiting periods when an operator accepts a clock that moved forward.
+// PostponeDeletions adds By milliseconds to every scheduled key destruction and tenant deletion that is due at or
+// before Until. It is used when an operator accepts a forward jump of the clock, so that the jump does not shorten the
+// waiting periods.
 type PostponeDeletions struct {
 	Until int64 `cbor:"1,keyasint"`
 	By    int64 `cbor:"2,keyasint"`

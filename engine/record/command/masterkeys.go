@@ -2,10 +2,11 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// BeginMasterKey starts the rotation to the next generation of the master key and wrapping keys. It is rejected while
-// an earlier rotation is pending, unless that rotation's Maker has left the cluster and no member holds its keys;
-// another node then generates them again. Since protocol version 4, Generation may skip numbers whose HSM labels are
-// taken.
+// BeginMasterKey starts the rotation to the next generation of the master key and wrapping keys.
+//
+// It is rejected while an earlier rotation is pending. The exception is a rotation that cannot finish, because its
+// Maker has left the cluster and no member holds its keys; the command then restarts it with a new Maker. Since
+// protocol version 4, Generation may skip numbers whose HSM labels are taken.
 type BeginMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Maker      string `cbor:"2,keyasint"` // node that generates the keys
@@ -14,7 +15,7 @@ type BeginMasterKey struct {
 	Tenant     string `cbor:"5,keyasint,omitempty"` // owning tenant; empty for the cluster
 }
 
-// AskMasterKey records a member's request for the keys of a generation, replacing its previous request.
+// AskMasterKey records a member's request for the keys of a master key generation, replacing its previous request.
 type AskMasterKey struct {
 	Generation uint32                  `cbor:"1,keyasint"`
 	Node       string                  `cbor:"2,keyasint"`
@@ -29,8 +30,8 @@ type GiveMasterKey struct {
 	Transfer   directory.KeyTransfer `cbor:"4,keyasint"`
 }
 
-// HoldMasterKey records that a member's HSM holds the keys. The generating node reports first and sets the key check
-// values, which all other HSMs must match.
+// HoldMasterKey records that a member's HSM holds the keys of a master key generation. The node that generated them
+// reports first and sets the key check values, which all other HSMs must match.
 type HoldMasterKey struct {
 	Generation uint32                   `cbor:"1,keyasint"`
 	Node       string                   `cbor:"2,keyasint"`
@@ -38,7 +39,8 @@ type HoldMasterKey struct {
 	At         int64                    `cbor:"4,keyasint"`
 }
 
-// ActivateMasterKey makes a generation the one used for new keys. It is rejected unless every active member holds it.
+// ActivateMasterKey makes a master key generation the one used for new keys. It is rejected unless every active
+// member's HSM holds that generation.
 type ActivateMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	At         int64  `cbor:"2,keyasint"`
@@ -70,37 +72,37 @@ const (
 	InLegacyKey   SealedIn = 3
 )
 
-// RetireMasterKey makes all nodes delete a generation from their HSMs. It is rejected while any record depends on the
-// generation. Under dual control, the first operator's command only records the request.
+// RetireMasterKey makes all nodes delete a master key generation from their HSMs. It is rejected while any record
+// depends on the generation. Under dual control, the first operator's command only records the request.
 type RetireMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	By         string `cbor:"2,keyasint"` // the operator
 	At         int64  `cbor:"3,keyasint"`
-	// Abandon deletes nothing. It also applies to a generation that records still need, if no member has it. Since
-	// protocol version 4.
+	// Abandon retires the generation without deleting any copy of it. If no member's HSM holds the generation, this is
+	// allowed even while records depend on it. It requires protocol version 4.
 	Abandon bool `cbor:"4,keyasint,omitempty"`
 }
 
-// CancelRotation ends the rotation to a generation that is not active yet.
+// CancelRotation cancels the rotation to a master key generation that is not active yet.
 type CancelRotation struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	At         int64  `cbor:"2,keyasint"`
 }
 
-// LoseMasterKey records that a generation has disappeared from a member's HSM.
+// LoseMasterKey records that a master key generation has disappeared from a member's HSM.
 type LoseMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Node       string `cbor:"2,keyasint"`
 }
 
-// DropMasterKey records that a member has deleted a retired generation from its HSM.
+// DropMasterKey records that a member has deleted a retired master key generation from its HSM.
 type DropMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Node       string `cbor:"2,keyasint"`
 }
 
-// CoverDisk records that a member has encrypted its disk under a generation and no longer needs earlier ones for it,
-// except generation 1.
+// CoverDisk records that a member has re-encrypted its Raft log and snapshots under a master key generation. Its disk
+// then needs only that generation and generation 1.
 type CoverDisk struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Node       string `cbor:"2,keyasint"`

@@ -2,8 +2,8 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// Tick renews the leases of the members whose nonces it carries; see package fence. It changes no records. An empty
-// Tick serves as a barrier.
+// Tick is the entry that the leader appends periodically to renew the members' leases, which allow them to serve from
+// local state; see package fence. It changes no records. A Tick without Refreshes serves as a barrier.
 type Tick struct {
 	Refreshes []Refresh `cbor:"1,keyasint,omitempty"`
 	// Mark makes every node retain its state at this index for a while, so that digests can be compared.
@@ -95,8 +95,9 @@ type SetBackupSchedule struct {
 // RecordBackup adds a run or completes a pending one. The oldest runs beyond directory.MaxBackupRuns are dropped.
 type RecordBackup struct {
 	Run directory.BackupRun `cbor:"1,keyasint"`
-	// Follows is, for a pending scheduled run, the latest scheduled run of the same kind known to the proposer. A
-	// mismatch is rejected with fault.Conflict, so that two leaders cannot start the same run.
+	// Follows applies when the command starts a scheduled run. It is the ID of the latest scheduled run of the same
+	// kind (backup or rehearsal) that the proposer knows. If there is a later one, the command is rejected with
+	// fault.Conflict, so that two leaders cannot start the same run.
 	Follows string `cbor:"2,keyasint,omitempty"`
 }
 

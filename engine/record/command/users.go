@@ -87,7 +87,7 @@ type DecideDevice struct {
 	Approve  bool   `cbor:"4,keyasint"`
 	At       int64  `cbor:"5,keyasint"`
 	Passkey  string `cbor:"6,keyasint,omitempty"` // passkey of the deciding session
-	// SessionEnds is when that session expires. Since cluster protocol version 4.
+	// SessionEnds is when the session of the deciding user expires. It is set since cluster protocol version 4.
 	SessionEnds int64 `cbor:"7,keyasint,omitempty"`
 }
 

@@ -26,15 +26,15 @@ type Application struct {
 	// KeyID is the kid that its access tokens must carry; PublicKey is the Ed25519 key (32 bytes) that verifies them.
 	KeyID     string `cbor:"8,keyasint"`
 	PublicKey []byte `cbor:"9,keyasint"`
-	// SealedKey is the private key (a 32-byte seed), sealed under the key-seal key. It is empty if the application
-	// holds the key.
+	// SealedKey is the private key (a 32-byte seed), encrypted under the key that protects stored keys (the key-seal
+	// key). It is empty if the application holds the key.
 	SealedKey []byte `cbor:"10,keyasint,omitempty"`
 	CreatedAt int64  `cbor:"11,keyasint"`
 	// Certificate is the SHA-256 of the SubjectPublicKeyInfo of the client certificate that it may authenticate with.
 	Certificate []byte `cbor:"12,keyasint,omitempty"`
 	// CreatedBy is the ID of the creating user, or empty if the appliance created the application.
 	CreatedBy string `cbor:"13,keyasint,omitempty"`
-	// NotBefore invalidates access tokens issued in or before its second.
+	// NotBefore invalidates the access tokens issued at or before this time, compared in whole seconds.
 	NotBefore   int64  `cbor:"14,keyasint,omitempty"`
 	Description string `cbor:"15,keyasint,omitempty"`
 	// Proved means that possession of the certificate's private key was demonstrated at registration.

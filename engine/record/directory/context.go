@@ -66,8 +66,8 @@ type Context struct {
 	Revision uint32 `cbor:"22,keyasint,omitempty"`
 	// Consistency selects how a node ensures, on each use, that it has seen all revocations.
 	Consistency Consistency `cbor:"23,keyasint,omitempty"`
-	// ClientKeySeconds is how long applications may use a message key locally; 0 disables client keys. Since protocol
-	// version 3.
+	// ClientKeySeconds is how long an application may use a key that the appliance issued for client-side encryption; 0
+	// disables such keys. It requires protocol version 3.
 	ClientKeySeconds uint16 `cbor:"24,keyasint,omitempty"`
 }
 

@@ -2,8 +2,9 @@ package directory
 
 import "slices"
 
-// Control records that another user could have signed in to this account: they set its password, created it or sent its
-// invitation, or they control an account that did.
+// Control records that another user could have signed in to an account, so that dual control does not count the two as
+// independent. A user gains control by setting the account's password, creating it or sending its invitation, or by
+// controlling an account that did.
 type Control struct {
 	User string `cbor:"1,keyasint"`
 	// Made is set if the other user only created the account or made it an approver, and never knew its password.
@@ -16,8 +17,9 @@ const anyUser = "*"
 // maxControls limits the length of User.Controls.
 const maxControls = 64
 
-// ControlBy returns the controls that an account acquires when user by creates or appoints it (made is true) or sets
-// its password. They include by and every user who controls by.
+// ControlBy returns the controls that an account acquires through an action of the user by. They name by and every user
+// who controls by's account. made is true if by created the account or made it an approver, and false if by set its
+// password.
 func ControlBy(by *User, made bool) []Control {
 	list := []Control{{User: by.ID, Made: made}}
 	for _, c := range by.Controls {
@@ -60,8 +62,8 @@ func (u *User) ControlledBy(id string) bool {
 // CommonController returns the ID of a user who could have acted as both requester and approver, or "" if the records
 // show the two to be independent.
 //
-// A tenant's first user is its root of trust. Accounts that the first user only created count as independent, but
-// accounts whose password the first user set do not.
+// first is the ID of the tenant's first user, who is its root of trust. Accounts that the first user only created count
+// as independent, but accounts whose password the first user set do not.
 func CommonController(requester, approver *User, first string) string {
 	if requester.ID == approver.ID || approver.PasswordBy == requester.ID {
 		return requester.ID

@@ -27,8 +27,8 @@ type Custodians struct {
 type CustodianKeys struct {
 	Generation uint32      `cbor:"1,keyasint"`
 	Transfer   KeyTransfer `cbor:"2,keyasint"`
-	// Proof shows, for generations after the first, that the keys were wrapped by a holder of the first master key,
-	// which operators verify manually.
+	// Proof is set for generations after the first. It shows that the keys were wrapped by a holder of the first master
+	// key. That extends the trust in the first master key, which operators verify manually, to this generation.
 	Proof []byte `cbor:"3,keyasint,omitempty"`
 }
 
@@ -63,8 +63,8 @@ func (c *Custodians) Validate() error {
 	return nil
 }
 
-// Has reports whether the keys of m, and not earlier keys with the same generation number, are wrapped for the
-// custodians.
+// Has reports whether master key m is wrapped for the custodians. It compares key check values, because a restarted
+// rotation generates new keys under the same generation number.
 func (c *Custodians) Has(m *MasterKey) bool {
 	t := c.Wrapped(m.Generation)
 	return t != nil && t.Check.Equal(&m.Check)

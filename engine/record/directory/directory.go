@@ -37,12 +37,14 @@ type Cluster struct {
 	CAKey         []byte `cbor:"5,keyasint"`
 	// CommandVersion is the finalized cluster protocol version; 0 means 1.
 	CommandVersion uint32 `cbor:"6,keyasint,omitempty"`
-	// Credential is the SHA-256 of the credential that authorizes force-new; empty if there is none.
+	// Credential is the SHA-256 of the credential required to force a new cluster after quorum loss; empty if there is
+	// none.
 	Credential []byte `cbor:"7,keyasint,omitempty"`
 	// Backups is the backup schedule, or nil if there is none.
 	Backups *BackupSchedule `cbor:"8,keyasint,omitempty"`
-	// TwoPeople requires dual control for operations that expose every tenant's data. OperatorEnded is when an operator
-	// last removed one of their second approvers.
+	// TwoPeople requires dual control for operations that expose every tenant's data. OperatorEnded is the last time
+	// that an operator removed another operator who could have been their second approver. Dual control stays in force
+	// for a day after that.
 	TwoPeople     bool  `cbor:"9,keyasint,omitempty"`
 	OperatorEnded int64 `cbor:"10,keyasint,omitempty"`
 	// LegacyUsesSince is when usage tracking for imported keys began; 0 means at cluster creation.
@@ -51,9 +53,11 @@ type Cluster struct {
 	// clients trust it.
 	APIAuthority  *Authority `cbor:"12,keyasint,omitempty"`
 	NextAuthority *Authority `cbor:"13,keyasint,omitempty"`
-	// MountedTargets names the backup targets that have been used on a file system of their own. Since version 4.
+	// MountedTargets names the backup targets whose directory was on a separately mounted file system during a
+	// successful backup. It is recorded since protocol version 4.
 	MountedTargets []string `cbor:"20,keyasint,omitempty"`
-	// RestoredFrom lists the backups of the site restores that led to this cluster, oldest first. Since version 4.
+	// RestoredFrom lists the backups from which this cluster and its predecessors were rebuilt after a site loss,
+	// oldest first. It is recorded since protocol version 4.
 	RestoredFrom []string `cbor:"21,keyasint,omitempty"`
 	// InheritedKeys means that the cluster started with another cluster's master key. Since protocol version 4.
 	InheritedKeys bool `cbor:"25,keyasint,omitempty"`

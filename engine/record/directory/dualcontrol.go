@@ -17,8 +17,8 @@ type DualControl struct {
 	At int64
 }
 
-// independent reports whether b qualifies as a second approver for a. An account over which a has any control does not,
-// even if a is the tenant's first user.
+// independent reports whether b qualifies as a second approver for a. That is not the case if a created b's account or
+// could have signed in to it, even if a is the tenant's first user.
 func (p DualControl) independent(a, b *User) bool {
 	_, made := b.controlOf(a.ID)
 	return !made && CommonController(a, b, p.First(b.Tenant)) == ""
@@ -29,8 +29,9 @@ func (p DualControl) SecondApprovers(u *User) []*User {
 	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return !p.independent(u, o) || o.Recovered(p.At) != 0 })
 }
 
-// Satisfied reports whether approver may complete what initiator began. A nil initiator, such as a deleted user, counts as
-// the same person.
+// Satisfied reports whether approver may complete an operation that initiator began. If dual control is enabled, the
+// two must be independent operators, unless approver has no possible second approver. A nil initiator, such as a
+// deleted user, does not count as independent.
 func (p DualControl) Satisfied(initiator, approver *User) bool {
 	if p.Cluster == nil || !p.Cluster.TwoPeople || !p.Cluster.Since3() {
 		return true

@@ -4,6 +4,6 @@ import "regexp"
 
 var idPattern = regexp.MustCompile(`^(app_[a-z0-9-]*|user|node|hold)_[0-9a-f]{16}$`)
 
-// LooksLikeID reports whether a name has the form of the ID of an application, user, node or audit hold. Commands take
-// either a name or an ID for these, so such a name would select a different record.
+// LooksLikeID reports whether a name has the form of the ID of an application, user, node or legal hold. These records
+// can be looked up by either name or ID, so a name in that form could select a different record.
 func LooksLikeID(name string) bool { return idPattern.MatchString(name) }

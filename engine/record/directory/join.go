@@ -126,9 +126,9 @@ func CheckJoinKey(spki []byte) error {
 	return nil
 }
 
-// RequestDigest returns the digest that a joining node signs with its node key: SHA-256 over
-// lp("cryptoserve/join-request/1"), the invitation's hash and each field that the node supplies, all length-prefixed
-// and in field order.
+// RequestDigest returns the digest that a joining node signs with its node key. It is the SHA-256 of the label
+// "cryptoserve/join-request/1", the invitation's hash and each field that the node supplies, in field order. Each value
+// is prefixed with its length.
 func (j *Join) RequestDigest() [32]byte {
 	var version [4]byte
 	binary.BigEndian.PutUint32(version[:], j.CommandVersion)
@@ -145,8 +145,9 @@ func (j *Join) RequestDigest() [32]byte {
 	return sha256.Sum256(b)
 }
 
-// JoinCompleteDigest returns the digest that a joining node signs once its HSM holds the keys: SHA-256 over
-// lp("cryptoserve/join-complete/1"), lp(request ID) and lp of each key check value (master, wrap private, wrap secret).
+// JoinCompleteDigest returns the digest that a joining node signs once its HSM holds the keys. It is the SHA-256 of the
+// label "cryptoserve/join-complete/1", the request ID and the key check values (Master, WrapPrivate, WrapSecret). Each
+// value is prefixed with its length.
 func JoinCompleteDigest(id string, check *KeyCheckValues) [32]byte {
 	b := lp.Append(lp.Append(nil, "cryptoserve/join-complete/1"), id)
 	for _, value := range [][]byte{check.Master, check.WrapPrivate, check.WrapSecret} {

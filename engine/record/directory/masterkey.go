@@ -19,7 +19,7 @@ type MasterKey struct {
 	Check KeyCheckValues `cbor:"4,keyasint"`
 	// ActiveAt is when the generation became the one used for new keys, or 0.
 	ActiveAt int64 `cbor:"5,keyasint,omitempty"`
-	// RotateKeys gives every context and named key a new version once it is active.
+	// RotateKeys requests a new version of every context's key and every named key once this generation is active.
 	RotateKeys bool `cbor:"6,keyasint,omitempty"`
 	// Holders lists the nodes that hold or have requested the keys, sorted by ID. Removed nodes stay listed, because
 	// their HSMs still hold the keys.
@@ -35,7 +35,8 @@ type MasterKey struct {
 	// LeftAt is when a stored key was last resealed from this generation to a newer one. Earlier backups may still
 	// depend on this generation.
 	LeftAt int64 `cbor:"12,keyasint,omitempty"`
-	// Abandon means that the retirement, requested or completed, deletes nothing. Since protocol version 4.
+	// Abandon means that the retirement, whether requested or completed, deletes no copy of the keys. It requires
+	// protocol version 4.
 	Abandon bool `cbor:"13,keyasint,omitempty"`
 }
 
@@ -51,7 +52,8 @@ func (m *MasterKey) Canceled() bool { return m.ActiveAt == 0 && m.RetiredAt != 0
 // Abandoned reports whether the generation was retired without deleting its keys.
 func (m *MasterKey) Abandoned() bool { return m.Abandon && m.RetiredAt != 0 }
 
-// RetireRequester returns the ID of the operator whose matching request awaits a second approver, or "".
+// RetireRequester returns the ID of the operator whose request to retire this generation awaits a second approver at
+// the given time. It returns "" if there is no unexpired request with the same abandon setting.
 func (m *MasterKey) RetireRequester(at int64, abandon bool) string {
 	if m.RetireAskedAt+RetireRequestLifetime > at && m.Abandon == abandon {
 		return m.RetireBy
@@ -70,7 +72,7 @@ type MasterHolder struct {
 	// keys.
 	Request  *MasterRequest `cbor:"3,keyasint,omitempty"`
 	Transfer *KeyTransfer   `cbor:"4,keyasint,omitempty"`
-	// Covers means that nothing on the node's disk is protected only by an earlier generation.
+	// Covers means that the node has re-encrypted its Raft log and snapshots under this generation.
 	Covers bool `cbor:"5,keyasint,omitempty"`
 }
 
@@ -83,8 +85,10 @@ type MasterRequest struct {
 	Signature []byte `cbor:"4,keyasint"` // ASN.1 DER
 }
 
-// Digest returns the digest that the node key signs: SHA-256 over lp("cryptoserve/master-request/1") lp(cluster ID)
-// lp(node ID) uint32(generation) lp(join key) lp(OAEP hash).
+// Digest returns the digest that the node key signs, where lp prefixes a value with its length:
+//
+//	SHA-256(lp("cryptoserve/master-request/1") || lp(cluster ID) || lp(node ID) ||
+//	        uint32(generation) || lp(join key) || lp(OAEP hash))
 func (r *MasterRequest) Digest(cluster, node string, generation uint32) [32]byte {
 	b := lp.Append(lp.Append(lp.Append(nil, "cryptoserve/master-request/1"), cluster), node)
 	b = binary.BigEndian.AppendUint32(b, generation)

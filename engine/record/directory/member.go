@@ -140,8 +140,8 @@ type Join struct {
 	InvitedBy string `cbor:"21,keyasint,omitempty"`
 }
 
-// Fingerprint returns the value that the operator compares with the joining node's output: SHA-256 over
-// lp("cryptoserve/join/1") lp(node ID) lp(node key) lp(join key).
+// Fingerprint returns the value that the operator compares with the one that the joining node prints. It is the SHA-256
+// of the label "cryptoserve/join/1", the node ID, the node key and the join key, each prefixed with its length.
 func (j *Join) Fingerprint() [32]byte { return JoinFingerprint(j.Node, j.NodeKey, j.JoinKey) }
 
 // JoinFingerprint computes Join.Fingerprint on the joining node.
@@ -221,14 +221,14 @@ type BackupRun struct {
 	// Pending is set while the run is in progress, and Scheduled if the schedule started it.
 	Pending   bool `cbor:"12,keyasint,omitempty"`
 	Scheduled bool `cbor:"13,keyasint,omitempty"`
-	// Restore marks a restore.
+	// Restore is set if the run was a restore.
 	Restore bool `cbor:"14,keyasint,omitempty"`
 	// AskedBy is the operator whose restore request awaits a second approver. Forced means that the restore would
 	// discard newer records.
 	AskedBy string `cbor:"15,keyasint,omitempty"`
 	Forced  bool   `cbor:"16,keyasint,omitempty"`
-	// Triggered marks an automatic backup outside the schedule, and Mounted one that was written to a directory on a file
-	// system of its own. Since version 4.
+	// Triggered marks an automatic backup outside the schedule. Mounted means that the target directory was on a
+	// separately mounted file system. Both are recorded since protocol version 4.
 	Triggered bool `cbor:"17,keyasint,omitempty"`
 	Mounted   bool `cbor:"18,keyasint,omitempty"`
 }

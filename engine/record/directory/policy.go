@@ -18,7 +18,7 @@ type Policy struct {
 	// Enforcement selects whether a violation is rejected, allowed with a warning, or allowed and only audited.
 	Enforcement Enforcement `cbor:"6,keyasint,omitempty"`
 	// Contexts and Operations limit the policy's scope; empty means all. An operation is an action such as
-	// crypto.encrypt, or one of the classes protect and process.
+	// crypto.encrypt, or a class of actions: "protect" (encrypt, sign, wrap) or "process" (decrypt, verify, unwrap).
 	Contexts   []string `cbor:"7,keyasint,omitempty"`
 	Operations []string `cbor:"8,keyasint,omitempty"`
 	Status     Status   `cbor:"9,keyasint"`

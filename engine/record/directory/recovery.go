@@ -9,12 +9,12 @@ import (
 // period, recovered accounts do not count toward dual control.
 const RecoveryNoticePeriod = 7 * 24 * 60 * 60 * 1000
 
-// recoveryPrefix, followed by a timestamp, forms the pseudo user ID in Controls for an access recovery on a host. It
-// cannot collide with a real user ID.
+// recoveryPrefix, followed by a timestamp, forms the pseudo user ID in User.Controls that marks an account as coming
+// from an access recovery run on a node's host. It cannot collide with a real user ID.
 const recoveryPrefix = "recovery_"
 
-// Recovery returns the control for an account created by an access recovery at the given time. Like any control, it
-// propagates, with Made set, to the accounts that this account creates or changes.
+// Recovery returns the User.Controls entry that marks an account as created by an access recovery at the given time.
+// Accounts that the recovered account creates or changes inherit the entry, with Made set.
 func Recovery(at int64) Control {
 	return Control{User: recoveryPrefix + strconv.FormatInt(at, 10)}
 }
@@ -29,8 +29,8 @@ func (c Control) isRecovery() (at int64, ok bool) {
 	return at, err == nil
 }
 
-// Recoveries returns the control for the latest access recovery in list, if any. That control survives a password
-// change.
+// Recoveries returns the entry in list that marks the latest access recovery, if any. Unlike other controls, that entry
+// is kept when the account's password is reset.
 func Recoveries(list []Control) []Control {
 	var latest []Control
 	last := int64(-1)

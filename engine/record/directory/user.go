@@ -56,8 +56,9 @@ type User struct {
 	Revision uint32 `cbor:"12,keyasint,omitempty"`
 	// PasswordBy is the other user who set the password. It is cleared when the account's owner sets one.
 	PasswordBy string `cbor:"13,keyasint,omitempty"`
-	// Controls lists the users who could have signed in to this account. It survives a password change from within the
-	// account, which anyone who knew the old password could have made. A reset by another user replaces it.
+	// Controls lists the other users who could have signed in to this account. The list is kept when the account
+	// changes its own password, because anyone who knew the old password could have made that change. A password reset
+	// by another user replaces the list.
 	Controls []Control `cbor:"14,keyasint,omitempty"`
 	// Passkeys can belong to both local and identity provider users.
 	Passkeys []Passkey `cbor:"15,keyasint,omitempty"`
@@ -66,10 +67,10 @@ type User struct {
 // Has reports whether the user has a role.
 func (u *User) Has(r Role) bool { return slices.Contains(u.Roles, r) }
 
-// HasCredential reports whether the user can sign in: with a password, at an identity provider, or with a passkey.
+// HasCredential reports whether the user has a way to sign in: a password, an identity provider account or a passkey.
 func (u *User) HasCredential() bool { return u.Password != "" || u.Issuer != "" || len(u.Passkeys) > 0 }
 
-// IsLastWithRole reports whether u is the only enabled user in of who has role r.
+// IsLastWithRole reports whether u is enabled and has role r, and no other enabled user in the given list has that role.
 func (u *User) IsLastWithRole(r Role, of []*User) bool {
 	return u.Status == Enabled && u.Has(r) && !slices.ContainsFunc(of, func(o *User) bool {
 		return o.ID != u.ID && o.Status == Enabled && o.Has(r)

@@ -2,16 +2,17 @@ package keys
 
 import "encoding/binary"
 
-// A blob sealed or wrapped under generation 2 or later starts with the mark 0xFF || uint32(generation), big-endian. The
-// mark is unambiguous: an unmarked sealed blob starts with another byte (see package seal), and an unmarked wrapped
-// blob is a multiple of 8 bytes long (RFC 5649).
+// A key that is sealed (encrypted in software) or wrapped (by the HSM) under master key generation 2 or later starts
+// with the mark 0xFF || uint32(generation), big-endian. Generation 1 blobs have no mark, and cannot be mistaken for
+// marked ones: a sealed blob never starts with 0xFF (see package seal), and a wrapped blob is a multiple of 8 bytes
+// long (RFC 5649).
 const (
 	markFirst = 0xFF
 	markBytes = 1 + 4
 	wrapBlock = 8
 )
 
-// Mark returns the blob prefix for a generation, or nil for generation 1.
+// Mark returns the prefix that identifies the master key generation of a sealed or wrapped key, or nil for generation 1.
 func Mark(generation uint32) []byte {
 	if generation <= 1 {
 		return nil
@@ -57,8 +58,8 @@ func (v *Version) MasterKey() (generation uint32) {
 	return max(1, generation)
 }
 
-// Creator identifies the cluster that created the HSM objects of a generation. For several objects, the highest value
-// applies.
+// Creator tells which cluster created the HSM objects of a master key generation. If the objects have different
+// creators, the highest of the values below applies.
 type Creator uint8
 
 const (

@@ -52,11 +52,12 @@ type LegacyMaster struct {
 	KCV       []byte `cbor:"3,keyasint"` // key check value, 8 bytes
 	Wrapped   []byte `cbor:"4,keyasint"` // for HSMs that lack the object
 	CreatedAt int64  `cbor:"5,keyasint"`
-	// DestroyAt is when it will be destroyed; 0 means not scheduled. Since cluster protocol version 4.
+	// DestroyAt is the scheduled destruction time, or 0. Scheduling requires cluster protocol version 4.
 	DestroyAt int64 `cbor:"6,keyasint,omitempty"`
 }
 
-// Scheduled reports whether the master key exists and awaits destruction. Its keys are not used meanwhile.
+// Scheduled reports whether the master key is scheduled for destruction. The key versions derived from it cannot be
+// used during the waiting period.
 func (m *LegacyMaster) Scheduled() bool { return m != nil && m.DestroyAt != 0 }
 
 // Destroyed reports whether only the record of the master key is left.
@@ -98,7 +99,8 @@ type LegacyKey struct {
 	Sealed    []byte    `cbor:"10,keyasint,omitempty"`
 }
 
-// LegacyCount is the number of a tenant's imported keys of one kind.
+// LegacyCount is the number of imported keys that have the same tenant, context, imported master key, algorithm and
+// sealing generation.
 type LegacyCount struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Context string `cbor:"2,keyasint"`

@@ -16,8 +16,8 @@ func MasterKeyName(generation uint32) string {
 	return "master/" + strconv.FormatUint(uint64(generation), 10)
 }
 
-// MissingFrom counts the keys that a backup cannot bring back: it lacks them, or holds them only under a master key that
-// has been retired since.
+// MissingFrom counts the current keys that a restore of the backup could not bring back. Either the backup lacks them,
+// or it holds them under a master key that has since been retired.
 func (current Inventory) MissingFrom(backup Inventory) (missing int) {
 	for name, want := range current {
 		have := backup[name]

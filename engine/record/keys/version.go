@@ -19,7 +19,7 @@ const SaltBytes = 32
 // GCMRandomNonceLimit is how many messages one key may encrypt with random 96-bit nonces: SP 800-38D section 8.3.
 const GCMRandomNonceLimit uint64 = 1 << 32
 
-// RotateAt is the number of leased messages at which a format 3 version is rotated automatically: 80% of the limit.
+// RotateAt is the value of Version.Leased at which a format 3 key is rotated automatically: 80% of GCMRandomNonceLimit.
 const RotateAt = GCMRandomNonceLimit / 10 * 8
 
 // Version is the record of one key version. Records are never modified in place and are safe for concurrent use.
@@ -36,21 +36,22 @@ type Version struct {
 	Salt          []byte `cbor:"8,keyasint,omitempty"`
 	CreatedAt     int64  `cbor:"9,keyasint"` // Unix milliseconds, as all times in records
 	DeactivatedAt int64  `cbor:"10,keyasint,omitempty"`
-	// Leased counts the messages that nodes have drawn from this version's budget (format 3 only). It never exceeds
-	// GCMRandomNonceLimit.
+	// Leased counts the messages that nodes have reserved for encryption with this version. It applies only to
+	// ciphertext format 3, which uses the key directly with random nonces, and never exceeds GCMRandomNonceLimit.
 	Leased uint64 `cbor:"11,keyasint,omitempty"`
 	// Object is the named key that the version belongs to, or empty for a context's own key.
 	Object string `cbor:"12,keyasint,omitempty"`
-	// Public is the public key in its algorithm's encoding (see packages signature and kem). Sealed is the private or
-	// secret key under the tenant's key-seal key, and Wrapped is that key wrapped by the HSM. A derived version has
-	// none of these fields; any other has exactly one of Sealed and Wrapped.
+	// Public is the public key in its algorithm's encoding (see packages signature and kem). The private or secret key
+	// is in exactly one of Sealed, where it is encrypted under the tenant's key-seal key, and Wrapped, where it is
+	// wrapped by the HSM. All three fields are empty if the key is derived from the master key.
 	Public  []byte `cbor:"13,keyasint,omitempty"`
 	Sealed  []byte `cbor:"14,keyasint,omitempty"`
 	Wrapped []byte `cbor:"15,keyasint,omitempty"`
 	// Imported means that the key was generated outside the appliance.
 	Imported bool `cbor:"16,keyasint,omitempty"`
-	// DestroyAt is the scheduled destruction time, or 0. A scheduled version cannot be used, so that remaining users
-	// notice before it is destroyed. DestroyedAt is when its secret material was erased from the record.
+	// DestroyAt is the scheduled destruction time, or 0. A version that is scheduled for destruction cannot be used, so
+	// that applications that still need it fail while the destruction can be canceled. DestroyedAt is when the secret
+	// material was erased from the record.
 	DestroyAt   int64 `cbor:"17,keyasint,omitempty"`
 	DestroyedAt int64 `cbor:"18,keyasint,omitempty"`
 	// Reason is the user-supplied reason for the current state.
