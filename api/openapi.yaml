@@ -6332,8 +6332,9 @@ components:
     MessageKeyResponse:
       type: object
       description: >-
-        A key for a limited number of messages and seconds. A frame consists of the head, a random 12-byte nonce and the
-        AES-GCM output. The associated data is the length and the header from the head, followed by the caller's.
+        A short-lived key for a limited number of messages. Each encrypted message (frame) consists of the head field, a
+        random 12-byte nonce and the AES-GCM output. The AES-GCM associated data is the length prefix and header
+        contained in head, followed by the caller's associated data.
       additionalProperties: false
       required: [key, algorithm, key_id, messages, seconds, warnings]
       properties:

@@ -120,7 +120,7 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	}
 	if pair.Protection != keys.HSM {
 		return nil, fault.New(fault.Conflict, "engine.legacy", "a master key must be imported into the HSM; start "+
-			"the import with protection hsm")
+			"the import with protection set to \"hsm\"")
 	}
 	blob, kcv, err := e.hsm.UnwrapLegacy(ctx, cmd.Tenant, pair.Wrapped, in.Wrapped)
 	if err != nil {

@@ -186,11 +186,11 @@ func (k *keyKind) missingMechanisms(has map[uint]bool) (lacks []string) {
 func (t *Token) checkSupported(op string, k *keyKind) error {
 	if p := t.module.profile; !p.Wraps() {
 		return fault.New(fault.AlgorithmDisallowed, op, "this HSM is derive-only (profile "+
-			p.Name+") and holds only the master key and the node key; use protection host")
+			p.Name+") and holds only the master key and the node key; set protection to \"host\"")
 	}
 	if k.mechanism == pkcs11.CKM_ECDH1_DERIVE && !t.module.profile.AllowsReadableSecrets() {
 		return fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support "+string(k.name)+
-			" keys because it does not release ECDH shared secrets; use protection host")
+			" keys because it does not release ECDH shared secrets; set protection to \"host\"")
 	}
 	if lacks := k.missingMechanisms(*t.mechanisms.Load()); len(lacks) > 0 {
 		return fault.New(fault.AlgorithmDisallowed, op,

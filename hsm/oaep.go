@@ -163,7 +163,7 @@ func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k
 	}
 	if t.oaep.Load().err != nil {
 		return fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support "+string(k.name)+
-			" keys because it lacks RSA-OAEP with SHA-256 and labels; use protection host")
+			" keys because it lacks RSA-OAEP with SHA-256 and labels; set protection to \"host\"")
 	}
 	return nil
 }

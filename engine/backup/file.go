@@ -146,8 +146,8 @@ func open(r io.Reader, keys []secret.Bytes) (Manifest, *Reader, error) {
 	case errors.Is(err, seal.ErrDamaged) && !bytes.Equal(check, m.KeyCheck):
 		var rotated string
 		if len(m.LaterKCV) > 0 {
-			rotated = ". The key is a later generation, so an HSM backup taken before that rotation does not " +
-				"contain it"
+			rotated = ". This key was created by a master key rotation, so HSM backups taken before the " +
+				"rotation do not contain it"
 		}
 		return m, nil, fmt.Errorf("%w (or its manifest was modified): the manifest names cluster %s and the "+
 			"master key with check value %s; use an HSM that holds this master key%s", ErrWrongKey, m.Cluster, m.SealedUnder(), rotated)

@@ -80,7 +80,7 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 func requireUnsupportedKeysRejected(t *testing.T, token *hsm.Token) {
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.HMACSHA256, algs.AES256GCM} {
 		_, _, err := token.GenerateKey(t.Context(), "", name)
-		if !errors.Is(err, fault.AlgorithmDisallowed) || !strings.Contains(err.Error(), "protection host") {
+		if !errors.Is(err, fault.AlgorithmDisallowed) || !strings.Contains(err.Error(), `protection to "host"`) {
 			t.Errorf("a key for %s: %v", name, err)
 		}
 	}

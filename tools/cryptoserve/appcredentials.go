@@ -214,9 +214,9 @@ func (a *app) appRegisterCommand() *cobra.Command {
 	var o credentialsOption
 	cmd := &cobra.Command{
 		Use: "register NAME", Short: "Register an application",
-		Long: `Print new tokens for your application with this name and environment, creating the
-application if necessary. An existing application keeps its tokens and is not granted
-additional contexts.`,
+		Long: `Register an application and print its tokens. If you already have an application with the
+same name and environment, the command issues new tokens for it. Its earlier tokens stay
+valid, and it is not granted additional contexts.`,
 		Example: `  cryptoserve app register my-service --context user-pii --save`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.AppName = args[0]

@@ -178,7 +178,7 @@ func backupReportView(r wire.BackupReport) table {
 		view = append(view, []any{"changed by restore", fmt.Sprintf("%d current records", r.ChangedFound)}).addAll("", r.Changed)
 	}
 	if r.KeptFound > 0 {
-		view = append(view, []any{"preserved by restore", fmt.Sprintf("%d current safeguards and keys that are not in the backup", r.KeptFound)}).addAll("", r.Kept)
+		view = append(view, []any{"preserved by restore", fmt.Sprintf("%d current keys and restrictions (missing from the backup, or less strict in it)", r.KeptFound)}).addAll("", r.Kept)
 	}
 	if r.Before != "" {
 		view = append(view, []any{"previous state", "saved in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})

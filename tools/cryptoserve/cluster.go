@@ -130,7 +130,7 @@ no longer be rolled back to the previous release.`,
 			},
 		}),
 		{
-			Use: "master-key", Short: "Show master key generations and their dependents",
+			Use: "master-key", Short: "Show master key generations and the objects that depend on them",
 			Long: `Show each master key generation, the nodes that hold it and the objects that still depend
 on it. New keys are created under the active generation. Older generations stay in the
 HSMs until nothing depends on them and you run 'cryptoserve cluster retire-master-key'.`,

@@ -291,9 +291,11 @@ func clusterCACommand() *cobra.Command {
 		Use:   "ca --config FILE",
 		Short: "Print the cluster CA certificate from local data",
 		Long: `Print this node's copy of the cluster CA certificate in PEM format. Unlike
-'cryptoserve cluster ca', this command does not connect to a node, so it works when your
-copy of the certificate has expired. The certificate is not secret. The node can be
-running; it renews an expired certificate on startup.`,
+'cryptoserve cluster ca', this command does not connect to a node, so it works even if the
+CA certificate that your client trusts has expired. You do not need to stop the node.
+
+The certificate is not secret. If the node's copy has expired, the node renews it on
+startup.`,
 		Example: "  cryptoserved cluster ca --config /etc/cryptoserve/config.yaml > ca.pem",
 	}, func(c *cobra.Command, config appliance.Config) error {
 		return appliance.WriteAuthority(config, c.OutOrStdout())

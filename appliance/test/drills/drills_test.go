@@ -56,7 +56,7 @@ func TestDrills(t *testing.T) {
 	var mu sync.Mutex
 	var table strings.Builder
 	t.Cleanup(func() {
-		t.Logf("\n%-18s %8s   %-6s %-12s %s\n%s", "bad day", "whole in", "served", "opens", "what the operator saw", &table)
+		t.Logf("\n%-18s %8s   %-6s %-12s %s\n%s", "runbook", "recovery", "served", "decrypts", "what the operator saw", &table)
 	})
 	for page, run := range drills {
 		t.Run(page, func(t *testing.T) {

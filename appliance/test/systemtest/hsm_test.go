@@ -52,7 +52,7 @@ func TestDevOnOtherHSMs(t *testing.T) {
 			inToken := wire.CreateKeyRequest{Name: "in-token", Context: "general", Algorithm: "ECDSA-P256", Protection: "hsm"}
 			if v.Profile(t).Wraps() {
 				postCreated[wire.Key](owner, keysPath, inToken)
-			} else if p := owner.requireProblem(http.StatusForbidden, "algorithm-disallowed", http.MethodPost, keysPath, inToken); !strings.Contains(p.Detail, "protection host") {
+			} else if p := owner.requireProblem(http.StatusForbidden, "algorithm-disallowed", http.MethodPost, keysPath, inToken); !strings.Contains(p.Detail, `protection to "host"`) {
 				t.Errorf("a key in the token: %+v", p)
 			}
 			d.stop()
