@@ -370,8 +370,8 @@ type OpenMessageKeyRequest struct {
 // /api/v1/crypto/message-key/open.
 //
 // A short-lived key for a limited number of messages. Each encrypted message (frame) consists of the head field, a
-// random 12-byte nonce and the AES-GCM output. The AES-GCM associated data is the length prefix and header contained in
-// head, followed by the caller's associated data.
+// random 12-byte nonce and the AES-GCM output. The AES-GCM associated data is the length prefix and header
+// contained in head, followed by the caller's associated data.
 type MessageKeyResponse struct {
 	// The prefix of every frame. Present only for encryption keys.
 	Head      []byte `json:"head,omitempty"`
