@@ -74,8 +74,8 @@ func TestReceiveRefusesWrongTransfers(t *testing.T) {
 	}{
 		{"empty", func(tr *Transfer) { *tr = Transfer{} }, fault.Malformed, "hash"},
 		{"unknown hash", func(tr *Transfer) { tr.OAEPHash = "MD5" }, fault.Malformed, "hash"},
-		{"short blob", func(tr *Transfer) { tr.WrapSecret = tr.WrapSecret[:511] }, fault.Malformed, LabelWrapSecret + " has 511 bytes"},
-		{"no blob", func(tr *Transfer) { tr.Master = nil }, fault.Malformed, LabelMaster + " has 0 bytes"},
+		{"short blob", func(tr *Transfer) { tr.WrapSecret = tr.WrapSecret[:511] }, fault.Malformed, LabelWrapSecret + " is 511 bytes"},
+		{"no blob", func(tr *Transfer) { tr.Master = nil }, fault.Malformed, LabelMaster + " is 0 bytes"},
 		{"damaged master", func(tr *Transfer) { tr.Master = damaged(tr.Master) }, fault.Malformed, "transferred key " + LabelMaster},
 		{"damaged third", func(tr *Transfer) { tr.WrapSecret = damaged(tr.WrapSecret) }, fault.Malformed, "transferred key " + LabelWrapSecret},
 		{"for another token", func(tr *Transfer) { tr.Master = transferTemplate.other }, fault.Malformed, "cannot be unwrapped"},

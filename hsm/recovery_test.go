@@ -61,7 +61,7 @@ func TestInvariant05TokenDirectoryGoesAndComesBack(t *testing.T) {
 			}
 		}
 	}
-	if n := r.log.count("HSM is unavailable"); n != 2 {
+	if n := r.log.count(`msg="HSM is unavailable"`); n != 2 {
 		t.Errorf("%d records that the token is down, not 2", n)
 	}
 	if n := r.log.count("HSM recovered"); n != 2 {
@@ -127,7 +127,7 @@ func TestAnotherMasterKeyIsRefused(t *testing.T) {
 	if _, err := r.Expand(t.Context(), nil, 32); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("Expand with another master key: %v", err)
 	}
-	if r.log.count("another "+LabelMaster) == 0 {
+	if r.log.count(LabelMaster+" in the HSM changed") == 0 {
 		t.Error("the log does not tell why")
 	}
 	rename(t, r.store.Tokens(), away)

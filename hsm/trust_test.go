@@ -91,14 +91,14 @@ func TestTrustRefusesOtherObjects(t *testing.T) {
 		{"another key", add(attribute{typ: pkcs11.CKA_MODULUS, want: other.N.Bytes()}), "fingerprint mismatch"},
 		{"another exponent", add(attribute{typ: pkcs11.CKA_PUBLIC_EXPONENT, want: []byte{1, 0, 3}}), "fingerprint mismatch"},
 		{"a weak exponent", add(attribute{typ: pkcs11.CKA_PUBLIC_EXPONENT, want: []byte{3}}), "public exponent"},
-		{"a short key", add(attribute{typ: pkcs11.CKA_MODULUS, want: other.N.Bytes()[:256]}), "2048 bits"},
+		{"a short key", add(attribute{typ: pkcs11.CKA_MODULUS, want: other.N.Bytes()[:256]}), "2048-bit"},
 		{"it verifies", add(attribute{typ: pkcs11.CKA_VERIFY, want: true}), "CKA_VERIFY"},
 		{"it encrypts", add(attribute{typ: pkcs11.CKA_ENCRYPT, want: true}), "CKA_ENCRYPT"},
 		{"it does not wrap", add(attribute{typ: pkcs11.CKA_WRAP, want: false}), "CKA_WRAP"},
 		{"any mechanism", func(rows []attribute) []attribute {
 			return slices.DeleteFunc(slices.Clone(rows), func(a attribute) bool { return a.typ == pkcs11.CKA_ALLOWED_MECHANISMS })
 		}, "CKA_ALLOWED_MECHANISMS"},
-		{"of a session", nil, "no cs-join-"},
+		{"of a session", nil, "no key cs-join-"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

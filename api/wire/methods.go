@@ -7,7 +7,7 @@ import (
 )
 
 // masterKeyNeedLabels has the display text of each MasterKeyNeed.What.
-var masterKeyNeedLabels = map[string]string{
+var masterKeyNeedLabels = map[string]string{ // #nosec G101 -- labels, not credentials
 	"data-key": "data keys", "token-key": "HSM-protected keys", "sealed-key": "stored keys", "import": "imports", "ca-key": "API CA",
 	"node-ca-key": "node CA", "refresh-token": "refresh tokens", "log": "node logs", "disk": "node disks",
 }

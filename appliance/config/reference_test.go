@@ -50,7 +50,7 @@ func TestConfigurationReference(t *testing.T) {
 	}
 	for _, section := range sections {
 		text, _ := r.describe(defaults.Type(), section)
-		fmt.Fprintf(r, "\n## %s\n\n%s\n%s", keyName(section), text, tableHeader)
+		_, _ = fmt.Fprintf(r, "\n## %s\n\n%s\n%s", keyName(section), text, tableHeader)
 		for _, f := range settings(section.Type) {
 			index := []int{section.Index[0], f.Index[0]}
 			r.addKey(keyName(section)+".", defaults.FieldByIndex(section.Index), f, reloads(index))
@@ -85,7 +85,7 @@ func (r *reference) addKey(prefix string, parent reflect.Value, f reflect.Struct
 		}
 		fallback = "`" + strings.Replace(fmt.Sprint(reflect.Indirect(value)), "m0s", "m", 1) + "`"
 	}
-	fmt.Fprintf(r, "| `%s` | %s | %s | %s | %s |\n", key, r.typeName(f.Type), fallback, reload, text)
+	_, _ = fmt.Fprintf(r, "| `%s` | %s | %s | %s | %s |\n", key, r.typeName(f.Type), fallback, reload, text)
 
 	nested := f.Type
 	if nested.Kind() == reflect.Slice {

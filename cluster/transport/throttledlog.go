@@ -59,7 +59,7 @@ const (
 	msgHandshakeFailed        = "cluster port: TLS handshake failed"
 	msgCertificateRejected    = "cluster port: rejected peer certificate"
 	msgRejectedByPeer         = "cluster port: peer rejected this node; it may have been removed from the cluster"
-	msgOwnCertificateUnusable = "cluster port: node certificate is unusable; check the HSM" //nolint:gosec // not a credential
+	msgOwnCertificateUnusable = "cluster port: node certificate is unusable; check the HSM"
 	msgAcceptFailed           = "cluster port: failed to accept connection"
 	msgConnectionsClosed      = "cluster port: closed peer connections"
 	msgMalformedFrame         = "cluster port: peer sent a malformed RPC frame"

@@ -18,7 +18,7 @@ ok  	p	1s
 		{"a failed test", good + "--- FAIL: TestX (0.00s)\n", "", "TestX"},
 		{"a case that is not accounted for", strings.ReplaceAll(good, `"cases":3`, `"cases":4`), "", "not every case passed"},
 		{"nothing", "ok  \tp\t1s\n", "", "no test reported"},
-		{"damaged", "VECTORS {", "", "a report"},
+		{"damaged", "VECTORS {", "", "test report"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -232,10 +232,10 @@ var (
 	ReleaseAuditHold = define("audit.hold-release", owner|auditor, mutating, ConfirmPlan, EventUpdate)
 )
 
-// Tenant settings.
+// ChangeSettings changes a tenant's settings.
 var ChangeSettings = define("settings.change", owner, mutating|repairsSettings, ConfirmPlan, EventUpdate)
 
-// Downloading a backup.
+// ReadBackup downloads a backup.
 var ReadBackup = define("backup.read", backup, 0, NoConfirm, EventRead)
 
 // Application tokens. A refresh or a revocation is authorized by the token that is presented.
@@ -291,5 +291,5 @@ var (
 	RemoveAudit       = define("audit.remove", noRole, mutating, NoConfirm, EventDelete)
 )
 
-// A request that was rejected before its action was known.
+// Request stands for a request that was rejected before its action was known.
 var Request = define("request", noRole, 0, NoConfirm, EventUse)

@@ -226,7 +226,7 @@ func (i *Injector) Decrypt(s pkcs11.SessionHandle, m p11.Mechanism, key pkcs11.O
 
 func (i *Injector) twoSteps(call string, f func() ([]byte, error)) ([]byte, error) {
 	if err := i.inject(call + "Init"); err != nil {
-		return nil, &p11.InitError{err}
+		return nil, &p11.InitError{Err: err}
 	}
 	return run1(i, call, f)
 }
