@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 )
 
 // proseFields hold human-readable text, which may be reworded.
@@ -14,12 +15,23 @@ var proseFields = []string{
 	"why_not", "message", "token", "tokens",
 }
 
+// proseOf returns the fields that hold built-in text on one route, although they hold stored data on others.
+func proseOf(path string) []string {
+	switch {
+	case path == "/api/v1/policy-defaults":
+		return []string{"description"}
+	case strings.HasPrefix(path, "/api/v1/backups/"):
+		return []string{"changed", "kept"} // sentences; changed_found and kept_found count them
+	}
+	return nil
+}
+
 // buildDependent is the field whose value depends on GOFIPS140 at build time, not on stored data.
 const buildDependent = "validated_module"
 
 // MissingFields returns the fields, values and list elements of the older JSON response that the newer one lacks. Order
-// and additions are ignored.
-func MissingFields(answer, older []byte) ([]string, error) {
+// and additions are ignored, and so are the values of proseFields and of the fields named in prose.
+func MissingFields(answer, older []byte, prose ...string) ([]string, error) {
 	var got, want any
 	if err := json.Unmarshal(older, &want); err != nil {
 		return nil, err
@@ -27,10 +39,10 @@ func MissingFields(answer, older []byte) ([]string, error) {
 	if err := json.Unmarshal(answer, &got); err != nil {
 		return nil, fmt.Errorf("the response is not JSON: %w", err)
 	}
-	return missingFields("", got, want), nil
+	return missingFields("", got, want, slices.Concat(proseFields, prose)), nil
 }
 
-func missingFields(at string, got, want any) (list []string) {
+func missingFields(at string, got, want any, prose []string) (list []string) {
 	switch want := want.(type) {
 	case map[string]any:
 		fields, ok := got.(map[string]any)
@@ -43,8 +55,8 @@ func missingFields(at string, got, want any) (list []string) {
 				list = append(list, fmt.Sprintf("%s.%s is missing", at, name))
 				continue
 			}
-			if !slices.Contains(proseFields, name) && name != buildDependent {
-				list = append(list, missingFields(at+"."+name, value, want[name])...)
+			if !slices.Contains(prose, name) && name != buildDependent {
+				list = append(list, missingFields(at+"."+name, value, want[name], prose)...)
 			}
 		}
 	case []any:
@@ -55,7 +67,7 @@ func missingFields(at string, got, want any) (list []string) {
 		for i, w := range want {
 			var nearest []string
 			if !slices.ContainsFunc(elements, func(g any) bool {
-				missing := missingFields(fmt.Sprintf("%s[%d]", at, i), g, w)
+				missing := missingFields(fmt.Sprintf("%s[%d]", at, i), g, w, prose)
 				if nearest == nil || len(missing) < len(nearest) {
 					nearest = missing
 				}

@@ -247,7 +247,7 @@ func (m *Manifest) Check(ctx context.Context, c *http.Client, url string, q *Req
 	case q.Answer == nil:
 		return nil
 	}
-	lacks, err := MissingFields(answer, q.Answer)
+	lacks, err := MissingFields(answer, q.Answer, proseOf(q.Path)...)
 	if err == nil && len(lacks) > 0 {
 		err = errors.New(strings.Join(lacks, "; "))
 	}

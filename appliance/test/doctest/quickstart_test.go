@@ -17,6 +17,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"cryptoserve/appliance/test/programs"
 )
@@ -59,6 +60,11 @@ func TestQuickStart(t *testing.T) {
 	defer browser.CloseIdleConnections()
 	form := url.Values{"username": {printed["User"]}, "password": {printed["Password"]}}
 	response, err := browser.PostForm(printed["Console"]+"sign-in", form)
+	for tries := 0; err == nil && response.StatusCode == http.StatusTooManyRequests && tries < 30; tries++ {
+		response.Body.Close()
+		time.Sleep(time.Second) // logins from one address are rate limited, and the CLI has just logged in
+		response, err = browser.PostForm(printed["Console"]+"sign-in", form)
+	}
 	must(t, err)
 	defer response.Body.Close()
 	if at := response.Request.URL.String(); response.StatusCode != http.StatusOK || at != printed["Console"] {
