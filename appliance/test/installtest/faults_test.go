@@ -83,7 +83,7 @@ dpkg-deb --build -Znone /tmp/older /tmp/older.deb`)
 			"umount /var/lib/cryptoserve",
 		},
 		"a port that is taken": {
-			`systemd-run --unit=thief perl -e 'use IO::Socket::INET; my $s = IO::Socket::INET->new(LocalAddr => "0.0.0.0:8443", Listen => 1) or die; sleep'
+			`systemd-run --unit=thief perl -e 'use IO::Socket::INET; my $s = IO::Socket::INET->new(LocalAddr => "0.0.0.0:8443", Listen => 1, ReuseAddr => 1) or die; sleep'
 until ss -ltn | grep -q :8443; do systemctl --quiet is-active thief; sleep 0.1; done`, "address already in use; stop the process",
 			"systemctl stop thief",
 		},
