@@ -65,7 +65,7 @@ func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant
 // backupAdapter exposes the replicated state to the engine for backup and restore.
 type backupAdapter struct{ cluster *cluster.Node }
 
-// Take captures the latest replicated state of this node.
+// Take captures this node's latest replicated state for a backup.
 func (a backupAdapter) Take() (*fleet.StateBackup, error) {
 	b, err := a.cluster.Backup()
 	if err != nil {

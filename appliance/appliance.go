@@ -22,8 +22,8 @@ var ErrPIN = hsm.ErrPIN
 // Version is the version of this build, set by the linker.
 var Version = "development"
 
-// init truncates Version, because the cluster rejects a member record whose version string is too long. That rejection
-// would lock the node out.
+// init truncates Version to the length that a member record allows. The cluster rejects a record with a longer version
+// string, which would lock the node out.
 func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
 
 // Serve runs a node until ctx is canceled. An unprovisioned node first waits for initial setup or a join. Serve writes

@@ -26,7 +26,8 @@ func (n *node) openAudit() error {
 	return nil
 }
 
-// recordOperation writes the audit record of an operation on this node. record identifies the caller.
+// recordOperation writes the audit record of an operation on this node. The argument record must already identify the
+// caller; recordOperation fills in the action and the result.
 func (n *node) recordOperation(action rbac.Action, record audit.Record, outcome error) error {
 	record.Action = string(action)
 	record.Resource = n.identity.NodeID
@@ -41,13 +42,13 @@ func (n *node) recordOperation(action rbac.Action, record audit.Record, outcome 
 	return nil
 }
 
-// localRecord starts the audit record of an operation that was requested on this host.
+// localRecord returns a partial audit record that identifies the caller as a command run on this host.
 func localRecord() audit.Record {
 	return audit.Record{Kind: rbac.KindAppliance.String(), Source: "local"}
 }
 
-// peerRecord starts the audit record of an operation that another member requests on behalf of a user. That member has
-// authorized the user, and this node trusts it to report the user's identity.
+// peerRecord returns a partial audit record for an operation that another member requests on behalf of a user. That
+// member has authorized the user, and this node trusts it to report the user's identity.
 func (n *node) peerRecord(from, user string) audit.Record {
 	member, _ := n.peers.Members().Find(from)
 	return audit.Record{Subject: user, Kind: rbac.KindUser.String(), Source: member.Address}

@@ -24,7 +24,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// setupCodeLifetime is how long a setup code is valid.
+// setupCodeLifetime is how long a setup code is valid. The code authenticates requests to set up, join or unseal a node.
 const setupCodeLifetime = 24 * time.Hour
 
 // bootstrapState describes an unprovisioned or sealed node and the operation that takes it out of that state.
@@ -34,7 +34,7 @@ type bootstrapState struct {
 	unseal    func(context.Context, *wire.UnsealRequest) error
 	done      <-chan struct{}
 	accepting *sync.WaitGroup // done once the bootstrap server stops accepting; may be nil
-	next      string          // the command to run
+	next      string          // the command that the operator should run next
 }
 
 // serveBootstrap serves the limited API of an unprovisioned or sealed node, until mode.done is closed or ctx is
@@ -88,7 +88,8 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 	return errors.Join(err, listener.reclaim())
 }
 
-// pages returns the constructor of the setup pages, or nil if the node is already provisioned.
+// pages returns a function that creates the handler of the browser setup wizard, or nil if the node is already
+// provisioned.
 func (s *bootstrapState) pages(
 	certificate *x509.Certificate, log *slog.Logger,
 ) func(http.Handler) (http.Handler, error) {

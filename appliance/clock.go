@@ -20,9 +20,10 @@ const (
 )
 
 // openClock opens the clock guard, which detects clock jumps by comparing the system clock with its own reference time.
+//
 // openClock must run before this process writes an audit record, because a node without saved guard state takes the
-// reference time from its last audit record. A node that has just joined has no audit record either, and gets the
-// reference time from the other nodes.
+// reference time from its last audit record. A node that has just joined has neither saved state nor audit records, and
+// gets the reference time from the other nodes.
 func (n *node) openClock() {
 	cfg := clock.Config{
 		File: n.cfg.Dir().Path(clockFile), Anchor: n.audit.LastWritten(),
@@ -33,7 +34,7 @@ func (n *node) openClock() {
 	}
 	var err error
 	n.clock, err = clock.Open(cfg)
-	if n.identity.MasterKCV == "" && !n.identity.Joined { // initial setup: nothing is scheduled yet
+	if n.identity.MasterKCV == "" && !n.identity.Joined { // a new cluster has no scheduled deletions, so trust the clock
 		err = n.clock.Confirm(n.clock.Read())
 	}
 	n.logClockFile(err)
@@ -51,8 +52,8 @@ func (n *node) logClockFile(err error) {
 	}
 }
 
-// syncClock consults the other nodes if the wall clock has diverged from the guard's reference time or a peer's clock
-// is ahead.
+// syncClock compares this node's time with that of the other nodes. It does so only if the system clock has diverged
+// from the clock guard's reference time, or a peer's clock is ahead.
 func (n *node) syncClock(ctx context.Context) {
 	if n.peers.Standalone() {
 		return

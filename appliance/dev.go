@@ -46,8 +46,8 @@ type DevConfig struct {
 }
 
 // devContexts returns the default contexts for a new development cluster. The contexts used in the examples are pinned
-// to AES-256-GCM so that they also support streaming. Otherwise user-pii would resolve to a hybrid algorithm, which
-// cannot stream, and general to AES-128-GCM.
+// to AES-256-GCM so that they also support streaming. Otherwise the context "user-pii" would get a hybrid algorithm,
+// which cannot stream, and the context "general" would get AES-128-GCM.
 func devContexts() []engine.ContextSpec {
 	list := engine.DefaultContexts()
 	for i := range list {
@@ -121,8 +121,8 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 	})
 }
 
-// load reads the configuration file of a provisioned directory, or recreates the file if it is missing. Addresses and
-// durability from d apply to this run only and are not saved.
+// load reads the configuration file of a provisioned directory. If the file is missing, load recreates it from the
+// configuration fresh. The addresses and audit durability in d override the file for this run only and are not saved.
 func (d DevConfig) load(fresh Config) (Config, error) {
 	path := fresh.Dir().Path(datadir.ConfigFile)
 	c, err := Load(path)
@@ -283,7 +283,7 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 
 	files := map[string][]byte{"ca.pem": n.pki.Server().CAPEM()}
 	switch access, _, err := n.issuer.IssueAccess(ctx, app); {
-	case errors.Is(err, hsm.ErrNoGeneration): // the owner needs a running node to restore or abandon that generation
+	case errors.Is(err, hsm.ErrNoGeneration): // start anyway, so that the owner can restore or abandon the missing master key
 		n.log.Warn("app.token not renewed: application key depends on a missing master key", "error", err)
 	case err != nil:
 		return fmt.Errorf("access token: %w", err)

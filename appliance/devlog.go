@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// devStartupPeriod is how long after its start a development node expects its peers to be starting or joining too.
+// devStartupPeriod is the time after a development node starts during which it is normal for peers to be unreachable,
+// because they are still starting or joining.
 const devStartupPeriod = time.Minute
 
 // peerLog returns the logger for components that contact other nodes. During devStartupPeriod, a development node logs
@@ -38,8 +39,8 @@ func (h startupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return startupHandler{h.Handler.WithAttrs(attrs), h.until}
 }
 
-// namesPeer reports whether a record is about a Raft peer, or is a warning about a member that acts as an audit log
-// witness. Errors from the audit log signer do not count.
+// namesPeer reports whether a log record is about a Raft peer, or is a warning about a member that cosigns this node's
+// audit log. An error-level record about such a cosigner does not match.
 func namesPeer(r *slog.Record) bool {
 	for a := range r.Attrs {
 		if a.Key == "peer" || a.Key == "target" ||

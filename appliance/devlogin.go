@@ -23,10 +23,11 @@ const (
 )
 
 // ensureDevPassword gives the development user a random password and writes it to devPasswordFile. It does nothing if
-// the user can already log in, as every owner from a production setup can. Only the node that created the cluster
-// sets the password, so nodes that start together cannot overwrite each other's.
+// the user already has a login credential, which is always true of an owner created by a production setup. Only the
+// node that created the cluster sets the password, so nodes that start together cannot overwrite each other's password.
 //
-// The existing user gets the password because a second operator would enable dual control for joins and restores.
+// The password goes to the existing user rather than to a new one, because with a second operator, joins and restores
+// would require two approvers.
 func (n *node) ensureDevPassword(ctx context.Context, owner *directory.User) error {
 	if !n.dev || n.identity.Joined || owner.HasCredential() {
 		return nil

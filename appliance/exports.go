@@ -94,8 +94,9 @@ func Recover(ctx context.Context, cfg Config, from string, in io.Reader, out io.
 	return offline.Recover(ctx, cfg, from, in, out, log)
 }
 
-// TrustKey has the security officer of the HSM mark a join key as trusted. The HSM must be open in this process. A
-// rejected PIN is never retried, and the error then wraps ErrPIN.
+// TrustKey logs in to the HSM as the security officer and marks a joining node's public key as trusted, so that the
+// cluster's keys can be wrapped under it. The HSM must be open in this process. A rejected PIN is never retried, and
+// the error then wraps ErrPIN.
 func TrustKey(c HSMConfig, label string, fingerprint [sha256.Size]byte) error {
 	return hsmops.TrustKey(c, label, fingerprint)
 }

@@ -87,7 +87,7 @@ type joinRun struct {
 	progress wire.JoinProgress
 	err      error
 	reported bool          // err has been returned to a client
-	changed  chan struct{} // closed at the next change
+	changed  chan struct{} // closed when progress or err next changes
 }
 
 func (r *joinRun) update(state string, err error) {

@@ -19,7 +19,8 @@ type apiListener struct {
 	address    string // host:port for local clients
 }
 
-// openListener returns the API listener, reusing the bootstrap server's sockets if the address is unchanged.
+// openListener returns the API listener. If the listen address is unchanged, it reuses the sockets of the bootstrap
+// server, which ran while the node was unprovisioned or sealed.
 func (n *node) openListener(ctx context.Context) (*apiListener, error) {
 	if a := n.listener; a != nil {
 		n.listener = nil
@@ -59,7 +60,8 @@ type borrowedListener struct{ *net.TCPListener }
 
 func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
-// lend returns the listeners as borrowedListeners, for use by the bootstrap server.
+// lend returns the listeners wrapped as borrowedListeners, so that the server for setup or unsealing can use them
+// without closing the sockets.
 func (a *apiListener) lend() []net.Listener {
 	var list []net.Listener
 	for _, l := range a.listeners {

@@ -65,7 +65,7 @@ func (n *node) serveLocalIn(dir string) (stop func()) {
 // serveSocket serves mux on socketName in dir.
 func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
 	path := filepath.Join(dir, socketName)
-	_ = os.Remove(path) // left by a killed process
+	_ = os.Remove(path) // remove a socket that a killed process left behind
 	l, err := new(net.ListenConfig).Listen(context.Background(), "unix", path)
 	if err == nil {
 		err = os.Chmod(path, 0o600)
@@ -98,9 +98,12 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 	_ = json.NewEncoder(w).Encode(body) // the client may have disconnected
 }
 
-// serveLocalIfBlocked opens a local socket for a node that has no systemd runtime directory, as soon as the node's
-// quorum is blocked. The operator needs the socket to run 'cryptoserve cluster resume'. It is created in a private
-// temporary directory, so that its path is short and can be shown in the unauthenticated status.
+// serveLocalIfBlocked opens a local socket for a node that has no systemd runtime directory. It does so only once the
+// quorum is blocked, which means that the running nodes are waiting for a stopped node in order to rule out a disk
+// rollback. The operator then needs the socket to run 'cryptoserve cluster resume'.
+//
+// The socket is created in a private temporary directory, so that its path is short and can be shown in the
+// unauthenticated status.
 func (n *node) serveLocalIfBlocked() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
@@ -116,7 +119,7 @@ func (n *node) serveLocalIfBlocked() (stop func()) {
 			}
 		}
 		dir, err := os.MkdirTemp("", "cryptoserve-")
-		if err != nil { // such as a read-only container
+		if err != nil { // for example, /tmp is read-only in a container
 			dir, err = os.MkdirTemp(n.cfg.DataDir, "run-")
 		}
 		if err != nil {
@@ -133,7 +136,7 @@ func (n *node) serveLocalIfBlocked() (stop func()) {
 	}
 }
 
-// blockedPoll is how often a starting node without a runtime directory checks whether its quorum is blocked.
+// blockedPoll is how often serveLocalIfBlocked checks whether the node needs the local socket.
 const blockedPoll = 100 * time.Millisecond
 
 // serveBootstrapSocket is like serveLocal, but for an unprovisioned or sealed node. Such a node serves no application
@@ -179,7 +182,7 @@ func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 	}
 	n.log.Warn("failed to resume cluster",
 		"error", errors.Join(err, n.recordOperation(rbac.ResumeCluster, localRecord(), err)))
-	status, detail := http.StatusConflict, err.Error() // the caller may read the node's log anyway
+	status, detail := http.StatusConflict, err.Error() // safe to show: the caller can read the node's log anyway
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		detail = f.Detail
 	}
@@ -189,7 +192,8 @@ func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, status, wire.Problem{Code: fault.Of(err).Code(), Detail: detail})
 }
 
-// resumedBy writes an audit record stating that another member is resuming this node.
+// resumedBy writes an audit record stating that 'cryptoserve cluster resume', run on the member with the ID from, is
+// unblocking this node.
 func (n *node) resumedBy(from string, acceptLoss bool) error {
 	member, _ := n.peers.Members().Find(from)
 	return n.recordResume(audit.Record{Kind: rbac.KindAppliance.String(), Source: member.Address}, acceptLoss)

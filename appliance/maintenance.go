@@ -18,9 +18,11 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// ChangePIN changes the HSM PIN of a stopped node to the PIN in the file next, and updates the PIN file. former, if
-// set, overrides hsm.pin_file. An interrupted change is completed by the same call or by the next start of the node. A
-// rejected PIN is never tried twice.
+// ChangePIN changes the HSM PIN of a stopped node and updates the PIN file. The argument next is the path of a file
+// with the new PIN. If former is not empty, it is the path of the current PIN file and overrides hsm.pin_file.
+//
+// An interrupted change is completed by repeating the call or by the next start of the node. A rejected PIN is never
+// tried twice.
 func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
 	if former != "" {
 		cfg.HSM.PINFile = former
@@ -61,7 +63,7 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 	return err
 }
 
-// custodiansTimeout limits the time to wrap the keys and replicate them to the other nodes.
+// custodiansTimeout limits the time that SetCustodians takes to wrap the cluster's keys and replicate the result.
 const custodiansTimeout = 5 * time.Minute
 
 // SetCustodians wraps the cluster's keys under the recovery key from a key ceremony, replacing any previous ceremony.

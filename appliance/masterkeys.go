@@ -42,7 +42,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 		case <-tick.C:
 			step, cancel := context.WithTimeout(ctx, rotationStepTimeout)
 			n.engine.ReconcileMasterKeys(step)
-			if !time.Now().Before(retryAt) { // repeated, in case the HSM lost and regained the key
+			if !time.Now().Before(retryAt) { // report on every tick, in case the HSM lost and regained the master key
 				if err := n.engine.ReportDiskSealed(step, rekeyed); err != nil {
 					n.log.Warn("failed to record master key generation of data directory; retrying", "error", err)
 					retryAt = time.Now().Add(rekeyRetry)
@@ -73,7 +73,8 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	ctx, cancel := context.WithTimeout(ctx, rotationStepTimeout)
 	defer cancel()
-	// Derive the key again: the one derived at startup may come from a pending master key that has since been replaced.
+	// Derive the storage key again. The key derived at startup may come from a master key that was not active yet and
+	// has since been replaced.
 	key, err := n.storageKey(ctx, generation)
 	if err != nil {
 		return err

@@ -45,7 +45,7 @@ func (n *node) standalone() func() directory.Member {
 // announceMember updates this node's member record, retrying until it succeeds or the cluster denies it.
 func (n *node) announceMember(ctx context.Context) {
 	if n.peers.Standalone() && len(n.cluster.View().ActiveMembers()) != 1 {
-		return // a standalone node registers on demand
+		return // a node without a cluster port gets a member record only when it needs one
 	}
 	n.awaitQuorum(ctx)
 	for ctx.Err() == nil {

@@ -48,7 +48,7 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 		}
 	})
 	return func() {
-		_ = s.Close() // scrapers retry
+		_ = s.Close() // scrapers retry an interrupted scrape
 		ended.Wait()
 	}, nil
 }

@@ -48,19 +48,19 @@ type node struct {
 	pki           *pki.Manager
 	peers         *peers.Service
 	backupTargets []fleet.BackupTarget
-	auditLogs     *peers.AuditLogs // of all members
+	auditLogs     *peers.AuditLogs // reads the audit logs of all members
 	allFacts      func(context.Context) []fleet.NodeInfo
 	signer        *auditing.Signer
-	storageKeys   map[uint32]secret.Bytes // of the master key generations after the first
+	storageKeys   map[uint32]secret.Bytes // by master key generation, except the first
 	cluster       *cluster.Node
-	openedCluster atomic.Pointer[cluster.Node] // cluster, for callbacks that may run before it is open
+	openedCluster atomic.Pointer[cluster.Node] // same as cluster, but safe to read before it is open
 	engine        *engine.Engine
 	issuer        *auth.Issuer
 	verifier      *auth.Verifier
-	signIn        *signin.SignIn        // nil without providers
-	passkeys      *passkey.RelyingParty // nil without a DNS name
+	signIn        *signin.SignIn        // nil if no identity provider is configured
+	passkeys      *passkey.RelyingParty // nil unless sign_in.base_url has a DNS name
 	retention     *auditing.Retention
-	listener      *apiListener // left open by the bootstrap server; nil for none
+	listener      *apiListener // sockets left open after setup or unsealing; may be nil
 	closers       []io.Closer
 
 	// Signals that stop or interrupt serve.
@@ -73,7 +73,7 @@ type node struct {
 	clusterStatus atomic.Pointer[fleet.ClusterStatus] // nil while unknown
 	reloadFailure atomic.Pointer[fleet.Problem]       // why the last reload failed
 	socket        atomic.Pointer[string]              // path of the local socket; nil for none
-	clockSynced   atomic.Bool                         // the clock guard has been compared with the other nodes
+	clockSynced   atomic.Bool                         // this node's time has been compared with its peers'
 	failing       sync.Map                            // periodic tasks that failed in their last run
 	activity      health.Activity
 	recordCounts  metrics.RecordsCache

@@ -102,7 +102,7 @@ func (n *node) open(ctx context.Context) error {
 	return n.openServices(ctx)
 }
 
-// openKeys opens the HSM and loads the keys of this node. An empty pin means the configured one.
+// openKeys opens the HSM and loads the keys of this node. If pin is empty, it uses the configured PIN.
 func (n *node) openKeys(ctx context.Context, pin secret.Bytes) error {
 	if err := n.openHSM(ctx, pin); err != nil {
 		return err
@@ -150,7 +150,8 @@ func (n *node) provisionHSM(ctx context.Context) error {
 	return n.attachHSM(func(m *hsmops.Manager) error { return m.Provision(ctx) })
 }
 
-// attachHSM connects the HSM with open, and creates the certificate manager that signs with it.
+// attachHSM creates the HSM manager and calls the function open to connect it. It then creates the certificate manager,
+// which signs with the HSM.
 func (n *node) attachHSM(open func(*hsmops.Manager) error) error {
 	n.hsmOps = n.newHSMManager()
 	n.onClose(n.hsmOps)
@@ -286,8 +287,8 @@ func (n *node) openEngine() error {
 	return nil
 }
 
-// engineDestroyMinimum converts a waiting period for engine.Config, where 0 selects the default and a negative value
-// disables the wait.
+// engineDestroyMinimum converts keys.destroy_minimum, where 0 means no waiting period, to its engine.Config form.
+// There, 0 selects the default and a negative value means no waiting period.
 func engineDestroyMinimum(configured time.Duration) time.Duration {
 	if configured == 0 {
 		return -1

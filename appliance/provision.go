@@ -86,8 +86,8 @@ func (n *node) clearUnfinished(made []string) error {
 }
 
 // checkEmpty rejects a data directory that has a node's files but no identity file, because those files may be the only
-// copy of the node's keys. more lists additional paths that must be empty. If the node adopts an existing SoftHSM2
-// token, that token and its PIN file must exist.
+// copy of the node's keys. The argument more lists additional paths that must be empty. If the node adopts an existing
+// SoftHSM2 token, that token and its PIN file must exist.
 func (n *node) checkEmpty(more ...string) error {
 	token := []string{n.cfg.HSM.SoftHSMDir, n.cfg.HSM.PINFile}
 	if n.cfg.HSM.External() {
@@ -128,8 +128,8 @@ func initialRoles() []directory.Role {
 	return []directory.Role{directory.Owner, directory.Operator, directory.Auditor}
 }
 
-// createInitialTenant creates the first tenant and its contexts. The returned function starts an appliance call in that
-// tenant.
+// createInitialTenant creates the first tenant and its contexts. The returned function creates a usecase.Call in that
+// tenant whose caller is the appliance itself rather than a user.
 func (n *node) createInitialTenant(ctx context.Context, contexts []engine.ContextSpec) (func() *usecase.Call, error) {
 	tenant, err := n.engine.CreateInitialTenant(ctx, n.engine.ApplianceCall("first-run", ""), initialTenant)
 	if err != nil {
@@ -249,7 +249,7 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 		}
 		earlier := id
 		id = datadir.NewIdentity()
-		id.NodeID, id.KeysOf = earlier.NodeID, earlier.KeysOf // the audit log and an existing HSM stay
+		id.NodeID, id.KeysOf = earlier.NodeID, earlier.KeysOf // the retry reuses the audit log and an external HSM's keys
 		if earlier.TokenEmpty {
 			id.KeysOf = earlier.ClusterID
 		}

@@ -34,7 +34,8 @@ func (n *node) reload() {
 	n.log.Info("configuration reloaded")
 }
 
-// applyConfig applies the reloadable settings of next. It fails if any other setting has changed.
+// applyConfig applies those settings of the configuration next that can change without a restart. It fails if any other
+// setting has changed.
 func (n *node) applyConfig(next *Config) error {
 	if changed := n.cfg.RestartRequired(next); len(changed) > 0 {
 		return fmt.Errorf("nothing was reloaded because these settings require a restart: %s", strings.Join(changed, ", "))

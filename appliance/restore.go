@@ -27,9 +27,9 @@ import (
 const restoreTimeout = 30 * time.Minute
 
 // Restore creates the first node of a new cluster from a backup and a copy of the HSM, after all nodes have been lost.
-// from is a file path, the ID of a backup in a configured target, or empty for the newest backup. The data directory
-// must not contain a node. An interrupted restore starts over. The new cluster keeps the old CA, so clients continue to
-// trust it.
+// The argument from is a file path, the ID of a backup in a configured target, or empty for the newest backup. The data
+// directory must not contain a node. An interrupted restore starts over. The new cluster keeps the old CA, so clients
+// continue to trust it.
 func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log, adoptHSM: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
@@ -100,8 +100,8 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 	return err
 }
 
-// restoreFinished reports whether an interrupted restore had already created the node, and if so removes its marker
-// file.
+// restoreFinished reports whether an interrupted restore had already created the node. If so, it removes the file that
+// marks the restore as unfinished.
 func (n *node) restoreFinished() (bool, error) {
 	finished, err := n.cfg.Dir().ReadIdentity()
 	if err != nil {
@@ -161,7 +161,8 @@ func (n *node) openForRestore(ctx context.Context) error {
 	}
 	err := n.hsm.Load(ctx)
 	if errors.Is(err, hsm.ErrNotProvisioned) {
-		// Nodes that joined with shared or preloaded keys label their node key differently. Generate a new one.
+		// The HSM may come from a node that joined with the shared or preloaded method. Such a node's key pair has a
+		// nonstandard label that Load does not find, so generate a new node key pair.
 		err = n.hsm.AdoptKeys(ctx, hsm.KCVs{})
 	}
 	if err != nil {

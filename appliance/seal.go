@@ -17,8 +17,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// ErrSealed is returned when a running node is sealed. The caller must re-execute the binary so that no key remains in
-// memory. The new process waits to be unsealed.
+// ErrSealed is returned when a running node is sealed, which means that it logs out of its HSM and stops serving. The
+// caller must re-execute the binary so that no key remains in memory. The new process waits to be unsealed.
 var ErrSealed = errors.New("the node is sealed")
 
 // sealDrain is how long a node that is being sealed waits for in-flight requests.
@@ -38,7 +38,8 @@ func (n *node) handleSeal(_ context.Context, from string, request peers.StopRequ
 	return peers.None{}, n.sealSelf(request.By)
 }
 
-// sealSelf records that this node is sealed and stops it. The node stops even if the record cannot be written.
+// sealSelf persists the sealed state in the data directory and stops this node. The node stops even if the state cannot
+// be written.
 func (n *node) sealSelf(by string) error {
 	err := n.cfg.Dir().WriteSeal(datadir.Seal{By: by, At: time.Now().UTC().Format(time.RFC3339)})
 	if err != nil {

@@ -48,8 +48,8 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	}
 	defer stopMetrics()
 
-	// Publish the certificates before the first connection is accepted, so that commands on this host can verify the
-	// server.
+	// Write the certificates to the local access file before the first connection is accepted, so that commands on this
+	// host can verify the server.
 	n.pki.Server().OnChange(func() {
 		if err := n.publishAccess(listener.access()); err != nil {
 			n.log.Warn("failed to write local access file", "error", err)

@@ -33,9 +33,9 @@ type setupServer struct {
 	provisioned *node // nil until setup has run
 	request     []byte
 	record      wire.FirstRunRecord
-	confirmed   bool           // provisioned is permanent
+	confirmed   bool           // the provisioned node has been made permanent
 	done        chan struct{}  // closed by handOff
-	accepting   sync.WaitGroup // the bootstrap server's accept loops
+	accepting   sync.WaitGroup // waits for the setup server's accept loops
 	join        *joinRun       // nil until a join starts
 	joins       sync.WaitGroup
 }
@@ -57,7 +57,7 @@ func (n *node) awaitSetup(ctx context.Context, out io.Writer) (*node, error) {
 		next: "cryptoserve init --out-dir DIR, or cryptoserve join CODE; both prompt for settings unless you add --file",
 	})
 	if err != nil {
-		cancel() // a join that waits for its approval resumes after the restart
+		cancel() // a join that is awaiting approval resumes after a restart
 	}
 	s.joins.Wait()
 	s.mu.Lock()

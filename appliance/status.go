@@ -40,8 +40,8 @@ func (n *node) state() wire.State {
 	}
 }
 
-// notReadyReason returns why this node cannot take over traffic from another node, or "" if it can. It does not
-// consider the replicated state.
+// notReadyReason returns why this node cannot take over traffic from another node, or "" if it can. It checks only
+// local components, not whether the node's replicated state is current.
 func (n *node) notReadyReason() string {
 	if n.upgrades.leaving.Load() {
 		return "it is restarting into another version"
@@ -55,7 +55,7 @@ func (n *node) notReadyReason() string {
 	if n.pki.CheckPeer() != nil {
 		return "its certificate cannot be renewed"
 	}
-	if n.pki.Server() != nil { // implies that the engine is open
+	if n.pki.Server() != nil { // if so, n.engine is already set
 		if n.engine.AwaitsMasterKey() {
 			return "its HSM is missing a master key; see 'cryptoserve cluster master-key'"
 		}
@@ -72,7 +72,7 @@ func (n *node) watchCluster(ctx context.Context) {
 	for {
 		n.clusterStatus.Store(n.engine.LocalClusterStatus(ctx))
 		n.engine.WatchRotation(ctx)
-		installed, _ := n.upgrades.installed.Version(ctx, Version) // empty on error, which an upgrade reports
+		installed, _ := n.upgrades.installed.Version(ctx, Version) // ignore the error; an upgrade attempt reports it
 		n.upgrades.installedVersion.Store(&installed)
 		select {
 		case <-tick.C:
@@ -135,15 +135,15 @@ func (n *node) ready() error {
 	return nil
 }
 
-// findings returns all conditions that require operator action, most urgent first: the reasons listed in state, plus
-// the cluster, version, disk and backup findings.
+// findings returns all conditions that require operator action, most urgent first. They are state.Reasons plus the
+// cluster, version, disk and backup findings.
 func (n *node) findings(state *wire.State) []finding.Finding {
 	var list []finding.Finding
 	for _, r := range state.Reasons {
 		list = append(list, finding.Finding{Code: r.Code, Detail: r.Detail, NextStep: r.NextStep})
 	}
-	// If the quorum is blocked, the nodes are running and the reasons in state already give the fix. Omit the cluster
-	// findings, which would wrongly advise starting nodes or forcing a new cluster.
+	// If the quorum is blocked, the running nodes are waiting for a stopped one, and state.Reasons already gives the
+	// fix. Omit the cluster findings, which would wrongly advise starting nodes or forcing a new cluster.
 	if status := n.clusterStatus.Load(); status != nil && n.cluster.Status().Blocked == nil {
 		list = append(list, finding.CheckCluster(status)...)
 	}
@@ -153,7 +153,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	if free, _, err := audit.Space(n.cfg.DataDir); err == nil {
 		list = append(list, finding.CheckDisk(uint64(max(free, 0)))...)
 	}
-	if n.engine.HasLease() { // a stale state may lack the latest backups
+	if n.engine.HasLease() { // without a lease, the replica may lack the latest backup records
 		list = append(list, health.BackupFindings(n.engine.BackupStatus(), n.dev)...)
 	}
 	finding.Sort(list)
@@ -213,8 +213,8 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 		f.Token = hex.EncodeToString(sum[:])
 	}
 	f.Certificates, f.Activity, f.State = n.pki.Validities(), n.activity.Sample(host.Now()), hsmState(n.hsm)
-	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // an upgrade reports the error
-	if n.pki.Server() != nil {                                  // implies that the engine is open
+	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // ignore the error; an upgrade attempt reports it
+	if n.pki.Server() != nil {                                  // if so, n.engine is already set
 		f.MasterKeyProblem = n.engine.MasterKeyProblem()
 	}
 	f.Clock = new(n.clock.Read())

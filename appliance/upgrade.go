@@ -21,12 +21,13 @@ import (
 // version is older than the running one.
 var ErrUpgrade = errors.New("the node is restarting into the installed version")
 
-// upgradeState coordinates the single restart of this node into the installed version. Its zero value is ready.
+// upgradeState coordinates the restart of this node into the installed version, which happens at most once per process.
+// Its zero value is ready to use.
 type upgradeState struct {
 	installed        host.InstalledProgram
 	installedVersion atomic.Pointer[string] // result of the latest check
 	mu               sync.Mutex
-	leaving          atomic.Bool // this node is about to restart, so its peers must wait
+	leaving          atomic.Bool // this node is about to restart, so its peers must not
 	restart          stopSignal
 }
 
@@ -49,7 +50,8 @@ func (n *node) handleUpgrade(
 	return response, nil
 }
 
-// auditedUpgrade restarts this node and writes an audit record. who identifies the caller.
+// auditedUpgrade restarts this node and writes an audit record. The argument who is a partial audit record that
+// identifies the caller.
 func (n *node) auditedUpgrade(
 	ctx context.Context, request peers.UpgradeRequest, who audit.Record,
 ) (response peers.UpgradeResponse, err error) {
@@ -70,7 +72,8 @@ func publicDetail(err error) string {
 }
 
 // upgradeSelf stops this node so that it restarts into the installed version. Unless interrupt is set, it first
-// verifies that the cluster can tolerate the restart. It calls record just before stopping.
+// verifies that the cluster can tolerate the restart. Just before stopping, it calls the function record to write the
+// audit record.
 func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() error) (from, to string, err error) {
 	const op = "appliance.upgrade"
 	u := &n.upgrades
@@ -82,7 +85,7 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 		return "", "", fault.Wrap(fault.Conflict, op,
 			"the installed binary cannot be executed, so the node keeps running its current version; reinstall "+
 				"the package", err)
-	case u.leaving.Load(), to == Version: // a retry, or nothing to do
+	case u.leaving.Load(), to == Version: // already restarting, or already on the installed version
 		return Version, to, nil
 	}
 	if err := n.checkInstalled(ctx, to); err != nil {
@@ -95,7 +98,7 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 	}
 	if err == nil && !n.peers.Standalone() && n.cluster.Leads() {
 		if err = n.cluster.TransferLeadership(ctx, ""); interrupt {
-			err = nil // the other nodes elect a leader
+			err = nil // restart anyway; the other nodes will elect a leader
 		}
 	}
 	if err == nil {

@@ -73,13 +73,14 @@ type AuditConfig struct {
 	// Searchable is how long segments stay uncompressed. They are compressed sooner if the disk fills up. 0 disables
 	// compression by age. Default: `0`; `90d` after initial setup.
 	Searchable time.Duration `yaml:"searchable"`
-	// Keep is how long segments are retained. Deleted segments are covered by a signed retention statement. 0 keeps all
-	// records; less than 24h requires `hsm.softhsm_dir`. Default: `0`; `400d` after initial setup.
+	// Keep is how long audit log segments are retained; 0 keeps all records. The node signs a statement for each
+	// deletion. A period under 24h is for development and requires `hsm.softhsm_dir`. Default: `0`; `400d` after
+	// initial setup.
 	Keep time.Duration `yaml:"keep"`
 	// Witnesses lists external witnesses that cosign the audit log, in addition to the other nodes.
 	Witnesses []WitnessConfig `yaml:"witnesses,omitempty"`
-	// Public serves the checkpoints and tiles of all audit logs without authentication. They reveal hashes and record
-	// counts.
+	// Public serves the signed checkpoints and Merkle tree tiles of all audit logs without authentication. They reveal
+	// only hashes and record counts.
 	Public bool `yaml:"public,omitempty"`
 	// Sinks lists the collectors that receive a copy of each audit record. See docs/operate/audit-forwarding.md.
 	Sinks []SinkConfig `yaml:"sinks,omitempty"`
@@ -97,8 +98,8 @@ type KeysConfig struct {
 	Cached int `yaml:"cached"`
 	// Idle is how long an unused data key stays cached. Default: `15m`.
 	Idle time.Duration `yaml:"idle"`
-	// DestroyMinimum is the minimum waiting period before a key version is destroyed. Less than 24h requires
-	// `hsm.softhsm_dir`. Default: `7d`.
+	// DestroyMinimum is the minimum waiting period before a key version is destroyed. A period under 24h is for
+	// development and requires `hsm.softhsm_dir`. Default: `7d`.
 	DestroyMinimum *time.Duration `yaml:"destroy_minimum"`
 }
 

@@ -46,7 +46,8 @@ type HSMConfig struct {
 	// Grace is how long cached keys remain usable during an HSM outage. 0 rejects requests immediately.
 	Grace *time.Duration `yaml:"grace"`
 
-	// owner is the UID that owns the identity file if settings were read from it. That user could have chosen Module.
+	// owner is the UID that owns the identity file, if any settings were read from that file. That user could have
+	// chosen Module, so root must not load it.
 	owner int
 }
 
@@ -74,7 +75,7 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	if err != nil {
 		return hsm.Config{}, nil, fmt.Errorf("hsm.profile: %w", err)
 	}
-	var env []string // without a store, an operator's own SOFTHSM2_CONF applies
+	var env []string // if the node does not manage the token, the inherited SOFTHSM2_CONF applies
 	if store != nil {
 		env = store.Env()
 	}
@@ -196,9 +197,9 @@ func (c *HSMConfig) CreatedFiles() []string {
 	return []string{c.SoftHSMDir, c.PINFile, cmp.Or(c.SOPINFile, DefaultSOPINFile(c.PINFile))}
 }
 
-// NeedsNewToken reports whether the SoftHSM2 token has yet to be created. interrupted means that an earlier attempt
-// started to create the token but did not finish. A half-created token has no keys, so if the token does have keys, the
-// operator has since replaced it with a copy, which must be kept.
+// NeedsNewToken reports whether the SoftHSM2 token has yet to be created. The argument interrupted is true if an
+// earlier attempt started to create the token but did not finish. Such a half-created token has no keys and is created
+// again. If the token does have keys, the operator has replaced it with a copy of a real token, which must be kept.
 func (c *HSMConfig) NeedsNewToken(interrupted bool) (bool, error) {
 	if c.External() {
 		return false, nil
@@ -221,7 +222,8 @@ func (c *HSMConfig) CheckNewToken() error {
 	return errors.Join(host.CheckWritable(c.SoftHSMDir), checkPINFile(c.PINPath()), checkPINFile(c.NewSOPINPath()))
 }
 
-// checkPINFile verifies that path holds a PIN that SoftHSM2 accepts, or can be created.
+// checkPINFile verifies that the file at path either holds a PIN that SoftHSM2 accepts, or does not exist and can be
+// created.
 func checkPINFile(path string) error {
 	const shortest, longest = 4, 255
 	if there, _ := host.Exists(path); !there {

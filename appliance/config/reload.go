@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// RestartRequired returns the top-level settings in which next differs from c in a way that a reload cannot apply.
+// RestartRequired compares c with the new configuration next. It returns the names of the top-level settings whose
+// changes take effect only after a restart.
 func (c *Config) RestartRequired(next *Config) []string {
 	rest := *next
 	rest.Log, rest.Names = c.Log, c.Names

@@ -130,20 +130,20 @@ func conflictingSetting(place string, input, written map[string]any) string {
 	return ""
 }
 
-// ApplySetupDefaults gives a node that is created without 'cryptoserve init' the same defaults, such as the location
-// of the SoftHSM PIN, for the settings whose names start with prefix. It returns them, and the node's
-// identity keeps them for later starts.
+// ApplySetupDefaults applies the defaults of 'cryptoserve init', such as the location of the SoftHSM2 PIN file, to a
+// node that is created by another command. Only settings whose names start with prefix are affected. It returns the
+// applied defaults, which the caller stores in the node's identity for later starts.
 func (c *Config) ApplySetupDefaults(prefix string) (settings json.RawMessage, err error) {
 	defaults := c.setupDefaults()
 	maps.DeleteFunc(defaults, func(name string, _ any) bool { return !strings.HasPrefix(name, prefix) })
-	if c.HSM.PINPath() != "" { // a systemd credential
+	if c.HSM.PINPath() != "" { // the PIN is already provided, for example by systemd
 		delete(defaults, "hsm.pin_file")
 	}
 	if c.HSM.SOPINPath() != "" {
 		delete(defaults, "hsm.so_pin_file")
 	}
 	if file, ok := defaults["hsm.so_pin_file"].(string); ok {
-		existingHSM, _ := host.HasContent(c.HSM.SoftHSMDir) // opening the HSM reports an error
+		existingHSM, _ := host.HasContent(c.HSM.SoftHSMDir) // an error here recurs when the HSM is opened
 		if there, _ := host.Exists(file); existingHSM && !there {
 			delete(defaults, "hsm.so_pin_file") // a copy of an HSM may come without its SO PIN
 		}

@@ -48,8 +48,8 @@ type ProviderConfig struct {
 	AllowedDomains []string `yaml:"allowed_domains"`
 	// GroupsClaim is the claim that lists a user's groups, or a dotted path such as `realm_access.roles`.
 	GroupsClaim string `yaml:"groups_claim"`
-	// RoleMapping maps group names to roles. If it is set, the provider alone determines its users' roles, at each
-	// login.
+	// RoleMapping maps the provider's group names to roles. If it is set, each login replaces the user's roles with the
+	// mapped ones.
 	RoleMapping map[string][]string `yaml:"role_mapping"`
 	// DefaultRoles lists the roles of users who get none from `role_mapping`. If it is empty, those users need an
 	// invitation.
@@ -135,7 +135,8 @@ func (p *ProviderConfig) readFiles() (secret.Bytes, *x509.CertPool, error) {
 	return clientSecret, pool, nil
 }
 
-// build constructs the providers, calling files to obtain the client secret and CA pool of each.
+// build constructs the identity providers. It calls the function files to obtain each provider's client secret and CA
+// pool.
 func (c *SignInConfig) build(
 	key secret.Bytes, files func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error),
 ) (*signin.SignIn, error) {

@@ -33,7 +33,7 @@ type Kind struct {
 // Kinds lists every finding that a node can report. appliance/deploy/prometheus/rules.yml has an alert for each one
 // that is not a notice.
 var Kinds = []Kind{
-	// Reasons of /health/state.
+	// Findings that appear as reasons in /health/state.
 	{"hsm-unavailable", Page},
 	{"audit-unavailable", Page},
 	{"stale-replica", Page},
@@ -137,7 +137,7 @@ func CheckCluster(s *fleet.ClusterStatus) (list []Finding) {
 	return list
 }
 
-// CheckDisk returns a finding if free, the available bytes on the data disk, is too low.
+// CheckDisk returns a finding if the data disk has too little space. The argument free is the available space in bytes.
 func CheckDisk(free uint64) []Finding {
 	if free >= minFreeBytes {
 		return nil

@@ -1,5 +1,5 @@
 // Package metrics exports a node's metrics in the Prometheus format. The list in appliance/docs/reference/metrics.md is
-// generated from its table.
+// generated from the table in table.go.
 //
 // Label values come from fixed sets, such as routes, codes, states and nodes. They never name a tenant, context, key or
 // user.

@@ -40,8 +40,8 @@ func CountRecords(view *cluster.View, now time.Time) (r Records) {
 const (
 	// recordsTTL is how long Records are cached.
 	recordsTTL = time.Minute
-	// countCostRatio limits the CPU time spent on CountRecords to 1/countCostRatio of one CPU. The longer a count
-	// takes, the longer its result is cached.
+	// countCostRatio is the minimum ratio of the time that a CountRecords result is cached to the time that it took to
+	// compute. Counting therefore uses at most 1/2000 of one CPU.
 	countCostRatio = 2000
 )
 

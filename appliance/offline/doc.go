@@ -1,4 +1,4 @@
-// Package offline implements the cryptoserved commands that do not open a node. They work whether or not the node runs,
-// and some need no node at all. Commands that open the parts of a stopped node, such as restore and force-new, are in
-// package appliance.
+// Package offline implements the cryptoserved commands that do not load a node's replicated state. They work whether or
+// not the node is running, and some need no node at all. Commands that open the components of a stopped node, such as
+// restore and force-new, are in package appliance.
 package offline

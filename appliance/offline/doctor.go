@@ -169,6 +169,6 @@ func fetchState(
 	if err != nil {
 		return s, err
 	}
-	defer func() { _ = answer.Body.Close() }() // read-only
+	defer func() { _ = answer.Body.Close() }() // the body was only read, so the error is irrelevant
 	return s, json.NewDecoder(io.LimitReader(answer.Body, 1<<20)).Decode(&s)
 }

@@ -30,7 +30,7 @@ func Recover(
 		return fmt.Errorf("%w; specify a backup file", err)
 	}
 	id := &datadir.Identity{}
-	if m.Commands >= 4 { // tag the recovered keys; earlier releases reject tagged objects
+	if m.Commands >= 4 { // tag the keys with the cluster ID only from protocol version 4; older releases reject tags
 		id.ClusterID = m.Cluster
 	}
 	c, err := ceremony.FromManifest(&m)

@@ -10,8 +10,8 @@ import (
 )
 
 // SignalContext returns a context that is canceled by the first SIGINT, SIGTERM or SIGHUP; a second signal terminates
-// the process. SIGHUP is left alone under nohup and if ignoreHangup is true. SIGPIPE becomes a write error, so that
-// the command can clean up.
+// the process. SIGHUP does not cancel the context if the process runs under nohup or ignoreHangup is true. SIGPIPE
+// becomes a write error, so that the command can clean up.
 func SignalContext(ignoreHangup ...bool) (context.Context, context.CancelFunc) {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) && !slices.Contains(ignoreHangup, true) {

@@ -2,8 +2,9 @@ package cmdutil
 
 import "github.com/spf13/cobra"
 
-// AddVersionFlag adds a --version flag that calls printVersion instead of root.RunE, which must be set. Unlike cobra's
-// built-in flag, it lets the program share code and output flags with its version command.
+// AddVersionFlag adds a --version flag to root. When the flag is given, printVersion runs instead of root.RunE.
+// root.RunE must already be set. Cobra's built-in flag is not used because it cannot share code and output flags with
+// the version subcommand.
 func AddVersionFlag(root *cobra.Command, printVersion func() error) {
 	requested := root.Flags().Bool("version", false, "print the version")
 	run := root.RunE

@@ -16,7 +16,7 @@ func (s *Signer) File(ctx context.Context, id, path string) ([]byte, error) {
 	return s.fetch(ctx, id, peers.MethodTile, path, func() ([]byte, error) { return s.localTile(path) })
 }
 
-// proveRetry is the polling interval for the proof of a record that no checkpoint covers yet.
+// proveRetry is how often Prove retries while no signed checkpoint covers the audit record yet.
 const proveRetry = 200 * time.Millisecond
 
 // Prove implements auditquery.SignedLogs. If no checkpoint covers the record yet, Prove polls instead of blocking in

@@ -30,8 +30,8 @@ type RetentionConfig struct {
 type Retention struct {
 	cfg     RetentionConfig
 	initial *audit.RetentionWorker
-	next    chan *audit.RetentionWorker // replaces the running worker
-	holdID  atomic.Value                // ID of the legal hold that was logged last
+	next    chan *audit.RetentionWorker // delivers a new worker after a reload
+	holdID  atomic.Value                // ID of the legal hold most recently logged
 }
 
 // NewRetention returns a Retention for the periods in settings.

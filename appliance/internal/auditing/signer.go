@@ -41,7 +41,7 @@ type SignerConfig struct {
 	// Cluster returns the replicated state. It must be open before Run or Watch is called.
 	Cluster   func() *cluster.Node
 	Peers     *peers.Service
-	Witnesses []config.WitnessConfig // external ones; the other members are always witnesses
+	Witnesses []config.WitnessConfig // external witnesses; the other members always cosign too
 	Log       *slog.Logger
 }
 
@@ -57,7 +57,7 @@ type Signer struct {
 	external          []config.WitnessConfig
 	log               *slog.Logger
 
-	notary      atomic.Pointer[notary.Notary] // nil until the log is signed
+	notary      atomic.Pointer[notary.Notary] // nil until signing has started
 	unsigned    atomic.Pointer[fleet.Problem] // the latest result of Watch
 	fetchErrors rate.Sometimes                // limits log lines about unreadable logs of other members
 }
@@ -89,7 +89,8 @@ const (
 	recordTimeout = 5 * time.Second
 )
 
-// notaryKeys loads the node's checkpoint keys, generating them on first use.
+// notaryKeys loads the node's two Ed25519 keys, generating them on first use. The key named memory signs this node's
+// checkpoints, and cosigner cosigns those of other nodes.
 func (s *Signer) notaryKeys(ctx context.Context) (memory, cosigner ed25519.PrivateKey, err error) {
 	path := filepath.Join(s.dir.Path(notaryDir), notaryKeysFile)
 	of := derive.Owner{KeyID: s.nodeID, Algorithm: "Ed25519"}
@@ -188,7 +189,8 @@ func (s *Signer) TamperFinding() *fleet.Problem {
 	return t
 }
 
-// auditKeys returns the verifier keys of the audit log with the given origin.
+// auditKeys returns the public keys that verify an audit log's checkpoints. The argument origin is the log's name, as
+// it appears in its checkpoints.
 func (s *Signer) auditKeys(origin string) []string {
 	if l := s.cluster().View().AuditLog(origin); l != nil {
 		return l.Keys
@@ -243,7 +245,7 @@ func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byt
 // recordCheckpoint commits a signed checkpoint to the replicated state.
 func (s *Signer) recordCheckpoint(ctx context.Context, signed *notary.Signed) error {
 	if c := s.cluster().View().Cluster(); c == nil || !c.Since3() {
-		return nil // older versions lack this command
+		return nil // cluster protocol versions before 3 lack this command
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()

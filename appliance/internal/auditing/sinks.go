@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// StartSinks delivers the audit log to the configured sinks until stop is called. An unreachable collector is not an
-// error.
+// StartSinks starts delivering the audit log to the configured sinks, and returns a function that stops the delivery.
+// An unreachable collector is not an error.
 func StartSinks(
 	cfg *config.Config, records *audit.Log, nodeID string, log *slog.Logger,
 ) (sinks sink.Group, stop func(), err error) {

@@ -16,9 +16,9 @@ import (
 const (
 	// compareInterval is how often the audit logs are compared with their checkpoints.
 	compareInterval = time.Minute
-	// maxUnsigned is how long an audit log may have records beyond its newest signed checkpoint without the checkpoint
-	// advancing. A node that has no checkpoint yet gets maxNeverSigned instead, because it may first have to read a
-	// long log.
+	// maxUnsigned is how long signing may stall before it is reported. Signing is stalled if an audit log has unsigned
+	// records and its checkpoint does not advance. For a node that has no checkpoint yet, the limit is maxNeverSigned,
+	// because the node may first have to read a long log.
 	maxUnsigned    = 5 * time.Minute
 	maxNeverSigned = time.Hour
 )
@@ -35,7 +35,8 @@ type stall struct {
 }
 
 // observe updates the tracker and returns the nodes whose signing has stalled for too long. A log is not stalled if it
-// is fully signed or its checkpoint is advancing, however far behind. Nodes missing from logs keep their previous state.
+// is fully signed or its checkpoint is advancing, no matter how far behind the checkpoint is. A node without an entry
+// in the map logs keeps its previous state.
 func (u stallTracker) observe(now time.Time, logs map[string]progress) (nodes []string) {
 	for id, l := range logs {
 		before, known := u[id]
@@ -85,7 +86,8 @@ func (s *Signer) Watch(ctx context.Context, logs *peers.AuditLogs, current func(
 	}
 }
 
-// signingProgress pairs the last record of each log with the last signed one.
+// signingProgress returns, by node ID, the sequence numbers of the last record and the last signed record of each audit
+// log.
 func (s *Signer) signingProgress(lastRecords map[string]uint64) map[string]progress {
 	logs := auditquery.ActiveLogs(s.cluster().View().AuditLogs())
 	found := map[string]progress{}

@@ -17,8 +17,9 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// ShareSheet returns the printable sheet for one share. Every line except the digit lines starts with a letter. The
-// master key check value is left blank if the HSM has not wrapped its keys for this ceremony yet.
+// ShareSheet returns the printable sheet for one share. Every line of text starts with a letter, which distinguishes it
+// from the lines that hold the share's digits. The master key check value is left blank if the HSM has not wrapped its
+// keys for this ceremony yet.
 func ShareSheet(c *directory.Custodians, s *custodian.Share) string {
 	master := "Master key, as 'custodians set' said it: ________________"
 	if c.Wrapped(1) != nil {

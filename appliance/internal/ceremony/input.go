@@ -31,7 +31,8 @@ type shareReader struct {
 	problems []error // the first problem with each rejected share
 }
 
-// withShareReader calls read with a reader of in. If in is a terminal, echo is off until read returns.
+// withShareReader calls the function read with a shareReader for the input in. If the input is a terminal, echo is off
+// until read returns.
 func withShareReader(in io.Reader, out io.Writer, read func(*shareReader) error) (err error) {
 	// Dropping zero bytes converts UTF-16 input to ASCII, because shares contain only ASCII characters. This works even
 	// for concatenated files with mixed encodings.
@@ -72,7 +73,7 @@ func (r *shareReader) readLine(ctx context.Context, e *custodian.ShareReader) (s
 	}
 }
 
-// reject prints a problem with its fix, and keeps it for the final error.
+// reject prints a problem and its fix. If the input is not a terminal, it also saves the problem for the final error.
 func (r *shareReader) reject(problem error, fix string) error {
 	if !r.terminal {
 		problem = fmt.Errorf("input line %d: %w", r.line, problem)
@@ -86,7 +87,7 @@ func (r *shareReader) reject(problem error, fix string) error {
 // share.
 func (r *shareReader) next(ctx context.Context) (*custodian.Share, error) {
 	var e custodian.ShareReader
-	stuck := false // a line was rejected and is still missing
+	stuck := false // a line was rejected and has not been reentered yet
 	for {
 		text, err := r.readLine(ctx, &e)
 		if errors.Is(err, errNoShare) && e.Started() && !stuck {
@@ -111,7 +112,7 @@ func (r *shareReader) next(ctx context.Context) (*custodian.Share, error) {
 			return e.Share()
 		case err == nil:
 			stuck = stuck && e.NextLine() == before
-		case r.terminal || !stuck: // in a file, the lines after a bad one are not at fault
+		case r.terminal || !stuck: // for file input, report only the first bad line
 			stuck = true
 			if err := r.reject(err, "type the line again"); err != nil {
 				return nil, err

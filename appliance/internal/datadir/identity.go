@@ -35,16 +35,18 @@ type Identity struct {
 	// APITrusted lists the DER certificates that API clients must trust, starting with the active one. Empty means only
 	// CACertificate.
 	APITrusted [][]byte `json:"api_trusted,omitempty"`
-	// TokenAdopted is set if the PKCS#11 token existed before the node. A restarted setup must not remove it.
+	// TokenAdopted is set if the PKCS#11 token existed before the node was created. When an interrupted setup is
+	// retried, it must not remove that token.
 	TokenAdopted bool `json:"token_adopted,omitempty"`
 	// TokenEmpty is set if the external HSM had no keys when initial setup began. Any keys that the HSM holds now were
 	// therefore created by that setup.
 	TokenEmpty bool `json:"token_empty,omitempty"`
-	// EmptyToken is the serial number of the HSM that was found empty, if it was recorded.
+	// EmptyToken is the serial number of the HSM that TokenEmpty refers to, if the serial number was recorded.
 	EmptyToken string `json:"empty_token,omitempty"`
 	// KeysOf is the cluster ID of an earlier, unconfirmed setup attempt that created keys in an existing HSM.
 	KeysOf string `json:"keys_of,omitempty"`
-	// Made lists the SoftHSM2 files and directories that initial setup creates. A restarted setup removes them.
+	// Made lists the SoftHSM2 files and directories that initial setup creates. When an interrupted setup is retried,
+	// it removes them first.
 	Made []string `json:"made,omitempty"`
 	// Joined is set if the node joined an existing cluster, in which case it never bootstraps its own.
 	Joined bool `json:"joined,omitempty"`

@@ -20,9 +20,9 @@ var Unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.R
 	NextStep: "Run 'cryptoserve init' on the node's host, or 'cryptoserve join CODE' to join an existing cluster.",
 }}}
 
-// minAuditFreeBytes is more than the audit record of a single operation needs. If the audit log has less room and no
-// preallocated segment to switch to, the node rejects operations and therefore reports itself as failed. Batch requests
-// have longer records, so they are rejected earlier.
+// minAuditFreeBytes is the free space in the audit log below which the node reports itself as failed, unless it has a
+// preallocated segment to switch to. It is more than the record of a single operation needs. Batch requests have longer
+// records, so they are rejected before this limit is reached.
 const minAuditFreeBytes = 8192
 
 // diskWarningDays is how many days in advance the node warns that the audit disk will be full.
@@ -40,8 +40,8 @@ type Report struct {
 
 // Conditions holds the inputs to Evaluate other than the HSM, audit log and Raft status.
 type Conditions struct {
-	Current    bool   // the node holds a lease
-	RejectedBy int    // number of nodes that reject it as a member
+	Current    bool   // the node holds a lease, so it may serve requests
+	RejectedBy int    // number of peers that reject this node as a member
 	Socket     string // path of the local socket; empty for none
 	Upgrade    *fleet.Upgrade
 	Notices    []fleet.Notice
@@ -60,8 +60,8 @@ type Conditions struct {
 }
 
 // Evaluate returns the node's state with reasons and next steps. The result is served without authentication, so it
-// contains no system details such as paths. The exception is the local socket of a blocked node, which the operator
-// must pass to a command.
+// contains no system details such as paths. The exception is the path of the local socket, which is included when the
+// operator needs it for 'cryptoserve cluster resume'.
 func Evaluate(
 	token hsm.Status, grace time.Duration, records audit.Status, raft cluster.Status, c Conditions, now time.Time,
 ) Report {

@@ -62,8 +62,8 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 	return list
 }
 
-// BackupFindings returns the backup findings that do not degrade the node. A development node reports none until
-// backups are used on it.
+// BackupFindings returns the backup findings that do not change the node's state to degraded. A development node
+// reports none until backups are used on it.
 func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 	if dev && !s.Scheduled && !s.Expected {
 		return nil

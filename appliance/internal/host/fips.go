@@ -7,8 +7,9 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// CheckFIPS verifies that, if mode is enabled, the binary has a frozen Go Cryptographic Module running in FIPS mode.
-// The module runs its own integrity check and self-tests at startup and exits the process if they fail.
+// CheckFIPS verifies that the binary meets the requirements of the FIPS mode "enabled": it must be built with a fixed
+// version of the Go Cryptographic Module (GOFIPS140), and that module must be running in FIPS mode. Other modes need no
+// check. The module runs its own integrity check and self-tests at startup and exits the process if they fail.
 func CheckFIPS(mode algs.Mode) error {
 	if mode != algs.Enabled {
 		return nil

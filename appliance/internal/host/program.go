@@ -20,13 +20,14 @@ const programTimeout = 20 * time.Second
 // while the process runs.
 type InstalledProgram struct {
 	mu      sync.Mutex
-	checked fs.FileInfo // the file that version and err describe
+	checked fs.FileInfo // the binary that version and err were cached for
 	version string
 	err     error
 }
 
-// Version returns the version of the installed binary. If the file has not been replaced since this process started,
-// Version returns the argument running. Otherwise it executes the new file once and caches the result.
+// Version returns the version of the installed binary. The argument running is the version of this process, which is
+// returned if the file has not been replaced since the process started. Otherwise Version executes the new file once
+// and caches the result.
 func (p *InstalledProgram) Version(ctx context.Context, running string) (string, error) {
 	path, err := os.Executable()
 	if err != nil {

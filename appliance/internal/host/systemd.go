@@ -40,7 +40,7 @@ func (s Notifier) notify(message string) {
 	}
 }
 
-// startupExtension is how far each notification extends the systemd start timeout.
+// startupExtension is the time by which each notification extends the systemd start timeout.
 const startupExtension = time.Minute
 
 // ExtendStartup keeps extending the systemd start timeout until the returned function is called. Some HSMs are slow to
@@ -52,8 +52,8 @@ func (s Notifier) ExtendStartup() (started func()) {
 	return stop
 }
 
-// RunWatchdog pings the systemd watchdog until ctx is canceled. It calls alive before each ping, so the pings stop if
-// alive hangs. It returns immediately if no watchdog is configured.
+// RunWatchdog pings the systemd watchdog until ctx is canceled. It calls the function alive before each ping, so the
+// pings stop if that function hangs. It returns immediately if no watchdog is configured.
 func (s Notifier) RunWatchdog(ctx context.Context, alive func()) {
 	most, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {

@@ -17,7 +17,7 @@ func DisableEcho(fd int) (restore func() error, err error) {
 	}
 	hidden := *before
 	hidden.Lflag &^= unix.ECHO | unix.ECHONL
-	hidden.Cc[unix.VSUSP] = disabledControlChar // the shell would turn echo back on after Ctrl-Z
+	hidden.Cc[unix.VSUSP] = disabledControlChar // disable Ctrl-Z, after which the shell would turn echo back on
 	if err := unix.IoctlSetTermios(fd, ioctlSetTermios, &hidden); err != nil {
 		return nil, err
 	}

@@ -22,7 +22,8 @@ const closeTimeout = 30 * time.Second
 type Config struct {
 	HSM config.HSMConfig
 	Dir datadir.Dir
-	// Identity may be empty if there is no node. Provision records its progress in it.
+	// Identity is the node's identity. It may be empty for commands that run without a node. Provision records its
+	// progress in it.
 	Identity *datadir.Identity
 	// Cluster returns the replicated state, or nil until it is open. It may be nil if the state is never opened.
 	Cluster func() *cluster.Node
@@ -113,8 +114,9 @@ func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 // hsmCluster is the callback for hsm.Config.Cluster. It describes the cluster that owns the keys in the HSM.
 func (m *Manager) hsmCluster() hsm.Cluster {
 	id := m.identity
-	// Until the cluster record is available, assume that a joined node's cluster may include an older release, unless
-	// the invitation code showed that protocol version 4 is finalized.
+	// Releases before cluster protocol version 4 reject HSM objects that are tagged with a cluster ID. Until the
+	// cluster record is available, a joined node therefore leaves objects untagged, unless the invitation code showed
+	// that version 4 is finalized.
 	owner := hsm.Cluster{ID: id.ClusterID, Inherited: id.TokenAdopted, Untagged: id.Joined && !m.invitedSince4}
 	if c := m.cluster(); c != nil {
 		if record := c.View().Cluster(); record != nil {

@@ -35,25 +35,27 @@ func (k MasterKeys) FindMasterKeys(ctx context.Context) error {
 	return hsm.Explain(k.m.token.Load(ctx))
 }
 
-// GenerateMasterKey generates the keys of a generation in the HSM.
+// GenerateMasterKey creates the keys of a new master key generation in the HSM.
 func (k MasterKeys) GenerateMasterKey(ctx context.Context, generation uint32) error {
 	_, err := k.m.token.MakeGeneration(ctx, generation)
 	return hsm.Explain(err)
 }
 
-// CanGenerateMasterKey verifies that the HSM's profile and existing objects allow generating the keys of a generation.
+// CanGenerateMasterKey verifies that the HSM's profile and existing objects allow creating the keys of a new master key
+// generation.
 func (k MasterKeys) CanGenerateMasterKey(ctx context.Context, generation uint32) error {
 	return hsm.Explain(k.m.token.CanMakeGeneration(ctx, generation))
 }
 
-// CanWrapMasterKey checks that the SO PIN is available. It does not try the PIN.
+// CanWrapMasterKey checks that the security officer PIN, which wrapping requires, can be read. It does not log in with
+// the PIN.
 func (k MasterKeys) CanWrapMasterKey() error {
 	pin, err := k.m.cfg.ReadSOPIN()
 	pin.Destroy()
 	return err
 }
 
-// MasterKeyCreator reports which cluster created a generation's HSM objects.
+// MasterKeyCreator reports which cluster created the HSM objects of a master key generation.
 func (k MasterKeys) MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error) {
 	creator, err := k.m.token.Creator(ctx, generation)
 	return creator, hsm.Explain(err)
@@ -80,8 +82,8 @@ func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in
 	return in, err
 }
 
-// WrapMasterKey wraps the keys of a generation for another node's HSM. It logs in as the security officer to mark the
-// requester's key as trusted.
+// WrapMasterKey wraps the keys of a master key generation for another node's HSM. It logs in as the security officer to
+// mark the requester's public key as trusted.
 func (k MasterKeys) WrapMasterKey(
 	ctx context.Context, generation uint32, in *directory.MasterRequest,
 ) (directory.KeyTransfer, error) {
@@ -89,12 +91,12 @@ func (k MasterKeys) WrapMasterKey(
 	return transfer, hsm.Explain(err)
 }
 
-// ReceiveMasterKey unwraps the keys of a generation into the HSM.
+// ReceiveMasterKey unwraps the keys of a master key generation into the HSM.
 func (k MasterKeys) ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error {
 	return hsm.Explain(k.m.token.ReceiveGeneration(ctx, generation, ToTransfer(in)))
 }
 
-// DropMasterKey deletes the keys of a generation from the HSM.
+// DropMasterKey deletes the keys of a master key generation from the HSM.
 func (k MasterKeys) DropMasterKey(ctx context.Context, generation uint32) error {
 	return hsm.Explain(k.m.token.DropGeneration(ctx, generation))
 }
@@ -109,8 +111,8 @@ func (k MasterKeys) TransferKeys(ctx context.Context, joinKey []byte, hash algs.
 	return k.m.transferKeys(ctx, 1, joinKey, hash)
 }
 
-// transferKeys wraps the keys of a generation under joinKey, after a short security officer session marks that key as
-// trusted.
+// transferKeys wraps the keys of a master key generation under joinKey, the receiving HSM's public key. It first logs
+// in briefly as the security officer to mark joinKey as trusted.
 func (m *Manager) transferKeys(
 	ctx context.Context, generation uint32, joinKey []byte, hash algs.Name,
 ) (directory.KeyTransfer, error) {
@@ -142,8 +144,8 @@ func ToTransfer(t *directory.KeyTransfer) hsm.Transfer {
 	}
 }
 
-// TrustKey logs in as the security officer and marks a join key as trusted (see hsm.Trust). The HSM must be open in
-// this process. A rejected PIN is never retried by this process, and the error then wraps hsm.ErrPIN.
+// TrustKey logs in as the security officer and marks a joining node's public key as trusted (see hsm.Trust). The HSM
+// must be open in this process. A rejected PIN is never retried by this process, and the error then wraps hsm.ErrPIN.
 func TrustKey(c config.HSMConfig, label string, fingerprint [sha256.Size]byte) error {
 	const op = "appliance.TrustKey"
 	pin, err := c.ReadSOPIN()
@@ -152,7 +154,7 @@ func TrustKey(c config.HSMConfig, label string, fingerprint [sha256.Size]byte) e
 	}
 	defer pin.Destroy()
 	store := c.SoftHSMDir
-	c.SoftHSMDir = "" // opening the store repairs its files, which is not safe while the token is in use
+	c.SoftHSMDir = "" // do not reopen the SoftHSM2 store: that repairs its files, which is unsafe while in use
 	token, _, err := c.ClientConfig()
 	if err == nil && store != "" {
 		token.Env, err = softhsm.Env(store)

@@ -25,12 +25,13 @@ const (
 
 // pinJournal records the progress of a PIN change. It contains file names, never a PIN.
 type pinJournal struct {
-	File    string   `json:"file"`    // holds the old PIN
+	File    string   `json:"file"`    // path of the configured PIN file, which holds the old PIN
 	Tried   []string `json:"tried"`   // files whose PIN may have been tried
 	Refused []string `json:"refused"` // files whose PIN the HSM rejected
 }
 
-// ChangePIN changes the user PIN from before to after, and stores the new one in file. The HSM must not be open.
+// ChangePIN changes the HSM's user PIN from the value before to the value after, and stores the new PIN in file. The
+// HSM must not be open.
 func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
 	if err := writeNewPIN(file, after); err != nil {
 		return fmt.Errorf("the PIN was not changed because the new PIN could not be saved: %w",
@@ -79,9 +80,10 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 	return host.ReadPIN(file)
 }
 
-// FinishPINChange resolves an interrupted PIN change by finding out which PIN the HSM accepts. It tries each PIN at
-// most once, unless the other has been rejected. It returns the file that holds the valid PIN, or "" if no change was
-// in progress.
+// FinishPINChange resolves an interrupted PIN change by finding out whether the HSM accepts the old or the new PIN. It
+// never retries a rejected PIN. If the outcome of an earlier attempt with a PIN is unknown, it retries that PIN only
+// after the other PIN has been rejected. It returns the file that holds the valid PIN, or "" if no change was in
+// progress.
 func (m *Manager) FinishPINChange() (file string, err error) {
 	raw, err := os.ReadFile(m.dir.Path(pinChangeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -97,7 +99,7 @@ func (m *Manager) FinishPINChange() (file string, err error) {
 	next := change.File + newPINSuffix
 	if there, err := host.Exists(next); err != nil {
 		return "", err
-	} else if !there { // already renamed
+	} else if !there { // the new PIN file has already replaced the old one
 		return change.File, m.commitPIN(change, change.File)
 	}
 	for _, try := range [][2]string{{next, change.File}, {change.File, next}, {next, change.File}} {
@@ -144,7 +146,7 @@ func (m *Manager) tryPIN(change *pinJournal, file string) error {
 	case errors.Is(err, hsm.ErrPIN):
 		change.Refused = append(change.Refused, file)
 	case err != nil:
-		change.Tried = before // the HSM was unavailable
+		change.Tried = before // the HSM was unavailable, so the attempt does not count
 	default:
 		return nil
 	}

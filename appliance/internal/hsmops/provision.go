@@ -17,8 +17,8 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// Provision opens the HSM during initial setup and generates the cluster's keys, or loads the existing keys if the
-// identity adopts the HSM.
+// Provision opens the HSM during initial setup and generates the cluster's keys. If Identity.TokenAdopted is set, it
+// loads the keys that the HSM already holds instead.
 func (m *Manager) Provision(ctx context.Context) error {
 	if m.identity.TokenAdopted {
 		if err := m.Open(ctx, secret.Bytes{}); err != nil {
@@ -63,7 +63,7 @@ func (m *Manager) provisionExternal(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("HSM: %w", err)
 		}
-		if creator != keys.OtherCluster { // otherwise Provision rejects the HSM
+		if creator != keys.OtherCluster { // another cluster's keys are rejected by Provision below
 			return m.token.Load(ctx)
 		}
 	}

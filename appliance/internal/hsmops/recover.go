@@ -78,7 +78,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 			return err
 		}
 	}
-	if err := m.token.ReceiveKeys(ctx, transfer); err != nil { // verifies any existing keys
+	if err := m.token.ReceiveKeys(ctx, transfer); err != nil { // if the HSM already has the keys, this only verifies them
 		return fmt.Errorf("HSM: %w", err)
 	}
 	for i := range c.Keys {

@@ -43,8 +43,8 @@ const (
 type journal struct {
 	Code   string `json:"code"`
 	NodeID string `json:"node_id"`
-	// MakesToken is set while a SoftHSM2 token is being created. If the join is interrupted then, the files are
-	// incomplete.
+	// MakesToken is set while a SoftHSM2 token is being created. If it is still set when a join resumes, the token's
+	// files are incomplete.
 	MakesToken bool `json:"makes_token,omitempty"`
 	// Asked is the join request exactly as it was sent. Resending the same request is idempotent, but a different
 	// request would need a new invitation code.
@@ -76,7 +76,7 @@ func Finish(dir datadir.Dir, id *datadir.Identity, code string, out io.Writer) e
 type Config struct {
 	// Node is the configuration of the joining node. The caller holds the lock of its data directory.
 	Node config.Config
-	// Settings are stored in the identity; empty for none.
+	// Settings holds the settings from initial setup, to be stored in the node's identity. It may be empty.
 	Settings json.RawMessage
 	Method   directory.JoinMethod
 	Code     string // the invitation code
@@ -123,7 +123,7 @@ func Run(ctx context.Context, c Config) (err error) {
 		Format: datadir.IdentityFormat, ClusterID: code.ClusterID, NodeID: j.journal.NodeID, Joined: true,
 		CreatedAt: time.Now().UTC().Format(time.RFC3339), Settings: c.Settings,
 	}
-	if c.Method != directory.JoinWrap { // cs-node may be another node's
+	if c.Method != directory.JoinWrap { // the default label cs-node may belong to another node's key
 		j.identity.NodeLabel = hsm.LabelNode + "-" + strings.TrimPrefix(j.journal.NodeID, "node_")
 	}
 	j.device = hsmops.New(hsmops.Config{
@@ -153,7 +153,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	return j.finish(ctx, approved)
 }
 
-// begin loads the journal of an earlier attempt with the same code, or starts a new journal.
+// begin loads the journal of an earlier join attempt with the same invitation code, or starts a new journal.
 func (j *attempt) begin() error {
 	path := j.Node.Dir().Path(datadir.JoinFile)
 	raw, err := os.ReadFile(path)
@@ -252,7 +252,7 @@ func (j *attempt) prepare(ctx context.Context) error {
 	if err := request.Sign(nodeSigner{ctx, j.device.Token()}); err != nil {
 		return fmt.Errorf("HSM: %w", err)
 	}
-	request.Secret = join.Secret{} // already journaled in the code
+	request.Secret = join.Secret{} // the journal already has the secret, in the invitation code
 	j.journal.Asked = &request
 	return j.save()
 }

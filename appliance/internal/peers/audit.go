@@ -35,7 +35,8 @@ func (s *Service) ServeAuditLog(local *audit.Log) *AuditLogs {
 	return a
 }
 
-// reportBusy turns read into a peer RPC handler that tells the calling member when the audit log is too busy to be read.
+// reportBusy wraps the function read as a peer RPC handler. The handler translates audit.ErrBusy into an error code
+// that the calling member can recognize.
 func reportBusy[Q, R any](read func(context.Context, Q) (R, error)) func(context.Context, string, Q) (R, error) {
 	return func(ctx context.Context, _ string, q Q) (R, error) {
 		result, err := read(ctx, q)
@@ -50,8 +51,9 @@ func (a *AuditLogs) localExtent(ctx context.Context, s timeSpan) (audit.Extent, 
 	return a.local.Extent(ctx, s.From, s.To)
 }
 
-// Search searches the audit logs of all members. If the argument only is a node ID, it searches just that member's log.
-// For paging, before maps each node ID to the record at which the previous page ended.
+// Search searches the audit logs of all members. If the parameter named only is a node ID, it searches just that
+// member's log. The map before is the paging cursor: it holds, by node ID, the sequence number at which the previous
+// page ended.
 func (a *AuditLogs) Search(
 	ctx context.Context, q *audit.Query, only string, before map[string]uint64,
 ) []auditquery.NodeResult {
@@ -67,7 +69,7 @@ func (a *AuditLogs) Search(
 	})
 }
 
-// Usage aggregates the logs of all members.
+// Usage returns the request counts in the audit log of each member.
 func (a *AuditLogs) Usage(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage {
 	return fanOut(a.peers.nodes(), func(m Member) auditquery.NodeUsage {
 		usage, err := readLog(ctx, a.peers, m, methodWork, *q, a.local.Usage)
@@ -75,7 +77,7 @@ func (a *AuditLogs) Usage(ctx context.Context, q *audit.UsageQuery) []auditquery
 	})
 }
 
-// Extents returns, for each member, the range of its records within a time span.
+// Extents returns, for each member, the sequence numbers of the audit records that fall within a time span.
 func (a *AuditLogs) Extents(ctx context.Context, from, to time.Time) []auditquery.NodeExtent {
 	return fanOut(a.peers.nodes(), func(m Member) auditquery.NodeExtent {
 		extent, err := readLog(ctx, a.peers, m, methodExtent, timeSpan{from, to}, a.localExtent)
@@ -83,7 +85,7 @@ func (a *AuditLogs) Extents(ctx context.Context, from, to time.Time) []auditquer
 	})
 }
 
-// Lines reads lines of one member's log. known is false if there is no such member.
+// Lines reads raw lines from one member's audit log. The result known is false if there is no such member.
 func (a *AuditLogs) Lines(ctx context.Context, id string, q audit.LinesQuery) (lines []byte, known bool, err error) {
 	m, known := a.peers.Node(id)
 	if !known {

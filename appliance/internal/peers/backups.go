@@ -19,7 +19,7 @@ const (
 	partTimeout = 10 * time.Second
 )
 
-// backupListing lists the contents of a node's directory target.
+// backupListing lists the backups in one of a node's backup directories.
 type backupListing struct {
 	Target string        `json:"target"`
 	Items  []backup.Item `json:"items"`
@@ -63,8 +63,8 @@ func listBackups(ctx context.Context, targets []fleet.BackupTarget) (list []back
 	return list
 }
 
-// RemoteBackups returns the backup directories of the other members. A member that does not respond is listed with a
-// problem.
+// RemoteBackups returns the backup directories of the other members. A member that does not respond gets an entry whose
+// Problem field is set.
 func (s *Service) RemoteBackups(ctx context.Context) []fleet.BackupTarget {
 	return slices.Concat(fanOut(s.Others(), func(m Member) []fleet.BackupTarget {
 		listings, err := query(ctx, s, methodBackups, m)

@@ -13,7 +13,7 @@ const (
 	// budgetBatchDelay is how long a node collects decryption budget usage before reporting it to the other nodes.
 	// Their counts lag by this long.
 	budgetBatchDelay = 100 * time.Millisecond
-	// budgetBatchSize is the maximum number of budgets in one report.
+	// budgetBatchSize is the maximum number of decryption budget counters in one report to a peer.
 	budgetBatchSize = 1000
 )
 

@@ -16,15 +16,15 @@ type StopRequest struct {
 	By string `json:"by"` // ID of the user
 }
 
-// Seal seals the nodes in ids and returns the error for each. If this node is among them, Seal calls the function self
-// after sealing the others, because the RPCs to them need this node's certificate to be trusted still.
+// Seal seals the nodes in ids and returns the error for each. If this node is among them, Seal seals it last, by
+// calling the function self, because this node must still be able to authenticate its RPCs to the other nodes.
 func (s *Service) Seal(ctx context.Context, ids []string, by string, self func() error) []error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	return s.stop(ctx, ids, MethodSeal, StopRequest{By: by}, self)
 }
 
-// Shutdown is like Seal, but stops the nodes.
+// Shutdown is like Seal, but shuts the nodes down instead of sealing them.
 func (s *Service) Shutdown(ctx context.Context, ids []string, by string, self func() error) []error {
 	// A client that disconnects must not leave the cluster half stopped.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)

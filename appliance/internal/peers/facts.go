@@ -10,7 +10,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Facts is what a node reports about itself beyond the replicated state. Later versions may add fields.
+// Facts is the local status that a node reports to its peers, such as its HSM, certificates and installed version. None
+// of it is in the replicated state. Later versions may add fields.
 type Facts struct {
 	Token        string                   `json:"token"` // SHA-256 of the HSM's serial number
 	Check        directory.KeyCheckValues `json:"check"`
@@ -38,9 +39,9 @@ func (f Facts) toFleet(id string) fleet.NodeInfo {
 	return facts
 }
 
-// ServeFacts registers the RPC through which other members fetch this node's Facts, as returned by local. It returns a
-// function that collects the Facts of all active members, this node first. That function omits members that do not
-// respond in time.
+// ServeFacts registers the RPC through which other members fetch this node's Facts, which the function local supplies.
+// ServeFacts returns a function that collects the Facts of all active members, this node first. That function omits
+// members that do not respond in time.
 func (s *Service) ServeFacts(local func(context.Context) Facts) func(context.Context) []fleet.NodeInfo {
 	methodFacts.Handle(s, func(ctx context.Context, _ string, _ None) (Facts, error) { return local(ctx), nil })
 	return func(ctx context.Context) []fleet.NodeInfo {

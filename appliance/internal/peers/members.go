@@ -38,8 +38,8 @@ type Member struct {
 type MemberList struct {
 	path string
 	view func() *cluster.View // nil while there is no state
-	// current reports whether the replicated state is up to date, in which case it is authoritative. A nil function
-	// means that it never is.
+	// current reports whether the replicated state is up to date, in which case it is authoritative. If current is nil,
+	// the state is always treated as possibly stale.
 	current func() bool
 
 	mu    sync.Mutex

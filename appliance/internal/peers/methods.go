@@ -14,7 +14,8 @@ var (
 	methodAuthority = newMethod("authority", empty, asBytes)
 	// methodFacts returns a node's Facts.
 	methodFacts = newMethod("facts", empty, asJSON[Facts]())
-	// methodSpent reports the decryptions that the caller has counted against budgets.
+	// methodSpent reports how much the calling node has decrypted, so that peers can update their decryption budget
+	// counts.
 	methodSpent = newMethod("spent", asJSON[[]usecase.Spent](), empty)
 	// methodSplitBrain tells a member of the previous cluster that the caller left that cluster with force-new and is
 	// still running.
@@ -28,7 +29,7 @@ var (
 
 	// methodAudit searches a node's audit log.
 	methodAudit = newMethod("audit", asJSON[audit.Query](), asUnescapedJSON[audit.SearchResult]())
-	// methodWork aggregates a node's audit log.
+	// methodWork returns the request counts in a node's audit log, for usage reports.
 	methodWork = newMethod("audit-work", asJSON[audit.UsageQuery](), asUnescapedJSON[audit.Usage]())
 	// methodExtent returns the range of audit records within a time span.
 	methodExtent = newMethod("audit-extent", asJSON[timeSpan](), asUnescapedJSON[audit.Extent]())
@@ -38,9 +39,9 @@ var (
 	// MethodCosign takes the body of an add-checkpoint request (c2sp.org/tlog-witness). It returns the HTTP status as
 	// 2 bytes, big endian, followed by the response body.
 	MethodCosign = newMethod("audit-cosign", asBytes, asBytes)
-	// MethodProve takes an audit.Receipt and returns its proof.
+	// MethodProve takes an audit.Receipt and returns the Merkle inclusion proof of that audit record.
 	MethodProve = newMethod("audit-prove", asText, asBytes)
-	// MethodTile takes the path of a file of the signed log and returns its content.
+	// MethodTile takes the path of a checkpoint or Merkle tree tile of a node's audit log, and returns its content.
 	MethodTile = newMethod("audit-tile", asText, asBytes)
 
 	// MethodSeal seals a node.

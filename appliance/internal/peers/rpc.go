@@ -71,7 +71,7 @@ func (m Method[Request, Response]) callOver(
 // decodeError means that a member responded, but the response is malformed.
 type decodeError struct{ error }
 
-// queryTimeout bounds a call that a member can serve immediately.
+// queryTimeout is the timeout for peer RPCs that need no slow work on the remote node.
 const queryTimeout = 2 * time.Second
 
 // query calls a method that has no request, within queryTimeout.
@@ -81,7 +81,7 @@ func query[Response any](ctx context.Context, s *Service, m Method[None, Respons
 	return m.Call(ctx, s, to, None{})
 }
 
-// fanOut calls ask for all members concurrently and returns the results in their order.
+// fanOut calls the function ask for all members concurrently and returns the results in the order of members.
 func fanOut[Result any](members []Member, ask func(Member) Result) []Result {
 	results := make([]Result, len(members))
 	var calls sync.WaitGroup

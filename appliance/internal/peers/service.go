@@ -43,7 +43,7 @@ type Service struct {
 	joins    joinGate
 
 	engine     atomic.Pointer[engine.Engine]         // nil until SetEngine
-	splitBrain atomic.Pointer[splitBrainObservation] // the latest; nil for none
+	splitBrain atomic.Pointer[splitBrainObservation] // latest observation; nil if there is none
 	delayClose atomic.Bool
 }
 
@@ -68,7 +68,8 @@ func (s *Service) view() *cluster.View {
 	return nil
 }
 
-// Listen opens the cluster port. advertise is the address that other nodes dial; empty means the bound one.
+// Listen opens the cluster port. The argument advertise is the address that other nodes dial; if it is empty, they dial
+// the listen address.
 func (s *Service) Listen(address, advertise string) (err error) {
 	s.members.current = func() bool {
 		c := s.cluster()
@@ -102,7 +103,8 @@ func (s *Service) Close() error {
 	return s.port.Close()
 }
 
-// SetEngine enables join requests and budget reports, which are rejected until the engine is set.
+// SetEngine gives the service the engine. Until then, the service rejects join requests and peers' reports of
+// decryption budget usage.
 func (s *Service) SetEngine(e *engine.Engine) {
 	s.engine.Store(e)
 	s.joins.open(join.Handler(e, s.log.With("part", "join")))
@@ -171,7 +173,8 @@ type network struct {
 	handlers map[string]handler
 }
 
-// Handle sets the handler of all methods that are not registered. nil stops serving altogether.
+// Handle sets the fallback handler for all methods that are not registered with the Service. If fallback is nil, no
+// method is served, not even the registered ones.
 func (n network) Handle(fallback func(ctx context.Context, from, method string, request []byte) ([]byte, error)) {
 	if fallback == nil {
 		n.Network.Handle(nil)
@@ -185,7 +188,8 @@ func (n network) Handle(fallback func(ctx context.Context, from, method string, 
 	})
 }
 
-// discover fetches the member lists of known peers after an unknown node has connected. It does not run concurrently.
+// discover is called when an unknown node connects. It fetches the member lists of known peers to find out whether that
+// node has recently joined. Calls to discover never overlap.
 func (s *Service) discover(ctx context.Context, unknown string) {
 	for _, m := range s.Others() {
 		if m.ID == unknown {
@@ -209,7 +213,7 @@ func (s *Service) discover(ctx context.Context, unknown string) {
 // FetchCAs returns the CA certificates of the other members, in DER.
 func (s *Service) FetchCAs(ctx context.Context) (certificates [][]byte) {
 	for _, m := range s.Others() {
-		if der, err := query(ctx, s, methodAuthority, m); err == nil { // else unavailable, or an older version
+		if der, err := query(ctx, s, methodAuthority, m); err == nil { // skip members that are unreachable or too old for this RPC
 			certificates = append(certificates, der)
 		}
 	}

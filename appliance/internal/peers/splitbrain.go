@@ -91,8 +91,8 @@ func (s *Service) WatchPreviousCluster(ctx context.Context) {
 	}
 }
 
-// probePrevious reports whether a removed member belongs to an active cluster, and alerts it if so. A member that is
-// running without a quorum does not count.
+// probePrevious reports whether a member that force-new removed still belongs to an active cluster. If so, it notifies
+// that member of the split brain. A member that is running without a quorum does not count.
 func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertificate, m *directory.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeInterval)
 	defer cancel()
@@ -102,11 +102,11 @@ func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertif
 		s.log.Warn("failed to probe previous cluster for split brain", "error", err)
 		return false
 	}
-	defer func() { _ = port.Close() }() // it holds no data
+	defer func() { _ = port.Close() }() // nothing is lost if closing fails
 	active, err := cluster.HasLease(ctx, cluster.Over(port), m)
 	if err != nil {
-		// A member that rejects this node counts as active. It can only have removed this node after the split, which
-		// takes either a quorum or force-new.
+		// If the member rejects this node, treat its cluster as active. That cluster must have removed this node after
+		// the split, which it can do only with a quorum or with force-new.
 		return port.RejectionCount() > 0
 	}
 	if active { // best effort: a previous version does not know the RPC

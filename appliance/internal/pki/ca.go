@@ -25,8 +25,8 @@ const (
 	// caOverlap is how long before expiry the CA certificate is renewed, and thus how long clients have to install the
 	// new one.
 	caOverlap = 2 * 365 * 24 * time.Hour
-	// caSettleTime is how long nodes compare CA certificates after a renewal, and how long a follower waits for the
-	// leader to renew first.
+	// caSettleTime is how long after a CA renewal the nodes keep comparing their CA certificates in order to agree on
+	// one. It is also how long a follower waits for the leader to renew the certificate before doing so itself.
 	caSettleTime = 24 * time.Hour
 	// caStartupRenewal is how long before expiry a starting node renews the CA certificate without waiting for the
 	// leader. With an expired certificate, the node could not connect to its peers.
@@ -37,9 +37,9 @@ const (
 
 // issuer is a CA certificate with its HSM-protected signing key.
 //
-// A renewed certificate keeps the subject and key, so either version verifies certificates issued under the other.
-// Renewals can therefore spread by peer RPC instead of through the Raft log, and older versions need not know about
-// them.
+// A renewed CA certificate keeps the subject and key, so the old and the new one each verify certificates issued under
+// the other. Nodes can therefore exchange a renewed certificate by peer RPC instead of through the Raft log, and nodes
+// that run an older release can ignore it.
 type issuer struct {
 	certificate *x509.Certificate
 	signer      crypto.Signer

@@ -43,8 +43,8 @@ func (f Files) Check() error {
 	return err
 }
 
-// externalExpiryNotice is how early the node warns that a certificate from an external CA will expire. The warning
-// period is capped at a quarter of the certificate's lifetime.
+// externalExpiryNotice is how long before a certificate from an external CA expires that the node starts to warn. The
+// warning period is capped at a quarter of the certificate's lifetime.
 const externalExpiryNotice = 30 * 24 * time.Hour
 
 // externalCertificate is an API certificate from an external CA. It is served for the names that it covers. For other
@@ -55,7 +55,7 @@ type externalCertificate struct {
 
 	mu       sync.Mutex // serializes reloads
 	files    Files
-	checksum [sha256.Size]byte               // of the files at the last read
+	checksum [sha256.Size]byte               // hash of the files when they were last read
 	current  atomic.Pointer[tls.Certificate] // nil for none
 	rejected atomic.Bool                     // the current files are unusable
 }
@@ -109,8 +109,8 @@ func (c *externalCertificate) reload() (changed bool) {
 	return err == nil
 }
 
-// load reads and validates the certificate. It returns nil if an optional file is missing. sum detects changes to the
-// files and is set even on error.
+// load reads and validates the certificate. It returns nil if an optional file is missing. The result sum is a hash of
+// the files, which callers use to detect changes. It is set even on error.
 func (f Files) load(nodeKey crypto.Signer) (_ *tls.Certificate, sum [sha256.Size]byte, err error) {
 	text, err := host.ReadPEM(f.Certificate)
 	if f.Optional && errors.Is(err, fs.ErrNotExist) {

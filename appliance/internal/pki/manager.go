@@ -35,7 +35,7 @@ type Manager struct {
 	log      *slog.Logger
 
 	clusterCA atomic.Pointer[issuer]             // the cluster CA
-	previous  atomic.Pointer[x509.Certificate]   // of the cluster CA before it was renewed
+	previous  atomic.Pointer[x509.Certificate]   // the cluster CA certificate before its last renewal
 	apiCA     atomic.Pointer[issuer]             // replaces the cluster CA for the API, after a rotation
 	server    atomic.Pointer[ServerCertificates] // nil until OpenServer
 	peer      atomic.Pointer[PeerCertificate]    // nil without a cluster port
@@ -48,8 +48,8 @@ func NewManager(c Config) *Manager {
 
 // ServerConfig determines the certificates of the API.
 type ServerConfig struct {
-	Names          []string // of the certificates that the node issues
-	RequestedNames []string // in the request for an external CA; none means no request
+	Names          []string // DNS names and IP addresses for self-issued certificates
+	RequestedNames []string // names to request from an external CA; if empty, no request is written
 	Files          Files
 }
 

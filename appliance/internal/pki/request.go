@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// updateRequest keeps the certificate signing request for an external CA in sync with names. A failure is only logged,
-// because the node works without the request.
+// updateRequest rewrites the certificate signing request for an external CA if the given DNS names and IP addresses
+// have changed. A failure is only logged, because the node works without the request.
 func (m *Manager) updateRequest(names []string) {
 	if err := m.writeRequest(names); err != nil {
 		m.log.Warn("failed to write certificate signing request", "error", err)

@@ -62,7 +62,7 @@ func (c *ServerCertificates) setNames(names []string, now time.Time) error {
 	return err
 }
 
-// issue replaces both certificates.
+// issue replaces the node certificate and the standby certificate.
 func (c *ServerCertificates) issue(now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,8 +169,8 @@ func (c *ServerCertificates) CAPEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.currentIssuer().certificate.Raw})
 }
 
-// TrustPEM returns the certificates that a client needs for any of the node's names: the issuing CA, then the external
-// chain.
+// TrustPEM returns the certificates that a client must trust to connect under any of the node's hostnames: the CA that
+// issues the node's own certificates, followed by the chain from an external CA, if there is one.
 func (c *ServerCertificates) TrustPEM() []byte {
 	text := c.CAPEM()
 	if external := c.external.current.Load(); external != nil {

@@ -85,8 +85,8 @@ func (k *checks) owners(names []string) {
 	}
 }
 
-// hsm probes an external HSM, or notes that a SoftHSM2 token will be created. If custodians is set, the HSM must be
-// able to wrap its keys.
+// hsm probes an external HSM, or notes that a SoftHSM2 token will be created. If custodians is true, it also checks
+// that the HSM can wrap its keys for custodian recovery.
 func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	if !c.HSM.External() {
 		if _, err := softhsm.Library(); err != nil && c.HSM.Module == "" {

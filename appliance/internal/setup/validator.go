@@ -22,7 +22,8 @@ import (
 type Validator struct {
 	// Base is the configuration that the node was started with. Its API address is in use by the setup server.
 	Base *config.Config
-	// OpenClusterPort is the cluster.listen of a provisioned node that awaits confirmation; empty for none.
+	// OpenClusterPort is the cluster.listen address that an earlier, unconfirmed setup attempt still has open, or
+	// empty. The validator does not try to listen on it.
 	OpenClusterPort string
 	Log             *slog.Logger
 }
@@ -31,7 +32,7 @@ type Validator struct {
 type Result struct {
 	// Config combines the input with the configuration file.
 	Config config.Config
-	// Settings are the input with the defaults of a new node, as the identity stores them.
+	// Settings is the setup input plus the defaults for a new node, in the form stored in the node's identity.
 	Settings json.RawMessage
 	// Notes are warnings and hints for the operator.
 	Notes []wire.AnswerNote
@@ -65,7 +66,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 		return Result{}, found.err()
 	}
 	v.checkSettings(ctx, found, &c, in.Config)
-	if len(found.problems) == 0 { // each probe uses a login attempt
+	if len(found.problems) == 0 { // probe the HSM last, because a wrong PIN uses up a login attempt
 		found.hsm(ctx, &c, custodians.Wanted())
 	}
 	return Result{Config: c, Settings: settings, Notes: found.notes}, found.err()
@@ -161,7 +162,7 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		name := fmt.Sprintf("config.backup.targets[%d]", i)
 		var random [8]byte
 		rand.Read(random[:])
-		file := backup.FileName(backup.NewID(time.Unix(0, 0), random)) // never taken for the latest backup
+		file := backup.FileName(backup.NewID(time.Unix(0, 0), random)) // dated 1970, so it is never mistaken for the latest backup
 		err := target.Storage.Put(ctx, file, strings.NewReader("write test from initial setup\n"))
 		if err == nil {
 			err = target.Storage.Delete(ctx, file)
