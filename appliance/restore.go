@@ -236,7 +236,8 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 func (n *node) warnSharedPartition(out io.Writer, original string) error {
 	_, err := fmt.Fprintf(out, "warning: this cluster uses the master keys of %s in the HSM partition %q\n"+
 		"  If that cluster still uses this partition, a shared key that it retires is lost here too.\n"+
-		"  This cluster deletes them only with 'retire-master-key --delete-inherited'. For tests, use a separate copy.\n",
+		"  This cluster deletes the shared keys only with 'retire-master-key --delete-inherited'. "+
+		"For tests, use a separate copy.\n",
 		original, n.cfg.HSM.TokenLabel)
 	return err
 }

@@ -120,8 +120,8 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 				bad("body: %w", err)
 			} else if format, err := sink.ParseFormat(c.Format); err == nil && body == sink.Elasticsearch &&
 				format == sink.Native {
-				bad("format: must be ecs or ocsf when body is elasticsearch, which rejects arrays that mix " +
-					"numbers and strings")
+				bad("format: must be ecs or ocsf when body is elasticsearch, because native records contain " +
+					"arrays that mix numbers and strings, which Elasticsearch rejects")
 			}
 			if c.TokenScheme != "" && c.TokenFile == "" {
 				bad("token_file: is required with token_scheme")

@@ -170,7 +170,8 @@ production.`,
 	c.Flags().StringVar(&d.Config, "config", "",
 		"configuration `FILE` for the first start, for example to use your own HSM")
 	c.Flags().StringVar(&d.Audit, "audit", "",
-		"audit durability: strict, or relaxed (a power failure can lose 50 ms of records); defaults to config.yaml")
+		"audit durability: strict, or relaxed (a power failure can lose 50 ms of records); "+
+			"defaults to the value in config.yaml")
 	c.Flags().StringVar(&d.Cluster, "cluster", "",
 		"cluster listen address `ADDR` (host:port); required for other nodes to join")
 	c.Flags().StringVar(&d.Name, "name", "", "node name (default: the hostname)")
@@ -328,7 +329,7 @@ This command also finalizes a pending upgrade, after which nodes cannot be rolle
 		return appliance.RecoverAccess(c.Context(), config, tenant, roles, c.OutOrStdout(), c.ErrOrStderr(), log)
 	})
 	c.Flags().StringSliceVar(&roles, "role", []string{"operator", "owner"},
-		"role to grant: operator or owner (repeatable); inviting operators requires both")
+		"role to grant: operator or owner (repeatable); the new user needs both roles to invite other operators")
 	c.Flags().StringVar(&tenant, "tenant", "default", "`NAME` of the new user's tenant")
 	return c
 }

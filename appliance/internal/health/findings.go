@@ -53,9 +53,9 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 				Code: "audit-sink-gap", Detail: fmt.Sprintf("The collector of sink %s rejected %d audit records "+
 					"(%d to %d) and received only their sequence numbers and hashes.",
 					s.Name, s.Rejected.Records, s.Rejected.First, s.Rejected.Last),
-				NextStep: "See the node's log for the collector's response; often its size limit must be raised " +
-					"to 300 KB. 'cryptoserved audit print' shows the records. Restart the node to clear this " +
-					"finding.",
+				NextStep: "See the node's log for the collector's response; often the collector's message size " +
+					"limit must be raised to 300 KB. 'cryptoserved audit print' shows the records. " +
+					"Restart the node to clear this finding.",
 			})
 		}
 	}
@@ -141,7 +141,8 @@ func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 
 func UntrustedClock(r clock.Reading) *fleet.Problem {
 	return &fleet.Problem{
 		Code: "clock-untrusted",
-		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node can only verify %s. Until this "+
+		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node's reference time, "+
+			"which is based on its uptime, is %s. Until this "+
 			"is resolved, only uptime counts toward the deletion of keys, tenants and audit records, and no "+
 			"backups are pruned.",
 			formatMinute(r.Wall), formatMinute(r.Reference)),
