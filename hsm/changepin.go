@@ -24,7 +24,7 @@ func CheckPIN(c Config) error {
 func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
 	const op = "hsm.ChangePIN"
 	begun := false
-	c.soPIN = next // redacts the new PIN from the log
+	c.soPIN = next // keeps the new PIN out of logged module output
 	err := c.withLogin(op, func(m p11.Module, conn *connection) error {
 		if err := ready(); err != nil {
 			return err
@@ -52,7 +52,7 @@ func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
 func pinChangeRejected(err error) bool {
 	code, row, _ := lookUpCKR(err)
 	switch code {
-	case pkcs11.CKR_CANCEL, pkcs11.CKR_FUNCTION_CANCELED: // may be canceled after the change
+	case pkcs11.CKR_CANCEL, pkcs11.CKR_FUNCTION_CANCELED: // the PIN may have changed before the cancellation
 		return false
 	default:
 		return row.class == classPIN || row.class == classRequest

@@ -46,16 +46,19 @@ type Config struct {
 	// ProbeInterval is the interval between health checks in Run. Zero means 1 s.
 	ProbeInterval time.Duration
 	// AfterLogin, if set, runs after every login, including those during recovery, and after keys are generated,
-	// imported or deleted. File-backed tokens such as SoftHSM2 rewrite their files at these points, and the hook syncs
-	// them to disk. An error fails the login or key operation.
+	// imported or deleted. File-backed tokens such as SoftHSM2 rewrite their files at these points, so the hook should
+	// sync those files to disk. If it returns an error, the login or key operation fails.
 	AfterLogin func() error
-	// Generation, if set, returns the generation of the master and wrapping keys that protects a tenant's new keys. An
-	// empty tenant means the cluster. If nil, generation 1 is used.
+	// Generation, if set, returns the number of the key generation (a master key and its two wrapping keys) that
+	// protects a tenant's new keys. An empty tenant selects the cluster-wide generation. If Generation is nil,
+	// generation 1 is used.
 	Generation func(tenant string) uint32
-	// CheckValue, if set, returns the check value that the cluster recorded for the master key of a generation, or nil
-	// if it has none. A key with another check value is neither used nor deleted.
+	// CheckValue, if set, returns the key check value that the cluster recorded for the master key of a generation, or
+	// nil if none is recorded. If the HSM holds a master key with a different check value, that key is neither used nor
+	// deleted.
 	CheckValue func(generation uint32) []byte
-	// Cluster, if set, identifies the cluster that uses the HSM. If nil, new objects carry no cluster ID.
+	// Cluster, if set, identifies the cluster that uses the HSM. If it is nil, new HSM objects are not tagged with a
+	// cluster ID.
 	Cluster func() Cluster
 	// Log receives a record for each change in HSM health. If nil, slog.Default() is used.
 	Log *slog.Logger
@@ -69,8 +72,8 @@ type Config struct {
 
 	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitToken.
 	soPIN secret.Bytes
-	// noKeyCheck disables the key verification in the health check. Tests set it so that a health check does not
-	// consume a fault that was injected for another call.
+	// noKeyCheck stops the periodic health check from verifying that the wrapping keys and later master keys still
+	// exist. Tests set it so that a health check does not consume a fault that was injected for another call.
 	noKeyCheck bool
 	// wrapModule lets tests insert a fault injector between the Token and its module.
 	wrapModule func(p11.Module) p11.Module
@@ -90,8 +93,8 @@ const (
 
 var nodeLabelPattern = regexp.MustCompile(`^` + LabelNode + `(-[a-z0-9-]+)?$`)
 
-// specs returns the keys that an HSM with profile p holds, using this node's key label. If the profile does not support
-// key transfer, the shared keys are non-extractable.
+// specs describes the persistent keys that an HSM with profile p must hold, with Config.NodeLabel as the label of the
+// node key. If the profile does not support key transfer between HSMs, the master and wrapping keys are non-extractable.
 func (c *Config) specs(p *Profile) []keySpec {
 	own := slices.Clone(keySpecs)
 	if !p.Wraps() {

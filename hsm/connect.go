@@ -18,8 +18,8 @@ import (
 
 const sessionFlags = pkcs11.CKF_SERIAL_SESSION | pkcs11.CKF_RW_SESSION
 
-// connection is an initialized, logged-in module and its sessions. Only the goroutine that holds every session may use
-// it.
+// connection is an initialized, logged-in PKCS#11 module and its open sessions. A goroutine may use a connection only
+// while it holds all of those sessions.
 type connection struct {
 	slot       uint
 	profile    *Profile
@@ -27,8 +27,9 @@ type connection struct {
 	sessions   []pkcs11.SessionHandle
 }
 
-// loadModule returns the PKCS#11 module, wrapped in a test's fault injector if one is set, and its helper process,
-// which is nil with InProcess. lost is called if the helper process exits unexpectedly.
+// loadModule returns the PKCS#11 module and the client of the helper process that hosts it. process is nil if
+// Config.InProcess is set. If a test has set a fault injector, m is wrapped in it. lost is called if the helper process
+// exits unexpectedly.
 func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess.Client, err error) {
 	if c.InProcess {
 		library, err := p11.Load(c.Module, c.parameters())
@@ -211,7 +212,8 @@ func (c *Config) parameters() string {
 	return c.Parameters
 }
 
-// sessionLimit returns the token's session limit. Many HSMs report zero or all ones, which both mean unknown.
+// sessionLimit returns the maximum number of sessions that the token allows. Many HSMs report zero or a value with all
+// bits set; in both cases known is false.
 func sessionLimit(token pkcs11.TokenInfo) (limit int, known bool) {
 	for _, n := range []uint{token.MaxSessionCount, token.MaxRwSessionCount} {
 		if n == pkcs11.CK_EFFECTIVELY_INFINITE || n > 1<<31 || known && int(n) >= limit { // #nosec G115 -- bounds checked earlier

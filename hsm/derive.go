@@ -22,8 +22,9 @@ func (t *Token) Expand(ctx context.Context, info []byte, n int) (secret.Bytes, e
 	return t.ExpandWith(ctx, 1, info, n)
 }
 
-// ExpandWith is like Expand but uses the master key of the given generation; 0 means generation 1. If the HSM lacks
-// that generation, it returns fault.HSMUnavailable wrapping ErrNoGeneration.
+// ExpandWith is like Expand but uses the master key of the given generation. Each master key rotation adds a
+// generation, and 0 means generation 1. If the HSM lacks that master key, ExpandWith returns fault.HSMUnavailable
+// wrapping ErrNoGeneration.
 func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
 	const op = "hsm.Expand"
 	if n < 1 || n > MaxExpand {

@@ -12,10 +12,11 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Outage is the result of one injected fault.
+// Outage records how long the HSM was unavailable after Drill injected one fault.
 type Outage struct {
 	Fault string
-	// Noticed is the time until the HSM was marked down. It is zero if the Token recovered without an outage.
+	// Noticed is the time from the fault until the HSM was marked down. It is zero if the Token recovered without
+	// marking the HSM down.
 	Noticed time.Duration
 	// Back is the time from the fault until operations succeeded again.
 	Back time.Duration
@@ -38,8 +39,8 @@ var drills = []struct {
 	}},
 }
 
-// signalHelper returns a fault that sends a signal to the PKCS#11 helper process and waits until the failure is
-// detected.
+// signalHelper returns a function that injects a fault by sending signal s to the PKCS#11 helper process. The function
+// waits until the Token detects the failure.
 func signalHelper(s syscall.Signal) func(*Token, context.Context) error {
 	return func(t *Token, ctx context.Context) error {
 		health := t.health.Load()
@@ -55,8 +56,9 @@ func signalHelper(s syscall.Signal) func(*Token, context.Context) error {
 	}
 }
 
-// Drill injects each fault in turn and measures the resulting outage. Run must be running, and the Token should be
-// otherwise idle. Other processes that use the same HSM are affected only by the extra logins.
+// Drill injects each fault listed in drills, one at a time, and measures the resulting outage. Token.Run must be
+// running, and the Token should be otherwise idle. The only effect on other processes that use the same HSM is the
+// extra logins.
 func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 	const op = "hsm.Drill"
 	if t.process == nil {
@@ -95,7 +97,8 @@ func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 	return outages, nil
 }
 
-// checkOperational derives a key from the master key, or reads a random byte if no keys are loaded.
+// checkOperational tests whether the HSM works by deriving a key from the master key. If no keys are loaded, it reads a
+// random byte instead.
 func (t *Token) checkOperational(ctx context.Context) error {
 	if t.keys.Load() == nil {
 		_, err := t.Random(ctx, 1)

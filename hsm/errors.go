@@ -23,7 +23,8 @@ const (
 	classPIN                           // PIN rejected: never retry it
 )
 
-// ckrInfo holds the name, error class and fault kind of a CKR code.
+// ckrInfo holds the name of a PKCS#11 return code (CKR code), its errorClass and the fault.Kind that is reported to
+// callers.
 type ckrInfo struct {
 	name  string
 	class errorClass
@@ -158,8 +159,8 @@ var publicDetails = map[fault.Kind]string{
 	fault.Internal:       "the HSM rejected the call",
 }
 
-// toFault converts a PKCS#11 error to a fault whose cause names the CKR code. Faults are returned unchanged, and errors
-// without a CKR code become fault.Internal.
+// toFault converts a PKCS#11 error to a *fault.Error whose cause names the CKR code. If err is already a *fault.Error,
+// it is returned unchanged. Any other error without a CKR code gets the kind fault.Internal.
 func toFault(op string, err error) error {
 	var f *fault.Error
 	if err == nil || errors.As(err, &f) {
@@ -172,8 +173,9 @@ func toFault(op string, err error) error {
 	return fault.Wrap(row.kind, op, publicDetails[row.kind], &ckrError{row.name, code, err})
 }
 
-// operatorError returns err as a fault whose detail names the failed step and its cause, including the CKR code. Use it
-// only for operations that an operator starts. Other API callers must see only the generic messages in publicDetails.
+// operatorError returns err as a *fault.Error whose detail names the failed step and its cause, including the CKR code.
+// Use it only for operations that an operator starts. Other API callers must see only the generic messages in
+// publicDetails.
 func operatorError(op, step string, err error) *fault.Error {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Detail != "" && f.Detail != publicDetails[f.Kind] {
 		return fault.Wrap(f.Kind, op, step+": "+f.Detail, err)
@@ -184,7 +186,8 @@ func operatorError(op, step string, err error) *fault.Error {
 	return fault.Wrap(fault.Of(err), op, step, err)
 }
 
-// Explain appends the CKR code to an error's detail if it is missing. The result must be shown only to operators.
+// Explain appends the name of the PKCS#11 return code (CKR code) to err's detail message, unless the message already
+// contains it. The result must be shown only to operators.
 func Explain(err error) error {
 	f, isFault := errors.AsType[*fault.Error](err)
 	if _, row, ok := lookUpCKR(err); ok && isFault && !strings.Contains(f.Detail, row.name) {

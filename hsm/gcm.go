@@ -39,7 +39,7 @@ func (t *Token) checkMessage(op string, parts ...[]byte) error {
 
 // EncryptGCM encrypts with AES-256-GCM (SP 800-38D) under the wrapped key in blob. It returns
 //
-//	nonce (12) || ciphertext (same length as plaintext) || tag (16)
+//	nonce (12 bytes) || ciphertext (same length as plaintext) || tag (16 bytes)
 //
 // The HSM generates a random nonce, so the caller must limit each key to 2^32 messages (SP 800-38D section 8.3).
 // EncryptGCM returns fault.TooLarge if plaintext or aad exceeds the HSM's limit.

@@ -24,14 +24,15 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// GenerateKey generates a key in the HSM and returns it as a blob: the key value or its PKCS#8 encoding, wrapped with
-// AES-KWP (RFC 5649) under cs-wrap-secret-N or cs-wrap-private-N. Any HSM with the same wrapping keys can use the blob,
-// but none can export the plaintext key. public is the DER SubjectPublicKeyInfo of a key pair, or nil for a secret key.
-// GenerateKey unwraps and tests the blob before returning it.
+// GenerateKey generates a key in the HSM and returns it in wrapped form as blob. A secret key is wrapped as raw bytes
+// under cs-wrap-secret-N, and a private key as PKCS#8 under cs-wrap-private-N, both with AES-KWP (RFC 5649). Any HSM
+// with the same wrapping keys can use the blob, but none can export the plaintext key. public is the DER
+// SubjectPublicKeyInfo of a key pair, or nil for a secret key. GenerateKey unwraps and tests the blob before returning
+// it.
 //
-// The wrapping keys are those of the tenant's active generation, or of the cluster's if tenant is empty.
+// N is the key generation that is active for the tenant, or for the cluster if tenant is empty.
 //
-// It returns fault.AlgorithmDisallowed, with the reason, if the HSM does not support the algorithm.
+// GenerateKey returns fault.AlgorithmDisallowed, with the reason, if the HSM does not support the algorithm.
 func (t *Token) GenerateKey(ctx context.Context, tenant string, name algs.Name) (public, blob []byte, err error) {
 	const op = "hsm.GenerateKey"
 	k, err := kindOf(op, name)
@@ -67,7 +68,7 @@ func (t *Token) Lacks() []algs.Name {
 }
 
 // Supports returns nil if the HSM can generate and use keys of the algorithm, and otherwise the error that GenerateKey
-// would return. It calls the HSM only for the first query about RSA-OAEP.
+// would return. It calls the HSM only the first time it is asked about an RSA-OAEP algorithm.
 func (t *Token) Supports(name algs.Name) error {
 	const op = "hsm.Supports"
 	k, err := kindOf(op, name)
@@ -129,8 +130,8 @@ func (t *Token) lockKeygen(ctx context.Context, op string) error {
 
 func (t *Token) unlockKeygen() { t.keygen <- struct{}{} }
 
-// doSearch is like do, for operations that search for objects. It waits for any running key generation, because a
-// SoftHSM search corrupts an object that another session is creating.
+// doSearch is like Token.do, for operations that search for HSM objects. It first waits until no key is being
+// generated, because in SoftHSM a search corrupts an object that another session is creating.
 func (t *Token) doSearch(ctx context.Context, op string, f func(*session) error) error {
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return err
@@ -139,7 +140,8 @@ func (t *Token) doSearch(ctx context.Context, op string, f func(*session) error)
 	return t.do(ctx, op, f)
 }
 
-// generateAndWrap generates, wraps and verifies a key. It always destroys the generated object.
+// generateAndWrap generates a key, wraps it and verifies the wrapped copy. It always destroys the generated HSM object
+// before returning.
 func (t *Token) generateAndWrap(ctx context.Context, op string, s *session, tenant string, k *keyKind) (
 	pub crypto.PublicKey, blob []byte, err error) {
 	keys, err := t.loadedKeys(op)
@@ -166,7 +168,8 @@ func (t *Token) generateAndWrap(ctx context.Context, op string, s *session, tena
 	return pub, blob, nil
 }
 
-// generateSessionKey generates a key as session objects. For a key pair, made is the private key.
+// generateSessionKey generates a key or key pair as PKCS#11 session objects. made is the handle of the secret or
+// private key. public is set only for a key pair.
 func (t *Token) generateSessionKey(s *session, k *keyKind) (made, public pkcs11.ObjectHandle, err error) {
 	mechanism := p11.Mechanism{Type: k.generate}
 	template := k.extractableTemplate(k.usages, k.mechanism)
@@ -249,8 +252,8 @@ func readRSAKey(m p11.Module, s *session, bits int, h pkcs11.ObjectHandle) (*rsa
 	return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
 }
 
-// verifyWrapped unwraps blob and performs one operation to check that it holds the same key as made, the object that
-// was wrapped.
+// verifyWrapped checks that blob contains the same key as made, the HSM object that was wrapped. It does so by
+// unwrapping blob and performing one operation with the result.
 func (t *Token) verifyWrapped(ctx context.Context, op string, s *session, k *keyKind, pub crypto.PublicKey, blob []byte,
 	made pkcs11.ObjectHandle) error {
 	return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {

@@ -18,22 +18,25 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// ErrNoGeneration means that the HSM lacks the requested generation of the cluster keys.
+// ErrNoGeneration means that the HSM lacks the requested key generation. A generation is a master key and its two
+// wrapping keys; each master key rotation adds one.
 var ErrNoGeneration = errors.New("the HSM has no master key of this generation")
 
-// masterKeys holds the current handles of one generation of the keys that all nodes share.
+// masterKeys holds the HSM object handles of one key generation: a master key and its two wrapping keys. All nodes
+// share these keys.
 type masterKeys struct {
 	master      pkcs11.ObjectHandle
-	wrapPrivate pkcs11.ObjectHandle // both wrapping keys are 0 in a derive-only HSM
+	wrapPrivate pkcs11.ObjectHandle // 0, like wrapSecret, if the HSM has no wrapping keys
 	wrapSecret  pkcs11.ObjectHandle
 }
 
-// LabelOf converts a generation 1 label, such as LabelMaster, to the label of the same key in the given generation.
+// LabelOf converts the HSM label of a generation 1 key to the label of the corresponding key in the given generation.
+// For example, cs-master-1 becomes cs-master-2 for generation 2.
 func LabelOf(label string, generation uint32) string {
 	return strings.TrimSuffix(label, "1") + strconv.FormatUint(uint64(generation), 10)
 }
 
-// generationSpecs returns the specs of the shared keys of one generation.
+// generationSpecs describes the master key and the wrapping keys of one generation.
 func (t *Token) generationSpecs(generation uint32) []keySpec {
 	var list []keySpec
 	for _, sp := range t.specs {
@@ -45,7 +48,8 @@ func (t *Token) generationSpecs(generation uint32) []keySpec {
 	return list
 }
 
-// generation returns the keys of a generation. Zero means generation 1, because older records store no generation.
+// generation returns the handles of the master and wrapping keys of the given generation. Zero means generation 1,
+// because older stored records have no generation number.
 func (t *Token) generation(op string, k *keySet, generation uint32) (*masterKeys, error) {
 	if generation <= 1 {
 		return &k.masterKeys, nil
@@ -57,7 +61,8 @@ func (t *Token) generation(op string, k *keySet, generation uint32) (*masterKeys
 		"%d; run 'cryptoserve cluster master-key' for the cause and the fix", generation), ErrNoGeneration)
 }
 
-// hasExpectedKCV reports whether a master key has the check value that the cluster recorded for its generation, if any.
+// hasExpectedKCV reports whether kcv equals the check value that the cluster recorded for the master key of the given
+// generation. It returns true if no value is recorded.
 func (t *Token) hasExpectedKCV(generation uint32, kcv []byte) bool {
 	if t.cfg.CheckValue == nil {
 		return true
@@ -66,7 +71,8 @@ func (t *Token) hasExpectedKCV(generation uint32, kcv []byte) bool {
 	return len(want) == 0 || bytes.Equal(want, kcv)
 }
 
-// Generation returns the generation that protects a tenant's new keys. An empty tenant means the cluster.
+// Generation returns the number of the master key generation that protects a tenant's new keys. An empty tenant selects
+// the cluster-wide generation.
 func (t *Token) Generation(tenant string) uint32 {
 	if t.cfg.Generation == nil {
 		return 1
@@ -74,7 +80,7 @@ func (t *Token) Generation(tenant string) uint32 {
 	return max(1, t.cfg.Generation(tenant))
 }
 
-// Generations returns the key check values of each generation that is loaded.
+// Generations returns the check values of the loaded master and wrapping keys, indexed by generation number.
 func (t *Token) Generations() map[uint32]KCVs {
 	keys := t.keys.Load()
 	if keys == nil {
@@ -88,15 +94,15 @@ func (t *Token) Generations() map[uint32]KCVs {
 	return list
 }
 
-// Held returns the generations that are loaded and usable, newest first.
+// Held returns the numbers of the master key generations that are loaded and usable, newest first.
 func (t *Token) Held() []uint32 {
 	loaded := t.Generations()
 	maps.DeleteFunc(loaded, func(generation uint32, kcvs KCVs) bool { return !t.hasExpectedKCV(generation, kcvs.Master) })
 	return slices.SortedFunc(maps.Keys(loaded), func(a, b uint32) int { return cmp.Compare(b, a) })
 }
 
-// wrapKey wraps a key under the wrapping key of the tenant's active generation. After generation 1, the result starts
-// with a marker that identifies the generation.
+// wrapKey wraps the HSM object made under the wrapping key of the tenant's active key generation. For generation 2 and
+// later, the result starts with a marker that identifies the generation.
 func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *keyKind, made pkcs11.ObjectHandle) ([]byte, error) {
 	generation := t.Generation(tenant)
 	of, err := t.generation(op, held, generation)
@@ -110,7 +116,7 @@ func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *k
 	return append(keys.Mark(generation), blob...), nil
 }
 
-// unwrapKind unwraps a blob created by wrapKey.
+// unwrapKind unwraps blob, the output of wrapKey, into an HSM session object of kind k.
 func (t *Token) unwrapKind(op string, s *session, held *keySet, k *keyKind, blob []byte) (pkcs11.ObjectHandle, error) {
 	generation, blob := keys.WrappedUnder(blob)
 	of, err := t.generation(op, held, generation)
@@ -120,8 +126,8 @@ func (t *Token) unwrapKind(op string, s *session, held *keySet, k *keyKind, blob
 	return t.module.UnwrapKey(s.handle, keyWrap(), k.wrappingKey(of), blob, k.unwrapTemplate())
 }
 
-// findLaterGenerations finds and verifies the keys of generation 2 and later. It skips an incomplete or invalid
-// generation, so that only requests that need that generation fail.
+// findLaterGenerations finds and verifies the master and wrapping keys of generation 2 and later. It skips a generation
+// whose keys are incomplete or invalid, so that only the requests that need those keys fail.
 func (t *Token) findLaterGenerations(s *session) (further map[uint32]*masterKeys, identities map[uint32]KCVs, err error) {
 	there, err := t.laterGenerations(s)
 	if err != nil {
@@ -144,8 +150,9 @@ func (t *Token) findLaterGenerations(s *session) (further map[uint32]*masterKeys
 	return further, identities, nil
 }
 
-// laterGenerations returns, in ascending order, the generations after the first whose master key is in the HSM. Retired
-// generations leave gaps, so it reads all labels instead of searching for each number.
+// laterGenerations returns, in ascending order, the number of each generation above 1 whose master key is in the HSM.
+// Deleted generations leave gaps in the numbering, so it reads all secret key labels instead of searching for each
+// number in turn.
 func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	found, err := t.module.Find(s.handle, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY)})
 	if err != nil {
@@ -165,8 +172,8 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	return slices.Compact(list), nil
 }
 
-// unloadGeneration removes a generation from the loaded keys, so that the next reconnection does not mistake its
-// absence for a replaced key.
+// unloadGeneration removes a generation's master and wrapping keys from the set of loaded keys, so that the next
+// reconnection does not conclude from their absence that the HSM's keys were replaced.
 func (t *Token) unloadGeneration(generation uint32) {
 	for {
 		before := t.keys.Load()
@@ -184,7 +191,7 @@ func (t *Token) unloadGeneration(generation uint32) {
 	}
 }
 
-// findGeneration finds and verifies the keys of one generation.
+// findGeneration finds and verifies the master and wrapping keys of one generation.
 func (t *Token) findGeneration(s *session, generation uint32) (*masterKeys, KCVs, error) {
 	var keys masterKeys
 	rows := t.generationSpecs(generation)
@@ -241,9 +248,10 @@ func (t *Token) CanMakeGeneration(ctx context.Context, generation uint32) error 
 	})
 }
 
-// labelsToCreate returns, in deletion order, the labels of the keys that must be created for a generation that is not
-// yet usable. It fails if one of the labels belongs to an object that this cluster did not create. generating is false
-// if the keys come from another HSM.
+// labelsToCreate returns the labels of the keys that must be created for a key generation that is not yet usable. The
+// labels are ordered for deleting leftovers of an earlier attempt, with the master key last. It fails if one of the
+// labels belongs to an object that this cluster did not create. generating is true if the keys will be generated in
+// this HSM, and false if they will be transferred from another HSM.
 func (t *Token) labelsToCreate(op string, s *session, generation uint32, generating bool) (list []string, err error) {
 	rows := t.generationSpecs(generation)
 	if err := t.rejectForeign(op, s, labels(rows)...); err != nil {
@@ -279,9 +287,9 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 	return list, nil
 }
 
-// addGeneration calls make to create the keys of a generation unless they already exist, then reads them back from the
-// HSM's persistent storage and loads them. want holds the expected check values; nil accepts any. On failure, the new
-// keys are deleted.
+// addGeneration adds a generation of master and wrapping keys. Unless the keys already exist, it calls make to create
+// them. It then reads them back from the HSM's persistent storage and loads them. want holds the expected check values,
+// or is nil to accept any keys. On failure, the new keys are deleted.
 func (t *Token) addGeneration(ctx context.Context, op string, generation uint32, want *KCVs, make func(*session) error) (kcvs KCVs, err error) {
 	if generation < 2 {
 		return KCVs{}, fault.New(fault.Malformed, op, "generation 1 can be created only by Provision or ReceiveKeys")
@@ -299,7 +307,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		}
 		if there, ok := t.Generations()[generation]; ok {
 			kcvs = there
-			if want == nil { // no check value ties the keys to this cluster
+			if want == nil { // no check value proves that the keys are ours
 				err = t.rejectForeign(op, all[0], labels(t.generationSpecs(generation))...)
 			}
 			return errors.Join(err, checkKCVs(op, generation, want, there), t.syncFiles(op))
@@ -308,7 +316,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		if err != nil {
 			return err
 		}
-		if err := t.deleteLabels(op, all[0], created...); err != nil { // left by an interrupted attempt
+		if err := t.deleteLabels(op, all[0], created...); err != nil { // remove leftovers of an interrupted attempt
 			return err
 		}
 		if err := t.fillGeneration(op, all[0], generation, want, make); err != nil {
@@ -348,7 +356,7 @@ func (t *Token) fillGeneration(op string, s *session, generation uint32, want *K
 	return checkKCVs(op, generation, want, made)
 }
 
-// kcvs returns the key check values of a loaded generation.
+// kcvs returns the check values of the master and wrapping keys of a loaded generation.
 func (k *keySet) kcvs(generation uint32) KCVs {
 	if generation <= 1 {
 		return k.identity.kcvs()
@@ -356,7 +364,8 @@ func (k *keySet) kcvs(generation uint32) KCVs {
 	return k.identity.later[generation]
 }
 
-// checkKCVs fails if got differs from the expected check values. A nil want accepts any.
+// checkKCVs returns an error if the key check values in got differ from those in want. If want is nil, any values are
+// accepted.
 func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 	if want == nil {
 		return nil
@@ -370,9 +379,9 @@ func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 		"delete the keys of this generation with the vendor utility so that they are transferred again", ErrOtherMaster)
 }
 
-// replaced compares two identities and returns the label of a key, of generation 2 or later, that differs between them.
-// A missing generation does not count as a difference, because the other generations still work and another node may be
-// able to supply the missing keys.
+// replaced returns the label of a master or wrapping key, of generation 2 or later, whose check value differs between
+// id and other. A generation that only one of them has is not a difference, because the remaining generations still
+// work and another node may be able to supply the missing keys.
 func (id *keyIdentity) replaced(other *keyIdentity) (label string, replaced bool) {
 	for generation, now := range other.later {
 		before, known := id.later[generation]
@@ -383,19 +392,21 @@ func (id *keyIdentity) replaced(other *keyIdentity) (label string, replaced bool
 	return "", false
 }
 
-// LabelReceive is the label of the key pair that unwraps the keys of a later generation during a transfer.
+// LabelReceive is the label of the RSA key pair with which this HSM unwraps the master and wrapping keys of generation
+// 2 or later when another HSM transfers them.
 const LabelReceive = "cs-receive"
 
-// receiveSpec returns the spec of the LabelReceive key pair. It has the attributes of cs-join, but may coexist with
-// keys that are in use.
+// receiveSpec describes the cs-receive key pair. It has the same attributes as the cs-join key pair. Unlike cs-join,
+// its presence does not prevent the use of the cluster keys in the HSM.
 func receiveSpec() *keySpec {
 	sp := joinSpec
 	sp.label = LabelReceive
 	return &sp
 }
 
-// PrepareGeneration generates the key pair that receives a later generation from another HSM, replacing any pair left
-// by an earlier attempt. The loaded keys remain usable.
+// PrepareGeneration generates the cs-receive key pair, under which another HSM can wrap the master and wrapping keys of
+// generation 2 or later for this HSM. It replaces any such pair left by an earlier attempt. The loaded keys remain
+// usable.
 func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 	const op = "hsm.PrepareGeneration"
 	if err := t.checkTransferSupported(op); err != nil {
@@ -430,9 +441,9 @@ func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 	return keys, nil
 }
 
-// ReceiveGeneration unwraps and loads the keys of a later generation, which another node's TransferGeneration wrapped
-// for the key pair from PrepareGeneration. It is idempotent. It returns fault.Malformed if the keys are not wrapped for
-// this HSM.
+// ReceiveGeneration unwraps and loads the master and wrapping keys of generation 2 or later. transfer is the output of
+// TransferGeneration on another node, for the key pair that PrepareGeneration created here. ReceiveGeneration is
+// idempotent. It returns fault.Malformed if the keys are not wrapped for this HSM.
 func (t *Token) ReceiveGeneration(ctx context.Context, generation uint32, transfer Transfer) error {
 	const op = "hsm.ReceiveGeneration"
 	_, err := t.addGeneration(ctx, op, generation, &transfer.KeyCheckValues, func(s *session) error {

@@ -15,7 +15,7 @@ import (
 type health struct {
 	since       time.Time // time of the first failure; zero while the HSM is up
 	cause       error     // cause of the first failure
-	pinRejected bool      // stops all reconnection attempts
+	pinRejected bool      // if set, recovery no longer tries to reconnect
 	closed      bool
 	changed     chan struct{}
 }
@@ -75,7 +75,8 @@ func (t *Token) updateHealth(f func(h health) *health) (before, after *health) {
 	}
 }
 
-// markDown records the first failure and wakes Run. Later failures change nothing.
+// markDown marks the HSM as down and wakes Run to start recovery. It does nothing if the HSM is already down, so the
+// first cause is kept.
 func (t *Token) markDown(cause error) {
 	_, after := t.updateHealth(func(h health) *health {
 		if h.down() || h.closed {
@@ -187,7 +188,7 @@ func (t *Token) runHealthCheck(ctx context.Context) {
 	select {
 	case s = <-t.pool.probe:
 	default:
-		return // all sessions are held, or the previous check hangs and the HSM is already down
+		return // sessions are held exclusively, or the previous check is hung
 	}
 	if t.health.Load().downError("hsm.check") != nil {
 		s.release()
@@ -232,7 +233,7 @@ func (t *Token) recoverHSM(ctx context.Context) {
 		stuck, free := context.WithCancel(ctx)
 		defer free()
 		go t.killStuck(stuck)
-		// Failures are logged where they occur, so the error can be ignored.
+		// reopen logs its own failures, so the error can be ignored.
 		_ = t.exclusively(ctx, "hsm.recover", func(all []*session) error {
 			free()
 			return t.reopen(ctx, all)
@@ -261,9 +262,10 @@ func (t *Token) killStuck(ctx context.Context) {
 	}
 }
 
-// reopen retries until the HSM is available again with the same keys.
+// reopen retries the connection until the HSM is available again and holds the same keys as before the outage.
 func (t *Token) reopen(ctx context.Context, all []*session) error {
-	// Keep increasing the backoff if the helper process crashes soon after each start.
+	// Reset the backoff, unless the helper process crashed right after the last recovery. In a crash loop, the delay
+	// must keep growing.
 	var lost *subprocess.LostError
 	if !errors.As(t.health.Load().cause, &lost) || time.Since(t.recoveredAt) > minBackOff {
 		t.backOff = 0

@@ -9,9 +9,10 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// probe is the periodic health check. It calls checkHealth and then verifies one generation of the master and wrapping
-// keys; successive calls cycle through the generations. If generation 1 is missing, the HSM is marked down. A missing
-// later generation is only unloaded, and the node reports it as missing.
+// probe is the periodic health check. It calls checkHealth and then verifies that one generation of the master and
+// wrapping keys is still in the HSM; successive calls cycle through the generations. If a key of generation 1 is
+// missing, the HSM is marked down. If a key of a later generation is missing, the HSM stays up and only that generation
+// is unloaded.
 func (t *Token) probe(s *session) error {
 	if err := t.checkHealth(s); err != nil {
 		return err
@@ -26,7 +27,7 @@ func (t *Token) probe(s *session) error {
 	switch class := classOf(err); {
 	case class == classSession || class == classUnavailable:
 		return err
-	case label == "": // other errors prove nothing; the next cycle checks again
+	case label == "": // no key is known to be lost; a later check retries
 		return nil
 	case generation == 1:
 		return fmt.Errorf("%w: %s was deleted or replaced", ErrOtherMaster, label)
@@ -36,7 +37,8 @@ func (t *Token) probe(s *session) error {
 	return nil
 }
 
-// lostKey returns the label of a loaded key in the given generation that is no longer in the HSM, or "".
+// lostKey returns the label of a loaded master or wrapping key of the given generation that is no longer in the HSM. It
+// returns "" if it finds no missing key.
 func (t *Token) lostKey(s *session, keys *keySet, generation uint32) (string, error) {
 	handles := &keys.masterKeys
 	if generation > 1 {

@@ -19,20 +19,23 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// importPairKind describes the key pairs that unwrap imported keys. Its name is not an algorithm name.
+// importPairKind describes the RSA key pairs that unwrap imported keys. Its name field is only a description, not an
+// entry in package algs.
 var importPairKind = rsaKind("import key pair", 4096, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
 // MaxWrapped is the maximum size of a wrapped key passed to ImportWrapped or UnwrapLegacy: 8 KiB.
 const MaxWrapped = 8 << 10
 
 // ImportPair generates an RSA-4096 key pair for importing external keys. The private key can only unwrap. public is the
-// DER SubjectPublicKeyInfo, and blob can be passed to ImportWrapped or UnwrapLegacy on any node. The key to import must
-// be wrapped in the CKM_RSA_AES_KEY_WRAP format (PKCS#11 v3.0 mechanisms, section 2.1.23):
+// DER SubjectPublicKeyInfo. blob is the wrapped private key, which can be passed to ImportWrapped or UnwrapLegacy on
+// any node. The key to import must be wrapped in the CKM_RSA_AES_KEY_WRAP format (PKCS#11 v3.0 mechanisms, section
+// 2.1.23):
 //
-//	RSA-OAEP(public, ephemeral AES-256 key) (512) || AES-KWP(ephemeral key, key to import)
+//	RSA-OAEP(public, ephemeral AES-256 key) (512 bytes) || AES-KWP(ephemeral key, key to import)
 //
 // AES-KWP is defined in RFC 5649. Private keys are encoded as PKCS#8 (RFC 5958) and secret keys as raw bytes. OAEP uses
-// an empty label and oaepHash, also for MGF1. The hash is SHA-256, or SHA-1 if the HSM supports nothing stronger.
+// an empty label, and oaepHash is both the OAEP hash and the MGF1 hash. It is SHA-256, or SHA-1 if the HSM supports
+// nothing stronger.
 func (t *Token) ImportPair(ctx context.Context, tenant string) (public, blob []byte, oaepHash algs.Name, err error) {
 	const op = "hsm.ImportPair"
 	if err := t.lockKeygen(ctx, op); err != nil {
@@ -112,8 +115,9 @@ func transportTemplate() []*pkcs11.Attribute {
 // the HSM for EC. ImportWrapped checks the key's size or curve and tests the key once. If public is not empty, it must
 // be the matching DER SubjectPublicKeyInfo.
 //
-// It returns fault.Malformed for the field wrapped_key, with the same message for every defect, or for the field
-// public_key. Like GenerateKey, it returns fault.AlgorithmDisallowed for an unsupported algorithm.
+// If wrapped is invalid, ImportWrapped returns fault.Malformed for the request field wrapped_key, with the same message
+// for every defect. If public does not match, it returns fault.Malformed for the field public_key. It returns
+// fault.AlgorithmDisallowed for an unsupported algorithm.
 func (t *Token) ImportWrapped(
 	ctx context.Context, tenant string, pairBlob []byte, name algs.Name, wrapped, public []byte,
 ) (spki, blob []byte, err error) {
@@ -197,8 +201,8 @@ func (t *Token) importKey(ctx context.Context, op string, s *session, tenant str
 	return pub, blob, nil
 }
 
-// importTemplate returns the attributes of an imported key before it is rewrapped. An EC key temporarily allows both
-// signing and key agreement, which computePublic needs.
+// importTemplate returns the attributes that an imported key has until it is wrapped under the cluster's wrapping key.
+// During that time an EC key allows both signing and key agreement, because computePublic needs both.
 func (k *keyKind) importTemplate() []*pkcs11.Attribute {
 	if k.curve != nil {
 		return k.extractableTemplate([]uint{pkcs11.CKA_SIGN, pkcs11.CKA_DERIVE}, pkcs11.CKM_ECDSA, pkcs11.CKM_ECDH1_DERIVE)
@@ -228,9 +232,9 @@ func (t *Token) unwrapImported(ctx context.Context, op string, s *session, pairB
 	return received, err
 }
 
-// unwrapTransport unwraps the ephemeral AES key of an import. It tries each OAEP hash, because the import key pair may
-// have been generated on an HSM that supports a different one, and the HSM's error does not distinguish a wrong hash
-// from invalid input.
+// unwrapTransport unwraps the ephemeral AES key of an import. It tries each OAEP hash in turn, because the sender used
+// the hash chosen by the HSM that generated the import key pair, which may be another node's HSM. The error code does
+// not distinguish a wrong hash from invalid input.
 func (t *Token) unwrapTransport(s *session, pair pkcs11.ObjectHandle, block []byte) (h pkcs11.ObjectHandle, err error) {
 	for _, o := range importOAEP {
 		h, err = t.module.UnwrapKey(s.handle, o.mechanism(nil), pair, block, transportTemplate())
@@ -241,7 +245,8 @@ func (t *Token) unwrapTransport(s *session, pair pkcs11.ObjectHandle, block []by
 	return h, err
 }
 
-// classifyImportError attributes an import error to the wrapped key unless the HSM is unavailable.
+// classifyImportError decides whether an import failed because of the caller's input or because of the HSM. It returns
+// an "invalid wrapped key" error in the first case and err unchanged in the second.
 func (t *Token) classifyImportError(op string, s *session, err error) error {
 	if err == nil || errors.Is(err, fault.HSMUnavailable) || errors.Is(err, fault.Unavailable) {
 		return err
@@ -284,7 +289,7 @@ func (t *Token) checkImportedKey(s *session, k *keyKind, h pkcs11.ObjectHandle) 
 	}
 }
 
-// checkLength checks the length of a secret key against k.
+// checkLength returns an error unless the secret key h has a length that kind k allows.
 func (t *Token) checkLength(s *session, k *keyKind, h pkcs11.ObjectHandle) error {
 	value, err := readAttribute(t.module, s, h, pkcs11.CKA_VALUE_LEN)
 	if class := classOf(err); err != nil && class != classRequest {
@@ -307,12 +312,14 @@ func (t *Token) checkLength(s *session, k *keyKind, h pkcs11.ObjectHandle) error
 
 // secretKeyLength determines the length of a secret key by wrapping it with a temporary key and measuring the result.
 //
-// It first tries AES key wrap (RFC 3394), which accepts only multiples of 8 bytes and adds 8, and so gives the exact
-// length. It falls back to AES-KWP (RFC 5649), which pads the key and so gives only a range of lengths. If the HSM
-// rejected the RFC 3394 wrap, secretKeyLength returns the minimum of that range.
+// It first tries AES key wrap (RFC 3394), which accepts only multiples of 8 bytes and adds exactly 8 bytes, so the
+// result gives the exact length. It falls back to AES-KWP (RFC 5649), which pads the key, so the result gives only a
+// range of possible lengths. If the HSM supports RFC 3394 but rejected this key, secretKeyLength returns the minimum of
+// that range.
 //
-// If the HSM lacks RFC 3394, it returns the maximum, so an HMAC key that is up to 7 bytes too short is accepted. HMAC
-// treats such a key like its zero-padded form, and AES keys are not affected because their lengths are multiples of 8.
+// If the HSM does not support RFC 3394, secretKeyLength returns the maximum of the range, so an HMAC key that is up to
+// 7 bytes too short is accepted. HMAC treats such a key like its zero-padded form. AES keys are not affected, because
+// their lengths are multiples of 8.
 func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err error) {
 	wrapping, err := t.module.GenerateKey(s.handle, p11.Mechanism{Type: pkcs11.CKM_AES_KEY_GEN},
 		append(encodeAttributes(unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY)), append(encodeAttributes(usages(secretUsages, pkcs11.CKA_WRAP)),
@@ -338,8 +345,9 @@ func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err e
 
 var errLength = errors.New("key has the wrong length")
 
-// computePublic computes the public key of an EC private key, which has no CKA_EC_POINT in PKCS#11 v2.40. ECDH with the
-// curve's base point yields the x-coordinate, and a test signature selects between the two points that share it.
+// computePublic computes the public key of an EC private key object, because PKCS#11 v2.40 does not store CKA_EC_POINT
+// on private keys. ECDH with the curve's base point yields the public key's x-coordinate. Two points have that
+// coordinate, and a test signature shows which one is the public key.
 func (t *Token) computePublic(s *session, c *curve, h pkcs11.ObjectHandle) (*ecdsa.PublicKey, error) {
 	params := c.elliptic.Params()
 	base := append([]byte{4}, params.Gx.FillBytes(make([]byte, c.bytes))...)
@@ -348,7 +356,7 @@ func (t *Token) computePublic(s *session, c *curve, h pkcs11.ObjectHandle) (*ecd
 		return nil, err
 	}
 	digest := make([]byte, 32)
-	binary.BigEndian.PutUint64(digest, 1) // a zero digest would verify under both points
+	binary.BigEndian.PutUint64(digest, 1) // with a zero digest, the signature would verify under both points
 	raw, err := t.module.Sign(s.handle, p11.Mechanism{Type: pkcs11.CKM_ECDSA}, h, digest)
 	if err != nil {
 		return nil, err

@@ -19,11 +19,12 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// LabelJoin is the label of the key pair that unwraps the cluster keys during a join. Its presence marks the join as
-// incomplete, so any cluster keys in the HSM are not used.
+// LabelJoin is the label of the key pair that unwraps the cluster keys when a node joins. While this key pair exists,
+// the join counts as incomplete and any cluster keys in the HSM are not used.
 const LabelJoin = "cs-join"
 
-// joinSpec describes the LabelJoin key pair. The public key has no usages because it is only exported.
+// joinSpec describes the cs-join key pair. All usage attributes of the public key are false, because this HSM only
+// exports it and never computes with it.
 var joinSpec = keySpec{
 	label:     LabelJoin,
 	mechanism: pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN,
@@ -36,8 +37,8 @@ var joinSpec = keySpec{
 
 const joinKeyBits = 4096
 
-// receivedKeyAttributes returns the unwrap template of cs-join. Unwrapped keys are persistent and can be exported only
-// under a key that the security officer has marked as trusted.
+// receivedKeyAttributes returns the CKA_UNWRAP_TEMPLATE of the cs-join private key. It makes the unwrapped keys
+// persistent, and exportable only under a wrapping key that the security officer has marked as trusted.
 func receivedKeyAttributes() []attribute {
 	return []attribute{
 		{"CKA_CLASS", pkcs11.CKA_CLASS, uint(pkcs11.CKO_SECRET_KEY)},
@@ -53,14 +54,15 @@ func receivedKeyAttributes() []attribute {
 type JoinKeys struct {
 	// Node is the P-256 key that will identify the node.
 	Node []byte
-	// Join is the RSA-4096 key for TransferKeys. The operator who approves the join compares its SHA-256 fingerprint.
+	// Join is the RSA-4096 public key under which TransferKeys wraps the cluster keys. The operator who approves the
+	// join verifies its SHA-256 fingerprint.
 	Join []byte
 	// OAEPHash is the strongest OAEP hash that the HSM can unwrap with: SHA-256 or SHA-1.
 	OAEPHash algs.Name
 }
 
-// PrepareJoin prepares the HSM to receive the cluster keys. It generates the node key if it is missing and a new
-// cs-join key pair. It first deletes anything left by an earlier PrepareJoin or an incomplete ReceiveKeys, except the
+// PrepareJoin prepares the HSM to receive the cluster keys. It generates a new cs-join key pair, and also a node key if
+// the HSM has none. It first deletes anything left by an earlier PrepareJoin or an incomplete ReceiveKeys, except the
 // node key.
 //
 // It returns fault.Conflict if the HSM already holds cluster keys. On failure, it deletes the objects that it created
@@ -119,7 +121,7 @@ func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error
 		return keys, err
 	}
 	if len(found) == 0 {
-		made = append(made, node.label) // not yet published, so safe to delete
+		made = append(made, node.label) // no other node knows this key yet, so it can be deleted
 		if _, err := t.generate(s, node); err != nil {
 			return keys, fmt.Errorf("generate %s: %w", node.label, err)
 		}
@@ -134,7 +136,8 @@ func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error
 	return t.verifyJoinKeys(s, &joinSpec)
 }
 
-// verifyJoinKeys finds and tests the node key and the receiving key pair, and returns their public keys.
+// verifyJoinKeys finds and tests the node key and the RSA key pair that will unwrap transferred keys (cs-join or
+// cs-receive). It returns both public keys.
 func (t *Token) verifyJoinKeys(s *session, receiving *keySpec) (keys JoinKeys, err error) {
 	_, node, err := t.findNode(s, t.nodeSpec())
 	if err != nil {
@@ -162,9 +165,9 @@ func marshalKeys(keys *JoinKeys, node *ecdsa.PublicKey, join *rsa.PublicKey) (er
 	return err
 }
 
-// testJoinKey returns the strongest OAEP hash with which the HSM unwraps a random test key, and verifies that the HSM
-// enforces the unwrap template. The test key has the label of the key pair, so that it is deleted with the pair if the
-// test is interrupted.
+// testJoinKey unwraps a random test key with the join key pair and returns the strongest OAEP hash that works. It also
+// verifies that the HSM enforces the pair's CKA_UNWRAP_TEMPLATE. The test key gets the same label as the pair, so if
+// the test is interrupted, deleting the pair also deletes the test key.
 func (t *Token) testJoinKey(s *session, label string, pair pkcs11.ObjectHandle, pub *rsa.PublicKey) (hash algs.Name, err error) {
 	for _, o := range importOAEP {
 		key := make([]byte, keyBytes)
@@ -281,7 +284,7 @@ func (t *Token) deleteReceived(op string, s *session) error {
 	if err != nil {
 		return err
 	}
-	if pair == keys.ThisCluster && received == keys.UnknownCreator { // received keys are tagged like the pair
+	if pair == keys.ThisCluster && received == keys.UnknownCreator { // keys received by this join would carry our cluster ID
 		return fault.Wrap(fault.Conflict, op, "the HSM has keys that this join did not receive; nothing was deleted. "+
 			"To use them, delete "+LabelJoin+" with the vendor utility and join with --method preloaded", ErrNotOwner)
 	}
@@ -309,7 +312,7 @@ func (t *Token) deleteReceived(op string, s *session) error {
 func (t *Token) deleteLabels(op string, s *session, labels ...string) error {
 	for _, label := range labels {
 		var err error
-		if t.attached { // otherwise deleteLabel fails
+		if t.attached { // without a connection, deleteLabel reports the error
 			err = t.rejectForeign(op, s, label)
 		}
 		if errors.Is(err, ErrNotOwner) {

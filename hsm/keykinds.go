@@ -86,7 +86,7 @@ func ecKind(name algs.Name, c *curve, use uint, usage uint) *keyKind {
 		mechanism: use, usages: []uint{usage}, curve: c}
 	if usage == pkcs11.CKA_SIGN {
 		k.public = pkcs11.CKA_VERIFY
-	} // public keys need no usage for key agreement
+	} // an ECDH public key needs no usage attribute
 	return k
 }
 
@@ -156,7 +156,8 @@ func (k *keyKind) template(rows []attribute, allowed []uint, mechanisms ...uint)
 	}, usages(all, allowed...)))
 }
 
-// kindOf returns the key kind of an algorithm. If mechanisms are given in use, the kind must have one of them.
+// kindOf returns the keyKind for an algorithm. If use lists any PKCS#11 mechanisms, kindOf fails unless the algorithm's
+// mechanism is among them.
 func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
 	k := keyKindsByName[name]
 	if k == nil {

@@ -31,7 +31,8 @@ type cachedKey struct {
 	parsed atomic.Pointer[parsedKey]
 }
 
-// parsedKey caches the public key most recently passed by a caller, because parsing costs as much as signing.
+// parsedKey holds the public key that a caller last supplied for a cachedKey, in DER and parsed form. It is cached
+// because parsing a public key costs as much as signing.
 type parsedKey struct {
 	der []byte
 	key crypto.PublicKey
@@ -50,22 +51,22 @@ func (k *cachedKey) public(der []byte) (crypto.PublicKey, error) {
 	return pub, nil
 }
 
-// keyring is an LRU cache of unwrapped keys. Unwrapping costs as much as ten P-256 signatures. An evicted key is
-// destroyed when its last user releases it.
+// keyring is an LRU cache of keys that are unwrapped in the HSM. Unwrapping costs as much as ten P-256 signatures. An
+// evicted key is destroyed when the last operation that uses it releases it.
 //
-// All keys are unwrapped in one reserved session, the key session, and are destroyed when it closes. The keys of one
-// key session form a cache generation, which is unrelated to master key generations. If the HSM loses that session or
-// one of its keys, the whole cache generation is invalidated. The next unwrap waits until the old keys are released and
-// then opens a new session. Waiting prevents a call from using the wrong key if the HSM reuses a handle.
+// All keys are unwrapped in one reserved PKCS#11 session, the key session, and are destroyed when it closes. The keys
+// of one key session form a cache generation, which is unrelated to master key generations. If the HSM loses that
+// session or one of its keys, the whole cache generation is invalidated. The next unwrap waits until the old keys are
+// released and then opens a new session. Waiting prevents a call from using the wrong key if the HSM reuses a handle.
 type keyring struct {
 	mu              sync.Mutex
 	capacity        int
 	keys            map[[sha256.Size]byte]*cachedKey
 	recent          *list.List // *cachedKey values, most recently used first
 	generation      uint64
-	users           int           // references to keys of this generation, including evicted keys
+	users           int           // references to keys of the current cache generation, even if evicted
 	needsNewSession bool          // the key session must be replaced before the next unwrap
-	staleUsers      int           // references to keys of invalidated generations
+	staleUsers      int           // references to keys of invalidated cache generations
 	drained         chan struct{} // closed when staleUsers reaches zero; nil without waiters
 }
 
@@ -87,8 +88,9 @@ func (r *keyring) find(id [sha256.Size]byte) *cachedKey {
 	return k
 }
 
-// add caches a key that was unwrapped in the given cache generation and takes a reference to it. If that evicts an
-// unreferenced key, add returns it. A key from an invalidated generation is not cached.
+// add caches k, which was unwrapped in the given cache generation, and takes a reference to it. If this evicts a key
+// that is not in use, add returns the evicted key for the caller to destroy. If the cache was invalidated since k was
+// unwrapped, k is not cached.
 func (r *keyring) add(k *cachedKey, generation uint64) (evicted *cachedKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -135,7 +137,8 @@ func (r *keyring) release(k *cachedKey) (last bool) {
 	return false // destroyed with its session
 }
 
-// invalidate drops every key of a cache generation and requests a new key session. It is idempotent.
+// invalidate empties the cache and requests that the session that owns the cached keys be replaced. It does nothing if
+// the given cache generation was already invalidated.
 func (r *keyring) invalidate(generation uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -153,7 +156,7 @@ func (r *keyring) reset() {
 	r.needsNewSession = false
 }
 
-// nextGeneration starts a new cache generation. The caller must hold r.mu.
+// nextGeneration empties the cache and counts all outstanding key references as stale. The caller must hold r.mu.
 func (r *keyring) nextGeneration() {
 	r.staleUsers += r.users
 	r.users = 0
@@ -162,8 +165,9 @@ func (r *keyring) nextGeneration() {
 	r.generation++
 }
 
-// stale returns the cache generation and reports whether the key session must be replaced. If wait is not nil, it is
-// closed when the last key of the old session is released.
+// stale returns the current cache generation and reports in due whether the key session, which owns the cached keys,
+// must be replaced. If wait is not nil, keys of the old session are still in use, and wait is closed when the last one
+// is released.
 func (r *keyring) stale() (generation uint64, due bool, wait <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -179,11 +183,13 @@ func (r *keyring) markRenewed() {
 	r.needsNewSession = false
 }
 
-// unwrapper unwraps or finds a key, using the key session.
+// unwrapper obtains the handle of a key on a cache miss, by unwrapping the key or by finding a persistent object.
+// keeper is the session that owns the cached keys.
 type unwrapper func(keeper *session) (handle pkcs11.ObjectHandle, permanent bool, err error)
 
-// withKey calls f with an unwrapped key, and retries once with a new handle if the HSM has lost the key. f must be
-// idempotent and must not use another cached key.
+// withKey calls f with the cached key identified by id, calling unwrap on a cache miss. If the HSM no longer recognizes
+// the key's handle, withKey unwraps the key again and retries once. f must be idempotent and must not use another
+// cached key.
 func (t *Token) withKey(ctx context.Context, op string, s *session, id [sha256.Size]byte, unwrap unwrapper,
 	f func(*cachedKey) error) error {
 	for again := true; ; again = false {
@@ -239,11 +245,11 @@ func blobID(use string, parts ...[]byte) (id [sha256.Size]byte) {
 	return [sha256.Size]byte(h.Sum(id[:0]))
 }
 
-// acquireKey returns a reference to the key, unwrapping it on a cache miss.
+// acquireKey returns a reference to the cached key identified by id, unwrapping the key on a cache miss.
 //
-// Unwrapping requires the single key session, so concurrent misses unwrap a key only once. The caller waits for the key
-// session while it holds another session. That cannot deadlock with Token.exclusively, which acquires the key session
-// last.
+// All unwrapping happens in one reserved session, the key session, so concurrent misses unwrap a key only once. The
+// caller waits for the key session while it holds another session. That cannot deadlock with Token.exclusively, which
+// acquires the key session last.
 func (t *Token) acquireKey(ctx context.Context, op string, s *session, id [sha256.Size]byte, unwrap unwrapper) (*cachedKey, error) {
 	if k := t.ring.find(id); k != nil {
 		return k, nil
@@ -282,8 +288,8 @@ func (t *Token) acquireKey(ctx context.Context, op string, s *session, id [sha25
 	}
 }
 
-// renewKeySession replaces a lost key session after all of its keys are released, and returns the current cache
-// generation. The caller must hold the key session.
+// renewKeySession replaces keeper, the session that owns the cached keys, if the cache was invalidated. It first waits
+// until no operation uses the old keys. It returns the current cache generation. The caller must hold keeper.
 func (t *Token) renewKeySession(ctx context.Context, op string, keeper *session) (generation uint64, err error) {
 	generation, due, wait := t.ring.stale()
 	if !due {

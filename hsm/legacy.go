@@ -16,14 +16,14 @@ import (
 	"cryptoserve/hsm/internal/hkdf"
 )
 
-// legacyKeyKind describes the wrapped master key of an imported deployment, a 32-byte HMAC-SHA256 key.
+// legacyKeyKind describes a legacy key: the 32-byte HMAC-SHA256 master key imported from another deployment.
 var legacyKeyKind = func() *keyKind {
 	k := *keyKindsByName[algs.HMACSHA256]
 	k.maxImportBytes = k.bits / 8
 	return &k
 }()
 
-// LabelLegacy returns the HSM label of an imported deployment's master key.
+// LabelLegacy returns the HSM label of imported master key number n.
 func LabelLegacy(n uint32) string { return fmt.Sprintf("cs-legacy-%d", n) }
 
 // legacyObject describes the persistent object for an imported deployment's master key. It has the attributes of the
@@ -45,11 +45,12 @@ func legacyObject() object {
 	return o
 }
 
-// UnwrapLegacy imports the 32-byte master key (HKDF PRK) of another deployment, wrapped as for ImportWrapped. It leaves
-// no persistent object in the HSM. blob is the key wrapped under cs-wrap-secret-N, for use with LegacyExpand on any
-// node. kcv is the key check value: the first 8 bytes of HMAC-SHA256(key, "cryptoserve/kcv").
+// UnwrapLegacy imports the 32-byte master key (HKDF PRK) of another deployment. The key must be wrapped in the format
+// that ImportWrapped accepts. UnwrapLegacy leaves no persistent object in the HSM. blob is the key wrapped under
+// cs-wrap-secret-N, for use with LegacyExpand on any node. kcv is the key check value: the first 8 bytes of
+// HMAC-SHA256(key, "cryptoserve/kcv").
 //
-// Like ImportWrapped, it returns fault.Malformed for the field wrapped_key.
+// If wrapped is invalid, UnwrapLegacy returns fault.Malformed for the request field wrapped_key.
 func (t *Token) UnwrapLegacy(ctx context.Context, tenant string, pairBlob, wrapped []byte) (blob, kcv []byte, err error) {
 	const op = "hsm.UnwrapLegacy"
 	err = t.doLegacy(ctx, op, func(s *session) error {
@@ -120,7 +121,8 @@ func (t *Token) legacyKCV(ctx context.Context, op string, s *session, blob []byt
 	return kcv, err
 }
 
-// storeLegacy creates the object unless the same key already exists, and syncs it to disk.
+// storeLegacy stores an imported master key as the HSM object cs-legacy-<n>, unless that object already holds the same
+// key, and syncs the HSM's files to disk.
 func (t *Token) storeLegacy(ctx context.Context, op string, s *session, n uint32, kcv, pairBlob, wrapped []byte) error {
 	label := LabelLegacy(n)
 	found, err := t.findLabel(s, label)
@@ -201,9 +203,9 @@ func (t *Token) findLegacy(s *session, n uint32, kcv []byte) (h pkcs11.ObjectHan
 // MaxLegacyExpand is the maximum output length of LegacyExpand in bytes.
 const MaxLegacyExpand = 64
 
-// LegacyExpand is like Expand but derives 1 to MaxLegacyExpand bytes from the master key of an imported deployment. It
-// uses the object cs-legacy-<n> if this HSM has one with the check value kcv, and otherwise the blob from UnwrapLegacy.
-// It returns fault.Conflict if the blob does not match kcv.
+// LegacyExpand is like Expand but derives 1 to MaxLegacyExpand bytes from a master key that was imported from another
+// deployment. If this HSM has an object cs-legacy-<n> with the check value kcv, LegacyExpand uses it. Otherwise it
+// unwraps blob, the wrapped key from UnwrapLegacy, and returns fault.Conflict if that key does not match kcv.
 func (t *Token) LegacyExpand(ctx context.Context, n uint32, blob, kcv, info []byte, length int) (secret.Bytes, error) {
 	const op = "hsm.LegacyExpand"
 	if length < 1 || length > MaxLegacyExpand {

@@ -25,7 +25,8 @@ type keySet struct {
 	identity   *keyIdentity
 }
 
-// keyIdentity holds the values that identify the loaded keys across reconnections.
+// keyIdentity holds the check values and the node public key of the loaded keys. After a reconnection, they show
+// whether the HSM still holds the same keys.
 type keyIdentity struct {
 	master      []byte // key check values, 8 bytes each
 	wrapPrivate []byte
@@ -98,8 +99,8 @@ func (k KCVs) differs(other KCVs) (label string, differs bool) {
 }
 
 // Provisioned reports whether the HSM holds the appliance's keys. It returns false during an incomplete join. If only
-// some keys exist, it returns an error that names the missing ones, so that the caller does not generate new keys next
-// to old ones.
+// some of the keys exist, it returns an error that names the missing ones, so that the caller does not mix newly
+// generated keys with the existing ones.
 func (t *Token) Provisioned(ctx context.Context) (bool, error) {
 	const op = "hsm.Provisioned"
 	var present, missing []string
@@ -127,7 +128,8 @@ func (t *Token) Provisioned(ctx context.Context) (bool, error) {
 	}
 }
 
-// inventory partitions the expected labels into present and missing. joining reports whether the HSM holds cs-join.
+// inventory reports which of the appliance's key labels exist in the HSM and which are missing. joining is true if the
+// HSM holds the cs-join key pair, which marks an incomplete join.
 func (t *Token) inventory(s *session) (present, missing []string, joining bool, err error) {
 	for _, label := range append(labels(t.specs), LabelJoin) {
 		found, err := t.findLabel(s, label)
@@ -163,8 +165,9 @@ func findLabel(m p11.Module, s *session, label string) ([]pkcs11.ObjectHandle, e
 // Load finds the keys by label, checks their attributes and check values, tests them and makes them the Token's active
 // keys.
 //
-// It returns fault.Conflict if an object is duplicated or has a wrong attribute, or, wrapping ErrOtherMaster, if the
-// keys differ from those loaded before. If a key is missing, it returns fault.Unavailable wrapping ErrNotProvisioned.
+// It returns fault.Conflict if an object is duplicated or has a wrong attribute. If the keys differ from those loaded
+// before, it returns fault.Conflict wrapping ErrOtherMaster. If a key is missing, it returns fault.Unavailable wrapping
+// ErrNotProvisioned.
 func (t *Token) Load(ctx context.Context) error {
 	return t.doSearch(ctx, "hsm.Load", t.load)
 }
@@ -194,7 +197,7 @@ func (t *Token) load(s *session) error {
 	return nil
 }
 
-// findKeys finds and verifies the node key and the shared keys of every generation.
+// findKeys finds and verifies the node key and every generation of the master and wrapping keys.
 func (t *Token) findKeys(s *session) (*keySet, error) {
 	keys, err := t.findSharedKeys(s)
 	if err != nil {
@@ -207,7 +210,7 @@ func (t *Token) findKeys(s *session) (*keySet, error) {
 	return keys, err
 }
 
-// findSharedKeys finds and verifies the keys of generation 1.
+// findSharedKeys finds and verifies the master and wrapping keys of generation 1.
 func (t *Token) findSharedKeys(s *session) (*keySet, error) {
 	first, kcvs, err := t.findGeneration(s, 1)
 	if err != nil {
@@ -227,7 +230,7 @@ func (t *Token) findNode(s *session, sp *keySpec) (pkcs11.ObjectHandle, *ecdsa.P
 	if err != nil {
 		return 0, nil, err
 	}
-	if len(public) != 1 { // find just saw exactly one
+	if len(public) != 1 { // t.find saw exactly one public key a moment ago
 		return 0, nil, pkcs11.Error(pkcs11.CKR_OBJECT_HANDLE_INVALID)
 	}
 	point, err := readAttribute(t.module, s, public[0], pkcs11.CKA_EC_POINT)
@@ -245,7 +248,8 @@ func (t *Token) findNode(s *session, sp *keySpec) (pkcs11.ObjectHandle, *ecdsa.P
 	return private, pub, nil
 }
 
-// find checks the objects of a key and returns the handle of the secret or private key.
+// find looks up the HSM objects with the label in sp, verifies their number and attributes, and returns the handle of
+// the secret or private key.
 func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 	const op = "hsm.Load"
 	found, err := t.findLabel(s, sp.label)
@@ -291,8 +295,9 @@ func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 	return handle, nil
 }
 
-// verifyGeneration uses every key of a generation once and returns the check values. This verifies that the objects
-// contain key material (a full disk can leave them empty) and that the HSM enforces the restrictions that it reports.
+// verifyGeneration uses the master key and both wrapping keys of a generation once and returns their check values. This
+// verifies that the objects contain key material (a full disk can leave them empty) and that the HSM enforces the
+// restrictions that it reports.
 func (t *Token) verifyGeneration(s *session, keys *masterKeys, generation uint32) (kcvs KCVs, err error) {
 	if kcvs.Master, err = t.hmacKCV(s, keys.master); err != nil {
 		return kcvs, fmt.Errorf("verify %s: %w", LabelOf(LabelMaster, generation), err)
@@ -337,9 +342,10 @@ func (t *Token) hmac(s *session, key pkcs11.ObjectHandle, message []byte) ([]byt
 // keyWrap returns the AES-KWP mechanism. profiledModule translates it to the module's mechanism number.
 func keyWrap() p11.Mechanism { return p11.Mechanism{Type: keyWrapKWP} }
 
-// verifyWrappingKey verifies that the HSM enforces a wrapping key's unwrap template, and returns the key's check value.
-// It wraps a generated secret key and expects the HSM to reject unwrapping it as an extractable, readable or persistent
-// key. The wrapping key for private keys must reject any secret key.
+// verifyWrappingKey verifies that the HSM enforces the CKA_UNWRAP_TEMPLATE of a wrapping key, and returns the wrapping
+// key's check value. It wraps a temporary secret key and expects the HSM to reject unwrapping it as an extractable,
+// readable or persistent key. If class is CKO_PRIVATE_KEY, the wrapping key is only for private keys, so the HSM must
+// reject the secret key under any template.
 func (t *Token) verifyWrappingKey(s *session, key pkcs11.ObjectHandle, class uint) (kcv []byte, err error) {
 	made, err := t.module.GenerateKey(s.handle, p11.Mechanism{Type: pkcs11.CKM_GENERIC_SECRET_KEY_GEN},
 		append(secretTemplate(false, true, true), pkcs11.NewAttribute(pkcs11.CKA_VALUE_LEN, keyBytes)))
@@ -382,8 +388,9 @@ func (t *Token) verifyUnwrapped(s *session, key pkcs11.ObjectHandle, wrapped []b
 	return t.verifyMAC(s, keyKindsByName[algs.HMACSHA256], made, h)
 }
 
-// wrappingKCV returns the check value of a wrapping key: the first 8 bytes of SHA-256(KWP(key, 32 zero bytes)). The
-// usual encryption or CMAC of zeros is unavailable because the key can only wrap and unwrap.
+// wrappingKCV returns the check value of a wrapping key: the first 8 bytes of SHA-256(KWP(key, 32 zero bytes)). A
+// conventional check value, computed by encrypting or MACing zeros, is not possible because the key can only wrap and
+// unwrap.
 func (t *Token) wrappingKCV(s *session, key pkcs11.ObjectHandle) (kcv []byte, err error) {
 	zeros, err := t.module.CreateObject(s.handle, append(secretTemplate(false, true, true),
 		pkcs11.NewAttribute(pkcs11.CKA_VALUE, make([]byte, keyBytes))))
@@ -405,8 +412,8 @@ func (t *Token) wrappingKCV(s *session, key pkcs11.ObjectHandle) (kcv []byte, er
 // kcvPairKind describes the temporary key pair used by unwrapZeros.
 var kcvPairKind = rsaKind("check value key pair", 2048, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
-// unwrapZeros imports a key of 32 zero bytes through a temporary RSA-OAEP key pair. refused is the error from the
-// attempt to create the key directly.
+// unwrapZeros imports a key of 32 zero bytes through a temporary RSA-OAEP key pair, for HSMs that reject plaintext keys
+// in C_CreateObject. refused is that rejection, which is included in the returned error if the import also fails.
 func (t *Token) unwrapZeros(s *session, refused error) (zeros pkcs11.ObjectHandle, err error) {
 	private, public, err := t.generateSessionKey(s, kcvPairKind)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// profiledModule translates standard PKCS#11 v3.1 calls for a module according to its profile.
+// profiledModule wraps a PKCS#11 module and adapts standard PKCS#11 v3.1 templates and mechanism numbers to the
+// vendor's deviations, as described by the profile.
 type profiledModule struct {
 	p11.Module
 	profile *Profile

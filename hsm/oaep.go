@@ -29,7 +29,8 @@ type oaep struct {
 
 var (
 	oaepSHA256 = &oaep{algs.SHA256, crypto.SHA256, pkcs11.CKM_SHA256, pkcs11.CKG_MGF1_SHA256, true}
-	// importOAEP lists the hashes for unwrapping, strongest first. Unwrapping uses no label.
+	// importOAEP lists the RSA-OAEP hashes that can be used to unwrap imported or transferred keys, strongest first.
+	// Unwrapping uses no OAEP label.
 	importOAEP = []*oaep{
 		{algs.SHA256, crypto.SHA256, pkcs11.CKM_SHA256, pkcs11.CKG_MGF1_SHA256, false},
 		{SHA1, crypto.SHA1, pkcs11.CKM_SHA_1, pkcs11.CKG_MGF1_SHA1, false},
@@ -115,8 +116,8 @@ func (t *Token) roundTripOAEP(s *session, k *keyKind, pub *rsa.PublicKey, h pkcs
 	return nil
 }
 
-// verifyOAEP tests decryption without a label. If the kind requires labels, it also checks that the correct label is
-// accepted and a wrong one is rejected, because SoftHSM2 silently ignores labels.
+// verifyOAEP tests that the key h decrypts a ciphertext that has no OAEP label. If k requires label support, it also
+// checks that the correct label is accepted and a wrong one is rejected, because SoftHSM2 silently ignores labels.
 func (t *Token) verifyOAEP(s *session, k *keyKind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
 	key := pub.(*rsa.PublicKey)
 	if err := t.roundTripOAEP(s, k, key, h, nil); err != nil {

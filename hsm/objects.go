@@ -13,7 +13,8 @@ import (
 	"cryptoserve/hsm/profile"
 )
 
-// Labels of the appliance's HSM objects. The numeric suffix is the key generation.
+// Labels of the appliance's HSM objects. The numeric suffix is the key generation, which increases with each master key
+// rotation.
 const (
 	LabelMaster      = profile.LabelMaster
 	LabelWrapPrivate = "cs-wrap-private-1"
@@ -55,8 +56,8 @@ type keySpec struct {
 	public    *object
 }
 
-// keySpecs lists the appliance's persistent keys. Every usage is set explicitly because module defaults differ:
-// SoftHSM2 defaults SIGN, ENCRYPT, WRAP and UNWRAP to true and SENSITIVE to false.
+// keySpecs lists the appliance's persistent keys. Every usage attribute is set explicitly because module defaults
+// differ: SoftHSM2 defaults SIGN, ENCRYPT, WRAP and UNWRAP to true and SENSITIVE to false.
 var keySpecs = []keySpec{
 	{
 		label:     LabelMaster,
@@ -84,7 +85,7 @@ var keySpecs = []keySpec{
 	},
 }
 
-// keyBytes is the length of every persistent secret key.
+// keyBytes is the length in bytes of every persistent secret key.
 const keyBytes = 32
 
 func secretKey(keyType, mechanism uint, unwrap []attribute, allowed ...uint) object {
@@ -102,7 +103,7 @@ func secretKey(keyType, mechanism uint, unwrap []attribute, allowed ...uint) obj
 	}, usages(secretUsages, allowed...))}
 }
 
-// privateKey is a persistent, non-extractable private key that is restricted to one mechanism.
+// privateKey describes a persistent, non-extractable private key that is restricted to one mechanism.
 func privateKey(keyType, mechanism uint, unwrap []attribute, allowed ...uint) object {
 	return object{class: pkcs11.CKO_PRIVATE_KEY, unwrap: unwrap, attributes: slices.Concat([]attribute{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, keyType},
@@ -116,7 +117,8 @@ func privateKey(keyType, mechanism uint, unwrap []attribute, allowed ...uint) ob
 	}, usages(privateUsages, allowed...))}
 }
 
-// publicKey is the persistent public key of a pair. parameters are the attributes that are specific to the key type.
+// publicKey describes the persistent public key of a key pair. parameters holds the attributes that are specific to the
+// key type.
 func publicKey(keyType uint, parameters []attribute, allowed ...uint) *object {
 	return &object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, keyType},
@@ -188,8 +190,9 @@ func encodeAttributes(rows []attribute) []*pkcs11.Attribute {
 	return out
 }
 
-// check reads back every attribute that the profile does not omit and fails if one differs. Values in a nested template
-// cannot be read, so verifyWrappingKey tests their effect instead.
+// check reads the attributes of the HSM object h and fails if one differs from o. It skips attributes that the module's
+// profile omits. The values inside CKA_UNWRAP_TEMPLATE cannot be read back, so verifyWrappingKey tests their effect
+// instead.
 func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, label string) error {
 	rows := append(slices.Clone(o.attributes),
 		attribute{"CKA_CLASS", pkcs11.CKA_CLASS, o.class},
@@ -239,7 +242,8 @@ func wasUnwrapped(m p11.Module, s *session, h pkcs11.ObjectHandle) bool {
 	return err == nil && attributeEquals(attribute{want: false}, local)
 }
 
-// attributeError returns an error that names the mismatched attribute. It returns HSM failures unchanged.
+// attributeError converts the failed check of an attribute to an error that names the object and the attribute. If err
+// indicates an HSM failure rather than a mismatch, it is returned unchanged.
 func attributeError(label, name string, err error) error {
 	switch classOf(err) {
 	case classNone, classRequest:

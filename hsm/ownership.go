@@ -11,13 +11,14 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Cluster identifies the cluster that uses the HSM. Several clusters can share a partition, for example after a test
-// restore, so a label does not prove ownership. Ownership is recorded in each persistent object's CKA_ID, as
-// "LABEL@CLUSTER".
+// Cluster identifies the cluster that uses the HSM. Several clusters can share an HSM partition, for example after a
+// test restore, so an object's label does not show which cluster owns it. The owner is therefore recorded in each
+// persistent object's CKA_ID, as "LABEL@CLUSTER".
 type Cluster struct {
-	// ID is the cluster ID. If it is empty, no object counts as this cluster's.
+	// ID is the cluster ID. If it is empty, no HSM object is treated as owned by this cluster.
 	ID string
-	// Untagged leaves the ID out of new objects. Releases before protocol version 4 require CKA_ID to equal the label.
+	// Untagged omits the cluster ID from the CKA_ID of new objects. Releases older than cluster protocol version 4
+	// require CKA_ID to equal the label.
 	Untagged bool
 	// Inherited means that this cluster started with another cluster's keys, so objects without a cluster ID may belong
 	// to the other cluster.
@@ -76,7 +77,7 @@ func (t *Token) creatorOfObject(s *session, h pkcs11.ObjectHandle, label string)
 	}
 }
 
-// creatorOf returns the creator of the objects with these labels.
+// creatorOf reports which cluster created the HSM objects with these labels.
 func (t *Token) creatorOf(s *session, labels ...string) (keys.Creator, error) {
 	creator := keys.NoObjects
 	for _, label := range labels {
@@ -95,7 +96,8 @@ func (t *Token) creatorOf(s *session, labels ...string) (keys.Creator, error) {
 	return creator, nil
 }
 
-// Creator reports which cluster created the HSM's objects of a generation, whether or not they are usable.
+// Creator reports which cluster created the master and wrapping keys of the given generation in this HSM, whether or
+// not the keys are usable.
 func (t *Token) Creator(ctx context.Context, generation uint32) (creator keys.Creator, err error) {
 	err = t.doSearch(ctx, "hsm.Creator", func(s *session) error {
 		creator, err = t.creatorOf(s, labels(t.generationSpecs(generation))...)
@@ -104,8 +106,8 @@ func (t *Token) Creator(ctx context.Context, generation uint32) (creator keys.Cr
 	return creator, err
 }
 
-// ProvisionedBy reports whether the node key is tagged with the given cluster ID. Checking one key is enough, because
-// Provision creates all keys or none.
+// ProvisionedBy reports whether the given cluster generated the HSM's keys, by reading the cluster ID in the node key's
+// CKA_ID. Checking one key is enough, because Provision creates all keys or none.
 func (t *Token) ProvisionedBy(ctx context.Context, cluster string) (bool, error) {
 	var tag string
 	err := t.doSearch(ctx, "hsm.ProvisionedBy", func(s *session) error {

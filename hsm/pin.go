@@ -84,9 +84,9 @@ func indeterminateLoginError(op string, cause error) error {
 		"so login is not retried; verify the PIN by logging in with the vendor utility, then restart", errors.Join(ErrPIN, cause))
 }
 
-// tryPIN calls login if checkPINAttempt allows it, and records the outcome. It also returns ErrPIN if the helper
-// process exits during a login with a PIN that was never accepted, so that a supervisor does not restart the process
-// and retry the PIN.
+// tryPIN calls login if checkPINAttempt allows it, and records the outcome. If the helper process exits during the
+// login and the HSM has never accepted this PIN, tryPIN returns ErrPIN. The PIN may be wrong, and ErrPIN keeps a
+// supervisor from restarting the daemon and trying it again.
 func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
 	if err := c.checkPINAttempt(op, countLow); err != nil {
 		return err

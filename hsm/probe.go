@@ -24,10 +24,12 @@ type Refusal struct {
 
 // Verdict is the result of testing an HSM's compatibility.
 type Verdict struct {
-	// Keys is the supported level. If it is empty, the HSM is unusable and Why gives the reason.
+	// Keys is the level of key support: KeysFull or KeysDeriveOnly. If it is empty, the HSM is unusable and Why gives
+	// the reason.
 	Keys Level
 	Why  string
-	// Profile is a profile that works with the HSM. Known reports whether it is built in and selected automatically.
+	// Profile is a module profile that works with the HSM. Known is true if it is a built-in profile that is selected
+	// automatically.
 	Profile *Profile
 	Known   bool
 }
@@ -56,8 +58,9 @@ func newProber(t *Token, s *session) *prober {
 	return &prober{t: &Token{cfg: t.cfg, slot: t.slot, module: module, attached: true}, s: s, profile: &p}
 }
 
-// run adapts the profile until every key can be generated and used. It starts with session objects. If the HSM holds
-// none of the appliance's keys, it repeats the test with persistent objects, for which some modules are stricter.
+// run adapts the profile until every key can be generated and used. It first tests with session objects. If empty is
+// true, meaning that the HSM holds none of the appliance's keys, it repeats the test with persistent objects, for which
+// some modules are stricter.
 func (x *prober) run(empty bool) Verdict {
 	given := x.t.cfg.Profile
 	changed := false
@@ -97,7 +100,8 @@ func (x *prober) tryAll() (*keySpec, error) {
 	return nil, nil
 }
 
-// try generates a key and uses it. A key that must be created with the vendor utility is tested in place.
+// try generates a test key as described by sp and uses it. If the module cannot generate this key, try tests the
+// existing key that was created with the vendor utility instead.
 func (x *prober) try(sp *keySpec) (err error) {
 	if !x.profile.CanGenerate(sp.label) {
 		found, err := x.t.findLabel(x.s, sp.label)
@@ -247,8 +251,9 @@ func attributeGroups(sp *keySpec) []attributeGroup {
 	return all
 }
 
-// tryWithAttribute tests whether the HSM accepts one optional attribute. It generates the key with that attribute and
-// without all other optional ones. name is the attribute, and in is its object group, as in Profile.Omit.
+// tryWithAttribute tests whether the HSM accepts one optional attribute, by generating a test key that has this
+// attribute and no other optional ones. name is the attribute's name. The parameter in is the Profile.Omit group to
+// test it in, such as "hmac" or "public".
 func (x *prober) tryWithAttribute(sp *keySpec, in, name string) error {
 	kept := x.profile.Omit
 	defer func() { x.profile.Omit = kept }()
@@ -283,7 +288,7 @@ func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 		all = append(all, profileChange{"CKA_EXTRACTABLE with CKA_WRAP_WITH_TRUSTED", func(p *Profile) { p.Trust = "" }})
 	}
 	if len(sp.private.unwrap) > 0 {
-		return all // if wrapping keys still fail, the HSM is derive-only
+		return all // no other change applies to wrapping keys
 	}
 	if x.profile.SessionKeys == nil && !x.permanent {
 		all = append(all, profileChange{"CKA_TOKEN false", func(p *Profile) { p.SessionKeys = &no }})
@@ -301,8 +306,9 @@ func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 	return all
 }
 
-// relax applies the smallest set of profile changes with which the HSM generates the key without optional attributes.
-// It returns the key's spec under the new profile, or nil if no set works.
+// relax searches for the smallest set of candidateChanges under which the HSM can generate the key, with all optional
+// attributes omitted, and applies that set to the profile. It returns the key's spec under the new profile, or nil if
+// no set works.
 func (x *prober) relax(sp *keySpec) *keySpec {
 	first, all := *x.profile, x.candidateChanges(sp)
 	var sets []uint
@@ -354,7 +360,8 @@ func (x *prober) omitRejectedAttributes(sp *keySpec) {
 // keyTypeSHA256HMAC is CKK_SHA256_HMAC.
 const keyTypeSHA256HMAC = 0x2B
 
-// diagnoseGeneration extends a key generation error with the attributes that the HSM rejects.
+// diagnoseGeneration investigates why generating a key failed. If it can identify the attributes that the HSM rejects,
+// it returns an error that names them. Otherwise it returns err.
 func (t *Token) diagnoseGeneration(s *session, sp *keySpec, err error) error {
 	if class := classOf(err); class != classRequest && class != classUnspecific || t.checkHealth(s) != nil {
 		return err

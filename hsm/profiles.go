@@ -14,7 +14,8 @@ const (
 	KeysDeriveOnly = profile.KeysDeriveOnly
 )
 
-// keyWrapKWP is the standard number of RFC 5649 key wrap. profiledModule translates it for each module.
+// keyWrapKWP is the standard PKCS#11 mechanism number for RFC 5649 key wrap. profiledModule replaces it with the
+// vendor's number where that differs.
 const keyWrapKWP = profile.KeyWrapKWP
 
 // Profiles returns the built-in profiles.

@@ -103,8 +103,8 @@ func (t *Token) leftoverObjectsError(cause error) error {
 		"; they protect no data, so delete them with the vendor utility and retry", cause)
 }
 
-// generate generates one key and returns its object handles. If the profile reserves the key for the vendor utility,
-// generate only checks that the key exists and returns no handles.
+// generate generates one key or key pair and returns its object handles. If the profile says that this key must be
+// created with the vendor utility, generate only checks that the key exists and returns no handles.
 func (t *Token) generate(s *session, sp *keySpec) ([]pkcs11.ObjectHandle, error) {
 	if p := t.module.profile; !p.CanGenerate(sp.label) {
 		found, err := t.findLabel(s, sp.label)
@@ -129,7 +129,8 @@ func (t *Token) generate(s *session, sp *keySpec) ([]pkcs11.ObjectHandle, error)
 	return []pkcs11.ObjectHandle{pub, priv}, nil
 }
 
-// vendorKeyError is the error for a missing key that the profile reserves for the vendor utility.
+// vendorKeyError returns the error for a missing key that the module cannot generate and that the operator must create
+// with the vendor utility.
 func vendorKeyError(p *Profile, label string) error {
 	fix := cmp.Or(p.Advice, "create it with the vendor utility")
 	if strings.HasPrefix(label, profile.MasterPrefix) {

@@ -13,7 +13,7 @@ const (
 	maxRandom = 1 << 20
 	// randomChunk is the maximum size of one C_GenerateRandom request, small enough for every HSM.
 	randomChunk = 1024
-	// minRandom is the minimum request size that libkmsp11 accepts.
+	// minRandom is the smallest C_GenerateRandom request, in bytes, that libkmsp11 (Google Cloud KMS) accepts.
 	minRandom = 8
 )
 

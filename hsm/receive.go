@@ -12,12 +12,12 @@ import (
 )
 
 // ReceiveKeys unwraps the cluster keys into an HSM prepared by PrepareJoin, with the attributes listed in objects.go.
-// It reconnects, verifies the keys against the transfer's check values, deletes cs-join and loads the keys. It is safe
-// to retry, even after a crash: if the keys were already received, it only loads them.
+// It reconnects, verifies the keys against the transfer's check values, deletes the cs-join key pair and loads the
+// keys. It is safe to retry, even after a crash: if the keys were already received, it only loads them.
 //
-// On failure, it deletes the unwrapped keys and keeps cs-join for another attempt. It returns fault.Malformed for the
-// field transfer if a key is not wrapped for this HSM, and fault.Conflict wrapping ErrOtherMaster if a check value
-// differs.
+// On failure, it deletes the unwrapped keys and keeps cs-join for another attempt. If a key is not wrapped for this
+// HSM, it returns fault.Malformed for the request field "transfer". If a check value differs, it returns fault.Conflict
+// wrapping ErrOtherMaster.
 func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 	const op = "hsm.ReceiveKeys"
 	return t.doExclusive(ctx, op, func(all []*session) error {
@@ -68,7 +68,7 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	if err != nil {
 		return err
 	}
-	// Deleting cs-join commits the join, so the keys must be on disk first.
+	// Deleting the cs-join key pair marks the join as complete, so the received keys must be on disk first.
 	if err := t.syncFiles(op); err != nil {
 		return err
 	}
@@ -79,7 +79,8 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	return t.syncFiles(op)
 }
 
-// unwrapKeys unwraps the three keys of a generation with the receiving key pair and checks their attributes.
+// unwrapKeys unwraps the master key and the two wrapping keys in transfer, using the RSA key pair that receiving
+// describes, and checks their attributes.
 func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving *keySpec, rows []keySpec) error {
 	at := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == transfer.OAEPHash })
 	if at < 0 {
@@ -111,8 +112,9 @@ func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving 
 	return nil
 }
 
-// unwrapKey unwraps one shared key. CKA_MODIFIABLE comes last because SoftHSM2 rejects later attributes in C_UnwrapKey
-// with CKR_ATTRIBUTE_READ_ONLY. SoftHSM2 also rejects CKA_VALUE_LEN, so the key check value covers the length instead.
+// unwrapKey unwraps one transferred master or wrapping key. CKA_MODIFIABLE comes last in the template, because
+// SoftHSM2's C_UnwrapKey rejects any attribute after it with CKR_ATTRIBUTE_READ_ONLY. SoftHSM2 also rejects
+// CKA_VALUE_LEN, so it is omitted; a key of the wrong length is detected by its check value instead.
 func (t *Token) unwrapKey(s *session, hash *oaep, pair pkcs11.ObjectHandle, blob []byte, sp *keySpec) error {
 	first := sp.private
 	first.attributes = slices.DeleteFunc(slices.Clone(first.attributes), func(a attribute) bool {
@@ -154,9 +156,9 @@ func checkKeysMatch(op string, keys *keySet, want KCVs) error {
 	return nil
 }
 
-// AdoptKeys loads cluster keys that the HSM already holds because nodes share it or the vendor utility copied them. It
-// generates the node key if it is missing. The keys must match want; an empty want accepts any keys, for a node that
-// learns the cluster's check values later.
+// AdoptKeys loads cluster keys that the HSM already holds, either because several nodes share the HSM or because the
+// keys were copied with the vendor utility. It generates the node key if it is missing. The keys must match the check
+// values in want. An empty want accepts any keys, for a node that learns the cluster's check values later.
 //
 // A cloned HSM may hold the source node's key, and that cannot be detected. AdoptKeys therefore reuses an existing node
 // key only if Config.NodeLabel is not the default, and returns fault.Conflict for an existing cs-node.

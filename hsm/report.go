@@ -38,7 +38,8 @@ type Report struct {
 	Missing []string
 	// Kinds has an entry for each algorithm that is offered for HSM-protected keys.
 	Kinds []Kind
-	// Refused and Verdict are the results of generating and using test keys. They are set only if LoggedIn is true.
+	// Refused lists the attributes and operations that the HSM rejected for the test keys, and Verdict is the overall
+	// result of the test. Both are set only if LoggedIn is true.
 	Refused []Refusal
 	Verdict Verdict
 
@@ -48,8 +49,9 @@ type Report struct {
 // Kind describes the HSM's support for one algorithm.
 type Kind struct {
 	Algorithm algs.Name
-	// Missing lists the mechanisms that the algorithm requires and the HSM lacks. RSA-OAEP also requires SHA-256 and
-	// labels, which the mechanism list does not show; the first GenerateKey call tests them.
+	// Missing lists the mechanisms that the algorithm requires and the HSM lacks. RSA-OAEP also requires support for
+	// SHA-256 and OAEP labels. The HSM's mechanism list does not show that support, so the first GenerateKey call tests
+	// it.
 	Missing []string
 }
 
@@ -70,8 +72,9 @@ type ObjectCount struct {
 }
 
 // Probe reports the HSM's capabilities. If a PIN is configured, it logs in once, counts the appliance's keys, and
-// generates, uses and deletes test keys labeled cs-probe. The test keys are session objects. Persistent objects are
-// used if the HSM lacks session objects or holds no appliance keys yet.
+// generates, uses and deletes test keys labeled cs-probe. The test keys are session objects where the HSM supports
+// them, and persistent objects otherwise. If the HSM holds no appliance keys yet, the test is repeated with persistent
+// objects.
 func Probe(ctx context.Context, c Config) (Report, error) {
 	const op = "hsm.Probe"
 	c, err := c.withDefaults()

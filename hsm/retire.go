@@ -8,10 +8,10 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// DropGeneration deletes the keys of a retired generation regardless of which cluster created them, so the caller must
-// have the operator's confirmation. If the master key's check value differs from Config.CheckValue, the generation is
-// left in place. DropGeneration is idempotent, including across nodes that share the HSM. It must not be called while
-// the keys are still needed.
+// DropGeneration deletes the master and wrapping keys of a retired generation from the HSM. It deletes them even if
+// another cluster created them, so the caller must have the operator's confirmation. If the master key's check value
+// differs from Config.CheckValue, nothing is deleted. DropGeneration is idempotent, including across nodes that share
+// the HSM. It must not be called while the keys are still needed.
 func (t *Token) DropGeneration(ctx context.Context, generation uint32) error {
 	const op = "hsm.DropGeneration"
 	return t.removeGeneration(ctx, op, generation, func(s *session, labels []string) error {
@@ -20,7 +20,7 @@ func (t *Token) DropGeneration(ctx context.Context, generation uint32) error {
 		if err != nil {
 			return err
 		}
-		if len(found) == 0 { // no check value identifies the wrapping keys
+		if len(found) == 0 { // no master key to verify, so delete only this cluster's objects
 			return t.deleteOwn(op, s, labels...)
 		}
 		for _, h := range found {
@@ -42,8 +42,8 @@ func (t *Token) DropGeneration(ctx context.Context, generation uint32) error {
 	})
 }
 
-// DiscardGeneration deletes the keys that this cluster created for a canceled rotation. Keys that are not tagged with
-// the cluster ID are left in place.
+// DiscardGeneration deletes the master and wrapping keys that this cluster created for a master key rotation that was
+// then canceled. Keys whose CKA_ID does not carry this cluster's ID are left in place.
 func (t *Token) DiscardGeneration(ctx context.Context, generation uint32) error {
 	const op = "hsm.DiscardGeneration"
 	return t.removeGeneration(ctx, op, generation, func(s *session, labels []string) error {
@@ -51,8 +51,9 @@ func (t *Token) DiscardGeneration(ctx context.Context, generation uint32) error 
 	})
 }
 
-// removeGeneration unloads a generation and calls remove with the labels of its keys. The master key's label comes
-// last, because generations are found by their master key, and a retry after an interruption must still find this one.
+// removeGeneration unloads a key generation and calls remove with the labels of its master and wrapping keys. The
+// master key's label comes last, because a generation is discovered through its master key. If the deletion is
+// interrupted, a retry can still find the generation.
 func (t *Token) removeGeneration(
 	ctx context.Context, op string, generation uint32, remove func(s *session, labels []string) error,
 ) error {

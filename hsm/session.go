@@ -27,13 +27,14 @@ type pool struct {
 	keySession chan *session
 	// exclusive is a semaphore that allows only one Token.exclusively call at a time.
 	exclusive chan struct{}
-	// held is set while Token.exclusively is acquiring or holding every session. Meanwhile, operations keep waiting for
-	// a session even after the Config.Wait timeout. The wait is still bounded, because every module call has its own
-	// timeout.
+	// held is set while Token.exclusively is acquiring or holding every session. While it is set, other operations keep
+	// waiting for a session instead of failing after the Config.Wait timeout. The wait is still bounded, because every
+	// module call has its own timeout.
 	held atomic.Bool
 }
 
-// reservedSessions counts the health check session and the key session.
+// reservedSessions is the number of sessions that operations cannot borrow: one for health checks and one that owns the
+// cached keys.
 const reservedSessions = 2
 
 func newPool(sessions int) *pool {
@@ -59,8 +60,8 @@ func (p *pool) fill(handles []pkcs11.SessionHandle) {
 // size returns the number of sessions, including reserved ones.
 func (p *pool) size() int { return cap(p.idle) + cap(p.probe) + cap(p.keySession) }
 
-// takeSession receives a session from a pool channel. It gives up and returns false after wait, when ctx is canceled or
-// when stop is closed.
+// takeSession receives a session from one of the pool's channels. It returns false if the wait duration elapses, ctx is
+// canceled or stop is closed first.
 func takeSession(ctx context.Context, from chan *session, wait time.Duration, stop <-chan struct{}) (s *session, taken bool) {
 	select {
 	case s := <-from:
@@ -198,7 +199,8 @@ func (t *Token) exclusively(ctx context.Context, op string, f func(all []*sessio
 		}
 	}()
 	for len(all) < t.pool.size() {
-		// Acquire the key session last, because an operation may wait for it while holding another session.
+		// Acquire the session that owns the cached keys last. An operation may be waiting for that session while
+		// holding another one, so taking it earlier could deadlock.
 		var keeper chan *session
 		if len(all) == t.pool.size()-1 {
 			keeper = t.pool.keySession

@@ -46,7 +46,7 @@ var hashes = map[algs.Name]*hashSpec{
 // Every signature is verified against public before it is returned, because a faulty signature can leak the private key.
 //
 // SHA-2 and SHA-3 are supported, but RSA-PSS accepts only SHA-224, SHA-256, SHA-384 and SHA-512. SignDigest returns
-// fault.AlgorithmDisallowed for other hashes, and fault.Malformed if the field digest or public_key is invalid.
+// fault.AlgorithmDisallowed for other hashes, and fault.Malformed if the digest or the public key is invalid.
 func (t *Token) SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hashName algs.Name, digest []byte) (
 	signature []byte, err error) {
 	const op = "hsm.SignDigest"
@@ -75,7 +75,7 @@ func fieldError(op, name, detail string) error {
 	return &fault.Error{Kind: fault.Malformed, Op: op, Detail: detail, Fields: []fault.Field{{Name: name, Detail: detail}}}
 }
 
-// matchesPublicKey reports whether a public key is of this kind.
+// matchesPublicKey reports whether pub has the curve or RSA modulus size that k specifies.
 func (k *keyKind) matchesPublicKey(pub crypto.PublicKey) bool {
 	switch pub := pub.(type) {
 	case *ecdsa.PublicKey:
@@ -125,8 +125,9 @@ func (k *keyKind) signingInput(h *hashSpec, digest []byte) (mechanism p11.Mechan
 		salt := uint(h.host.Size()) // #nosec G115 -- a small constant
 		return p11.Mechanism{Type: pkcs11.CKM_RSA_PKCS_PSS, Parameter: pkcs11.NewPSSParams(h.mechanism, h.mgf, salt)}, digest
 	default:
-		// ECDSA uses only the leftmost bits (FIPS 186-5 section 6.4.1 step 2). Truncating by bytes is safe for P-521,
-		// whose order is not a whole number of bytes, because no supported digest is that long.
+		// ECDSA uses only as many leftmost bits of the digest as the curve order has (FIPS 186-5 section 6.4.1 step 2).
+		// The order of P-521 is not a whole number of bytes, but truncating by bytes is still correct, because every
+		// supported digest is shorter than 521 bits.
 		return p11.Mechanism{Type: pkcs11.CKM_ECDSA}, digest[:min(len(digest), k.curve.bytes)]
 	}
 }

@@ -18,7 +18,7 @@ type Token struct {
 	pool    *pool
 	specs   []keySpec // this node's persistent keys
 
-	// Reading these fields requires one session; writing them requires all sessions.
+	// A goroutine must hold at least one session to read these fields, and all sessions to write them.
 	slot        uint
 	attached    bool          // the module is initialized
 	recoveredAt time.Time     // time of the last recovery
@@ -31,7 +31,7 @@ type Token struct {
 	health atomic.Pointer[health]
 	keygen chan struct{} // semaphore that serializes key generation
 
-	nextCheck atomic.Uint32 // position in the cycle of generations that the health check verifies
+	nextCheck atomic.Uint32 // selects the key generation that the next health check verifies
 
 	stats usageStats // for metrics
 

@@ -21,9 +21,9 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Transfer carries the cluster keys from one HSM to another. Each key is wrapped with RSA-OAEP (RFC 8017 section 7.1)
-// under the receiver's cs-join key, giving 512 bytes. No OAEP label is used because SoftHSM2 ignores labels; the key
-// check values identify each key instead.
+// Transfer carries the master key and the two wrapping keys from one HSM to another. Each key is wrapped with RSA-OAEP
+// (RFC 8017 section 7.1) under the receiving HSM's cs-join public key, giving 512 bytes. No OAEP label is used because
+// SoftHSM2 ignores labels; the key check values identify each key instead.
 type Transfer struct {
 	OAEPHash                        algs.Name // also used for MGF1
 	Master, WrapPrivate, WrapSecret []byte
@@ -42,8 +42,9 @@ func JoinLabel(fingerprint [sha256.Size]byte) string {
 	return joinPrefix + hex.EncodeToString(fingerprint[:4])
 }
 
-// joinPublicKeyObject describes an imported join key. The object is modifiable so that the security officer can mark it
-// as trusted, so its attributes are checked again before use.
+// joinPublicKeyObject describes the HSM object that holds a joining node's public key. The object must be modifiable so
+// that the security officer can mark it as trusted. Because it is modifiable, its attributes are checked again before
+// use.
 func joinPublicKeyObject(pub *rsa.PublicKey) object {
 	return object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_RSA)},
@@ -85,13 +86,14 @@ func parseJoinKey(op string, public []byte) (*rsa.PublicKey, error) {
 	return pub, nil
 }
 
-// deleteTimeout limits the cleanup after a transfer, which must delete the join key even if the caller's context is
-// canceled.
+// deleteTimeout is the time limit for deleting the joining node's public key from the HSM after a transfer. The
+// deletion runs even if the caller's context is canceled.
 const deleteTimeout = 30 * time.Second
 
-// TransferKeys wraps the master key and the wrapping keys, inside this HSM, under join, the public key of a joining
-// node's HSM. It deletes join keys left by a crash, imports join, calls trust to set CKA_TRUSTED on the imported key,
-// and wraps the keys. It always deletes the imported key afterward.
+// TransferKeys wraps the master key and the wrapping keys for a joining node, inside this HSM. join is the public key
+// of the joining node's HSM. TransferKeys first deletes any join keys left by a crash. It then imports join, calls
+// trust to set CKA_TRUSTED on the imported key, and wraps the cluster keys under it. It always deletes the imported key
+// afterward.
 //
 // Only the security officer can set CKA_TRUSTED, from a separate process; see Trust. The trust callback receives only
 // the key's label, so the caller must approve the join before calling TransferKeys. If Config.AfterLogin is set, all
@@ -100,14 +102,15 @@ const deleteTimeout = 30 * time.Second
 // oaepHash is the joining node's JoinKeys.OAEPHash. If this HSM does not support that hash, the next weaker one is used
 // and recorded in the Transfer.
 //
-// TransferKeys returns fault.Malformed if the field join_key or oaep_hash is invalid, and fault.Conflict if the HSM
-// does not enforce CKA_WRAP_WITH_TRUSTED.
+// TransferKeys returns fault.Malformed if join or oaepHash is invalid, and fault.Conflict if the HSM does not enforce
+// CKA_WRAP_WITH_TRUSTED.
 func (t *Token) TransferKeys(ctx context.Context, join []byte, oaepHash algs.Name,
 	trust func(ctx context.Context, label string) error) (transfer Transfer, err error) {
 	return t.TransferGeneration(ctx, 1, join, oaepHash, trust)
 }
 
-// TransferGeneration is like TransferKeys but sends the keys of the given generation to an existing member.
+// TransferGeneration is like TransferKeys but wraps the master and wrapping keys of the given generation, for a node
+// that is already a cluster member.
 func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join []byte, oaepHash algs.Name,
 	trust func(ctx context.Context, label string) error) (transfer Transfer, err error) {
 	const op = "hsm.TransferKeys"
@@ -122,7 +125,8 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	if strongest < 0 {
 		return Transfer{}, fieldError(op, "oaep_hash", "the OAEP hash must be SHA-256 or SHA-1")
 	}
-	// Serialize transfers, or a second one would delete this join key as a crash leftover.
+	// Run one transfer at a time. Each transfer first deletes leftover join keys, so a concurrent transfer would delete
+	// the join key that this one imports.
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return Transfer{}, err
 	}
@@ -210,7 +214,8 @@ func (t *Token) sweepJoinKeys(op string, s *session) error {
 	return nil
 }
 
-// importJoinKey creates the join key object and verifies that the HSM rejects wrapping under it while it is untrusted.
+// importJoinKey stores a joining node's public key in the HSM. The key is not yet marked as trusted, and importJoinKey
+// verifies that the HSM therefore rejects wrapping the master key under it.
 func (t *Token) importJoinKey(ctx context.Context, op, label string, pub *rsa.PublicKey, hashes []*oaep) error {
 	o := joinPublicKeyObject(pub)
 	return t.do(ctx, op, func(s *session) error {
@@ -242,7 +247,8 @@ func (t *Token) importJoinKey(ctx context.Context, op, label string, pub *rsa.Pu
 	})
 }
 
-// wrapFor checks that the imported join key is unchanged and trusted, and wraps the keys of a generation under it.
+// wrapFor checks that the joining node's imported public key is unchanged and trusted, and then wraps the master and
+// wrapping keys of the given generation under it.
 func (t *Token) wrapFor(op string, s *session, generation uint32, label string, pub *rsa.PublicKey, hashes []*oaep) (transfer Transfer, err error) {
 	keys, err := t.loadedKeys(op)
 	if err != nil {

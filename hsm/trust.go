@@ -100,8 +100,8 @@ func markTrusted(m *profiledModule, s *session, key pkcs11.ObjectHandle, label s
 	return err
 }
 
-// findJoinKey finds the single object with the label and verifies its fingerprint and attributes. is gives the expected
-// value of CKA_TRUSTED.
+// findJoinKey finds the single object with the label and verifies its fingerprint and attributes. The parameter named
+// "is" holds the expected value of CKA_TRUSTED.
 func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha256.Size]byte, is bool) (
 	pkcs11.ObjectHandle, *rsa.PublicKey, error) {
 	const op = "hsm.Trust"

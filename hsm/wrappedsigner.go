@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// GenerateWrapped is like GenerateKey for the appliance's own P-256 key pairs. The blob can be passed to WrappedSigner
-// on any HSM with the same wrapping key.
+// GenerateWrapped is like GenerateKey, but generates a P-256 key pair for the appliance's own use. blob is the wrapped
+// private key, which can be passed to WrappedSigner on any HSM with the same wrapping key.
 func (t *Token) GenerateWrapped(ctx context.Context) (pub *ecdsa.PublicKey, blob []byte, err error) {
 	key, blob, err := t.generateKind(ctx, "hsm.GenerateWrapped", "", keyKindsByName[algs.ECDSAP256])
 	if err != nil {

@@ -45,7 +45,8 @@ func (s *Store) Sync() error {
 	return nil
 }
 
-// syncTree syncs a directory tree, ignoring files that are deleted concurrently and errors that match pass.
+// syncTree calls fsync on every file and directory under root. It ignores files that are deleted concurrently, and
+// errors below root that match one of the errors in pass.
 func syncTree(root string, pass ...error) error {
 	root, err := filepath.EvalSymlinks(root)
 	if err != nil {
@@ -65,7 +66,8 @@ func syncTree(root string, pass ...error) error {
 	})
 }
 
-// restoreEmptyFiles restores files that a power failure left empty from their backups, and returns their paths.
+// restoreEmptyFiles restores each token.object file that a power failure left empty from its backup, and returns the
+// paths of the restored files.
 func (s *Store) restoreEmptyFiles() (restored []string, err error) {
 	err = s.eachToken(func(object, backup string) error {
 		info, err := os.Stat(object)

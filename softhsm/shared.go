@@ -27,7 +27,7 @@ func IsModule(path string) bool {
 // applications may share. It makes no backups and skips files that the current user cannot read.
 func SyncShared() error {
 	tokens := sharedTokens()
-	if tokens == "" { // SoftHSM2 was built with a different configuration path
+	if tokens == "" { // no configuration found, so sync all file systems
 		syscall.Sync()
 		return nil
 	}

@@ -19,7 +19,7 @@ const (
 )
 
 // Store is a private SoftHSM2 installation, consisting of DIR/softhsm2.conf and DIR/tokens/. Both are accessible only
-// to their owner, because the directory and the PIN together reveal the keys. A Store is safe for concurrent use.
+// to their owner, because anyone with the token files and the PIN can read the keys. A Store is safe for concurrent use.
 type Store struct {
 	dir      string // absolute
 	restored []string
@@ -79,7 +79,8 @@ func Open(dir string) (*Store, error) {
 	return s, nil
 }
 
-// Env is like [Store.Env] for the store at dir. Unlike Open it does not touch the store, so its tokens may be in use.
+// Env is like [Store.Env] for the store at dir. Unlike Open, it does not modify any file, so it is safe to call while
+// the store's tokens are in use.
 func Env(dir string) ([]string, error) {
 	s, err := newStore(dir)
 	if err != nil {

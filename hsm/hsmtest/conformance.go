@@ -28,7 +28,8 @@ func Conformance(t *testing.T, fresh func(t *testing.T) hsm.Config) {
 	Operations(t, hsm.KeysFull, fresh)
 }
 
-// Operations tests every operation that package hsm supports at the given level, for any profile.
+// Operations tests every operation that package hsm offers at the given level of key support (full or derive-only). It
+// works with any module profile.
 func Operations(t *testing.T, level hsm.Level, fresh func(t *testing.T) hsm.Config) {
 	runOperations(t, level, allKeys, fresh)
 }
@@ -166,7 +167,8 @@ func aesKey(tb testing.TB, r *rawSession) pkcs11.ObjectHandle {
 	return h
 }
 
-// wrappedKeys checks that blobs from GenerateWrapped can sign and that a logged-in user cannot extract their keys.
+// wrappedKeys checks that the wrapped private keys from GenerateWrapped can sign and that a logged-in user cannot
+// extract them.
 func wrappedKeys(t *testing.T, c hsm.Config) {
 	token, closeToken := open(t, c)
 	pub, blob, err := token.GenerateWrapped(t.Context())
@@ -342,8 +344,8 @@ func byTheMasterKey(t *testing.T, r *rawSession, out, kcv []byte) {
 	}
 }
 
-// expands checks that shorter outputs are prefixes of longer ones, that different info yields different keys and that
-// no block repeats.
+// expands checks three properties of Token.Expand: shorter outputs are prefixes of longer ones, different info values
+// yield different keys, and no output block repeats.
 func expands(t *testing.T, token *hsm.Token) {
 	expand := func(info []byte, n int) []byte {
 		t.Helper()

@@ -76,7 +76,8 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 	})
 }
 
-// requireUnsupportedKeysRejected checks that unsupported operations fail with an error that names the alternative.
+// requireUnsupportedKeysRejected checks that a derive-only HSM rejects key generation and joining by key transfer, and
+// that each error tells the operator what to use instead.
 func requireUnsupportedKeysRejected(t *testing.T, token *hsm.Token) {
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.HMACSHA256, algs.AES256GCM} {
 		_, _, err := token.GenerateKey(t.Context(), "", name)

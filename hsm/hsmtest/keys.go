@@ -30,7 +30,7 @@ import (
 // keySelection selects the algorithms that a suite tests.
 type keySelection struct {
 	longRSA bool // include RSA keys above 2048 bits, which take seconds to generate
-	secrets int  // ECDH operations per curve; 1 in 256 secrets starts with a zero byte
+	secrets int  // ECDH runs per curve; 1 result in 256 starts with a zero byte
 }
 
 var (
@@ -171,7 +171,8 @@ func signsWith(t *testing.T, token *hsm.Token, name algs.Name, pub crypto.Public
 	}
 }
 
-// checkAgreement performs enough key agreements to cover secrets with a leading zero byte.
+// checkAgreement compares the HSM's ECDH results with the standard library's. It repeats the agreement secrets times,
+// so that a large count also covers shared secrets that start with a zero byte.
 func checkAgreement(t *testing.T, token *hsm.Token, name algs.Name, pub *ecdsa.PublicKey, blob []byte, secrets int) {
 	t.Helper()
 	ours, err := pub.ECDH()
@@ -194,7 +195,7 @@ func checkAgreement(t *testing.T, token *hsm.Token, name algs.Name, pub *ecdsa.P
 	}
 }
 
-// importer holds a key pair from ImportPair.
+// importer imports test keys through an RSA key pair from Token.ImportPair.
 type importer struct {
 	token *hsm.Token
 	pub   *rsa.PublicKey
@@ -229,7 +230,7 @@ func (i importer) wrap(t *testing.T, key []byte) []byte {
 	return wrapped
 }
 
-// imports imports known keys and checks their output.
+// imports imports keys with known values and checks that the HSM computes the expected results with them.
 func (i importer) imports(t *testing.T, keys keySelection) {
 	token := i.token
 	bring := func(t *testing.T, name algs.Name, key []byte) (spki, blob []byte) {
@@ -335,7 +336,7 @@ func (i importer) legacy(t *testing.T) {
 	if err := i.token.KeepLegacy(t.Context(), gone, kcv, i.pair, wrapped); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second call finds nothing
+	for range 2 { // the second call must succeed with nothing to delete
 		if err := i.token.DropLegacy(t.Context(), gone, kcv); err != nil {
 			t.Errorf("remove the object: %v", err)
 		}
@@ -348,7 +349,7 @@ func (i importer) legacy(t *testing.T) {
 	if err := i.token.KeepLegacy(t.Context(), gone, otherKCV, i.pair, other); err != nil { // fails if the first key still exists
 		t.Errorf("the object was not deleted: %v", err)
 	}
-	for _, n := range []uint32{1, 2} { // 1 uses the object and 2 uses the blob
+	for _, n := range []uint32{1, 2} { // key 1 has an HSM object; key 2 must be unwrapped from blob
 		got, err := i.token.LegacyExpand(t.Context(), n, blob, kcv, []byte("info"), 64)
 		if err != nil || !bytes.Equal(got.Reveal(), want) {
 			t.Errorf("legacy key %d: derived key mismatch: %v", n, err)
@@ -356,7 +357,7 @@ func (i importer) legacy(t *testing.T) {
 	}
 }
 
-// onlyWrapped checks that the blobs cannot be unwrapped into extractable, readable or persistent keys.
+// onlyWrapped checks that the wrapped keys in blobs cannot be unwrapped into extractable, readable or persistent keys.
 func onlyWrapped(t *testing.T, r *rawSession, blobs [][]byte) {
 	kwp := mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD)
 	for _, blob := range blobs {

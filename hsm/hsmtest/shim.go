@@ -33,36 +33,39 @@ type Rule string
 // Manufacturer sets the manufacturer ID of the library and the token.
 func Manufacturer(maker string) Rule { return Rule("m " + maker) }
 
-// Returns makes a function return code on calls first to last, counted from 1, or on every call if both are 0.
+// Returns makes the named PKCS#11 function return code for a range of its calls. first and last number the calls from
+// 1. If both are 0, every call is affected.
 func Returns(function string, code, first, last uint) Rule {
 	return Rule(fmt.Sprintf("f %s %x %x %x", function, code, first, last))
 }
 
-// ReturnsOnce makes the turn-th call in a process, counted from 1 across all functions, return code. The shim creates
-// file to record that the rule has fired.
+// ReturnsOnce makes one PKCS#11 call return code. turn selects the call, counting the calls to all functions in the
+// process from 1. The shim creates file to record that the rule has fired.
 func ReturnsOnce(file string, code, turn uint) Rule {
 	return Rule(fmt.Sprintf("o %s %x %x", file, code, turn))
 }
 
-// FaultsIn lets a test inject errors while the module is in use. A function fails as long as the directory contains a
-// file with its name, such as C_GenerateKey. The file holds the CKR code in hexadecimal.
+// FaultsIn lets a test inject errors while the module is in use. A PKCS#11 function fails as long as dir contains a
+// file named after the function, such as C_GenerateKey. The file holds the CKR code to return, in hexadecimal.
 func FaultsIn(dir string) Rule { return Rule("d " + dir) }
 
-// RejectsAttribute rejects templates that set attribute to value for objects of the given class and key type. Each may
-// be Any.
+// RejectsAttribute makes the module return code for templates that set attribute to value on objects of the given class
+// and key type. Pass Any to match every class, key type or value.
 func RejectsAttribute(attribute, class, keyType, value, code uint) Rule {
 	return Rule(fmt.Sprintf("a %x %x %x %x %x", attribute, class, keyType, value, code))
 }
 
-// Renumbers exposes a mechanism under the number theirs, or hides it if theirs is Any.
+// Renumbers makes the module offer mechanism under the vendor-specific number given in theirs. If theirs is Any, the
+// mechanism is hidden.
 func Renumbers(mechanism, theirs uint) Rule { return Rule(fmt.Sprintf("n %x %x", theirs, mechanism)) }
 
-// Retypes exposes 32-byte generic secrets under another key type.
+// Retypes makes the module present 32-byte CKK_GENERIC_SECRET keys with the key type given in theirs.
 func Retypes(theirs uint) Rule {
 	return Rule(fmt.Sprintf("t %x %x", theirs, uint(pkcs11.CKK_GENERIC_SECRET)))
 }
 
-// LimitsLength limits a function's input or output length in bytes.
+// LimitsLength makes the named PKCS#11 function return code if its input or output length in bytes is outside the range
+// from least to most.
 func LimitsLength(function string, least, most, code uint) Rule {
 	return Rule(fmt.Sprintf("l %s %x %x %x", function, least, most, code))
 }
@@ -70,7 +73,8 @@ func LimitsLength(function string, least, most, code uint) Rule {
 // RejectsReadOnlySessions rejects read-only sessions.
 func RejectsReadOnlySessions(code uint) Rule { return Rule(fmt.Sprintf("r %x", code)) }
 
-// GeneratesNonces makes the module generate AES-GCM nonces. It requires a zero nonce and overwrites it.
+// GeneratesNonces makes the module generate AES-GCM nonces itself. The caller must pass an all-zero nonce, which the
+// module overwrites.
 func GeneratesNonces() Rule { return "g" }
 
 // ListedBy loads the underlying module's function list from symbol instead of C_GetFunctionList, as NSS requires in

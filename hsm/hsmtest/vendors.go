@@ -42,7 +42,8 @@ type Vendor struct {
 	// Name is the profile name.
 	Name  string
 	Rules []Rule
-	// Made means that the keys are created beforehand, as a vendor utility would.
+	// Made means that the module cannot generate keys, so the simulation creates them beforehand, as a vendor utility
+	// would.
 	Made bool
 }
 
@@ -85,7 +86,7 @@ const (
 	lengthRange  = uint(pkcs11.CKR_DATA_LEN_RANGE)
 )
 
-// lacks rejects an attribute on every object.
+// lacks returns a Rule that rejects the attribute on every object with the given CKR code.
 func lacks(attribute, code uint) Rule { return RejectsAttribute(attribute, Any, Any, Any, code) }
 
 // Vendors returns the simulated HSMs.

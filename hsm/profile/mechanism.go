@@ -6,8 +6,8 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// RequiredMechanisms lists the mechanisms that the appliance requires. Any other missing mechanism disables only the
-// key types that need it.
+// RequiredMechanisms lists the PKCS#11 mechanisms that the appliance requires. If the HSM lacks a mechanism that is not
+// in this list, only the key types that need it are disabled.
 var RequiredMechanisms = []uint{
 	pkcs11.CKM_GENERIC_SECRET_KEY_GEN, pkcs11.CKM_SHA256_HMAC,
 	pkcs11.CKM_AES_KEY_GEN, KeyWrapKWP,

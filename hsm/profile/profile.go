@@ -55,8 +55,9 @@ type Profile struct {
 	MaxMessage int `yaml:"max_message,omitempty"`
 	// GCMNonce is "token" if the module generates AES-GCM nonces itself.
 	GCMNonce string `yaml:"gcm_nonce,omitempty"`
-	// Trust selects how the security officer sets CKA_TRUSTED: "mark" modifies the object, and "replace" replaces it
-	// with a trusted copy. If it is empty, key transfer is not supported.
+	// Trust selects how the security officer sets CKA_TRUSTED on a joining node's public key: "mark" modifies the
+	// object, and "replace" replaces it with a trusted copy. If Trust is empty, key transfer between HSMs is not
+	// supported.
 	Trust string `yaml:"trust,omitempty"`
 	// Sessions is the default number of concurrent calls. Zero means hsm.DefaultSessions.
 	Sessions int `yaml:"sessions,omitempty"`
@@ -70,10 +71,10 @@ type Profile struct {
 type Level string
 
 const (
-	// KeysFull means the master key, the node key pair and two wrapping keys.
+	// KeysFull means that the HSM holds the master key, the node key pair and two wrapping keys.
 	KeysFull Level = "full"
-	// KeysDeriveOnly means only the master key and the node key pair. HSM-protected keys and joining by key transfer
-	// are unavailable.
+	// KeysDeriveOnly means that the HSM holds only the master key and the node key pair. HSM-protected keys and joining
+	// by key transfer are unavailable.
 	KeysDeriveOnly Level = "derive-only"
 )
 
@@ -83,9 +84,9 @@ const (
 	TrustReplace = "replace"
 )
 
-// The labels that Profile.Made can name.
+// HSM key labels. Profile.Made may list LabelMaster and LabelNode.
 const (
-	// MasterPrefix is the label of a master key without its generation.
+	// MasterPrefix is the start of every master key label. The generation number follows it.
 	MasterPrefix = "cs-master-"
 	LabelMaster  = MasterPrefix + "1"
 	LabelNode    = "cs-node"
@@ -225,7 +226,8 @@ func (p *Profile) validate() error {
 	return errors.Join(problems...)
 }
 
-// wrapOnlyAttributes must be false to restrict a wrapping key to wrapping and unwrapping.
+// wrapOnlyAttributes lists the attributes that must be false on a wrapping key, so that the key can only wrap and
+// unwrap.
 var wrapOnlyAttributes = []string{"CKA_ENCRYPT", "CKA_DECRYPT", "CKA_DERIVE"}
 
 // Omissible lists the attributes that a profile may omit. It excludes those that prevent key extraction.
@@ -238,7 +240,7 @@ var Omissible = map[string]uint{
 }
 
 // ForManufacturer returns the profile for the first manufacturer ID that matches, or the standard profile. Pass the
-// library's ID before the token's, because a proxy behaves differently from the HSM behind it.
+// library's manufacturer ID before the token's, because a proxy library behaves differently from the HSM behind it.
 func ForManufacturer(makers ...string) *Profile {
 	for _, maker := range makers {
 		for _, p := range profiles() {
@@ -267,7 +269,7 @@ func (p *Profile) CanGenerate(label string) bool {
 	if strings.HasPrefix(label, LabelNode) {
 		label = LabelNode
 	}
-	if strings.HasPrefix(label, MasterPrefix) { // the profile names generation 1 for every generation
+	if strings.HasPrefix(label, MasterPrefix) { // cs-master-1 in a profile stands for every master key
 		label = LabelMaster
 	}
 	return !slices.Contains(p.Made, label)
@@ -292,7 +294,8 @@ func (p *Profile) MessageLimit() int {
 	return p.MaxMessage
 }
 
-// Group returns the Omit group for an object class and key type.
+// Group returns the key of Profile.Omit ("public", "private", "aes" or "hmac") that applies to an object of the given
+// class and key type.
 func Group(class, keyType uint) string {
 	switch {
 	case class == pkcs11.CKO_PUBLIC_KEY:

@@ -12,10 +12,11 @@ import (
 // Library is a Module that is loaded into this process.
 type Library struct {
 	*calls
-	reserved unsafe.Pointer // C memory that lives as long as the process, or nil
+	reserved unsafe.Pointer // pReserved argument of C_Initialize, or nil; never freed
 }
 
-// calls embeds the miekg/pkcs11 context without exporting it as a field. Use only the methods in Module.
+// calls lets Library embed the miekg/pkcs11 context without exposing it as an exported field. Callers should use only
+// the methods that Module declares.
 type calls struct{ *pkcs11.Ctx }
 
 var _ Module = (*Library)(nil)

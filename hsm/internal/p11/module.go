@@ -48,7 +48,7 @@ type Module interface {
 	// Sign calls C_SignInit and C_Sign; Encrypt and Decrypt work the same way. If the Init call fails, the error is an
 	// InitError, meaning that the HSM has not seen the data.
 	Sign(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error)
-	// Encrypt stores the nonce that was used in m.GCM, because some HSMs generate their own.
+	// Encrypt writes the nonce that was actually used to m.GCM.Nonce, because some HSMs generate their own nonce.
 	Encrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, plaintext []byte) ([]byte, error)
 	Decrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, ciphertext []byte) ([]byte, error)
 	GenerateRandom(s pkcs11.SessionHandle, n int) ([]byte, error)

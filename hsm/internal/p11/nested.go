@@ -59,8 +59,8 @@ func isNested(typ uint) bool {
 	return typ == pkcs11.CKA_WRAP_TEMPLATE || typ == pkcs11.CKA_UNWRAP_TEMPLATE || typ == pkcs11.CKA_DERIVE_TEMPLATE
 }
 
-// nestInC converts an attribute created by Nested to its C representation. The caller must call free after the PKCS#11
-// call returns.
+// nestInC returns template with its nested attribute (see Nested), if any, converted to the C representation. The
+// caller must call free after the PKCS#11 call returns.
 //
 // miekg/pkcs11 makes only a shallow copy of attribute values. The value is therefore built as a CK_ATTRIBUTE array that
 // already points to C memory, so no Go pointer is passed to C.

@@ -20,9 +20,9 @@ type Config struct {
 	Parameters string // for p11.Load
 	// Env holds environment variables, as KEY=value, that override or extend those the child inherits.
 	Env []string
-	// Timeout limits each call. When a call times out, the helper process is killed and all running calls fail. Slow
-	// calls, such as login and key pair generation, may take slowFactor times as long, and other calls do not time out
-	// while one is running.
+	// Timeout is the time limit for each call. When a call times out, the helper process is killed and all running
+	// calls fail. Slow calls, such as login and key pair generation, may take slowFactor times as long. While a slow
+	// call is running, other calls do not time out.
 	Timeout time.Duration
 	// Log receives what the module writes to its standard output and error.
 	Log *slog.Logger
@@ -34,8 +34,8 @@ type Config struct {
 
 const slowFactor = 12
 
-// slow reports whether a call may take long because it generates a key pair or connects to a network HSM, some of whose
-// members may be unreachable.
+// slow reports whether c may legitimately take a long time. Such calls generate a key pair or connect to a network HSM,
+// which can stall if a member of the HSM cluster is unreachable.
 func (c call) slow() bool {
 	switch c {
 	case callLoad, callInitialize, callLogin, callInitToken, callSetPIN, callGenerateKeyPair:
@@ -45,8 +45,9 @@ func (c call) slow() bool {
 	}
 }
 
-// Client implements p11.Module in a helper process that runs from Initialize to Finalize. It has the concurrency rules
-// of p11.Module. After the process exits, every call fails with a LostError until the next Initialize.
+// Client implements p11.Module by forwarding calls to a helper process, which runs from Initialize to Finalize. The
+// concurrency rules of p11.Module apply. If the process exits, every call fails with a LostError until the next
+// Initialize.
 type Client struct {
 	config  Config
 	process atomic.Pointer[process] // nil if not running
@@ -152,7 +153,7 @@ func (c *Client) call(r *request) (*reply, error) {
 	return p.call(r, c.config.Timeout)
 }
 
-// read makes a call that returns a structure.
+// read sends request r to the helper process and decodes the JSON struct in the reply.
 func read[T any](c *Client, r *request) (v T, err error) {
 	a, err := c.call(r)
 	if err != nil {

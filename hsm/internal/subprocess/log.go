@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	// maxLine is the maximum logged length of a line of module output.
+	// maxLine is the length in bytes at which a line of module output is truncated in the log.
 	maxLine = 500
-	// maxPIN is the longest PIN that is still detected when it crosses the truncation point.
+	// maxPIN is the number of bytes read beyond maxLine, so that a PIN of up to this length is still detected if
+	// truncation would split it.
 	maxPIN = 256
-	// Lines above this rate are dropped and counted.
+	// Rate limit for logging module output. Excess lines are dropped and counted.
 	linesPerSecond = 5
 	lineBurst      = 50
 )

@@ -47,7 +47,7 @@ func run() int {
 		fmt.Fprintln(os.Stderr, "this is an internal command that only the daemon may run")
 		return 2
 	}
-	syscall.CloseOnExec(socket) // keep it from processes that the module starts
+	syscall.CloseOnExec(socket) // do not leak the socket to the module's child processes
 	s := newServer(os.NewFile(socket, "daemon"), func(path, parameters string) (p11.Module, error) { return p11.Load(path, parameters) })
 	if err := s.serve(); err != nil {
 		fmt.Fprintln(os.Stderr, "PKCS#11 helper process failed:", err)

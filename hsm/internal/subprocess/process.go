@@ -30,12 +30,12 @@ type process struct {
 	logDone  chan struct{} // closed when logging stops
 	callers  sync.Pool     // of *pendingCall
 
-	in *bufio.Reader // owned by the current reader
+	in *bufio.Reader // used only by the caller that is reading replies
 
 	mu           sync.Mutex
 	lastNumber   uint64
 	calls        map[uint64]*pendingCall // calls awaiting a reply
-	reading      bool                    // a caller is acting as the reader
+	reading      bool                    // a caller is reading replies for all calls
 	lastSlowCall time.Time               // when the last slow call returned
 	cause        error                   // why the process exited
 }
@@ -47,8 +47,8 @@ type process struct {
 // about a third of the time of a read through Go's network poller.
 type pendingCall struct {
 	number  uint64
-	waiting bool        // ready to become the reader
-	replies chan []byte // the reply; nil means become the reader, or the process exited
+	waiting bool        // the caller is waiting and can take over reading
+	replies chan []byte // the reply, or nil to take over reading or signal an exit
 	slow    bool        // see call.slow
 	timeout time.Duration
 	timer   *time.Timer // calls onTimeout after timeout
@@ -124,8 +124,8 @@ func socketPair() (ours, theirs *os.File, err error) {
 	return os.NewFile(uintptr(pair[0]), "module"), os.NewFile(uintptr(pair[1]), "daemon"), nil // #nosec G115 -- descriptors
 }
 
-// call sends a request and waits up to limit for the reply, or slowFactor times as long for a slow call. The reply is
-// never nil.
+// call sends a request and waits up to limit for the reply, or slowFactor times as long if the request is a slow call
+// such as a login. The returned reply is never nil, even on error.
 func (p *process) call(r *request, limit time.Duration) (*reply, error) {
 	c, _ := p.callers.Get().(*pendingCall)
 	if c == nil {
@@ -184,8 +184,8 @@ func (p *process) exchange(c *pendingCall, r *request) ([]byte, error) {
 	return p.read(number)
 }
 
-// onTimeout kills the process when a call is overdue. It extends the timeout while a slow call is running, because many
-// modules handle one call at a time.
+// onTimeout kills the helper process when call c is overdue. If a slow call such as key pair generation is running or
+// has just finished, it extends c's timeout instead, because many modules handle one call at a time.
 func (p *process) onTimeout(c *pendingCall) {
 	p.mu.Lock()
 	waits := p.cause == nil && p.calls[c.number] == c
@@ -216,7 +216,8 @@ func (p *process) exitCause() error {
 	return p.cause
 }
 
-// read dispatches replies until the one for this call arrives, and then hands the reader role to another caller.
+// read reads replies from the helper process and delivers each to its caller. When the reply to request number arrives,
+// read lets another waiting caller take over reading and returns that reply.
 func (p *process) read(number uint64) ([]byte, error) {
 	for {
 		n, message, err := readFrame(p.in)
@@ -245,7 +246,8 @@ func (p *process) read(number uint64) ([]byte, error) {
 	}
 }
 
-// handOffRead passes the reader role to a waiting caller, or leaves it for the next one.
+// handOffRead wakes a waiting caller to take over reading replies. If no caller is waiting, the next one to send a
+// request becomes the reader.
 func (p *process) handOffRead() {
 	for _, c := range p.calls {
 		if c.waiting && p.cause == nil {
@@ -256,8 +258,8 @@ func (p *process) handOffRead() {
 	p.reading = false
 }
 
-// protocolError kills the process after a communication failure and returns the exit cause. If the process had already
-// exited, that cause takes precedence.
+// protocolError kills the helper process after a communication failure and returns the error that pending calls should
+// report. If the process had already exited, the error describes that exit instead of err.
 func (p *process) protocolError(err error) error {
 	if !errors.Is(err, errFrame) {
 		p.kill()
@@ -286,7 +288,8 @@ func (r *reply) err() (err error) {
 	return err
 }
 
-// terminate kills the process and fails every call. Only the first cause is kept.
+// terminate kills the helper process and fails every pending call with cause. Only the first call to terminate has an
+// effect.
 func (p *process) terminate(cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -302,7 +305,7 @@ func (p *process) terminate(cause error) {
 	for _, c := range p.calls {
 		select {
 		case c.replies <- nil:
-		default: // the caller is the reader
+		default: // this caller is reading; the shutdown wakes it
 		}
 	}
 	if p.onExit != nil && !p.expected.Load() {
@@ -310,7 +313,8 @@ func (p *process) terminate(cause error) {
 	}
 }
 
-// exitTimeout limits the wait for a killed process, which a kernel driver can keep alive.
+// exitTimeout is how long to wait for a killed helper process to exit. A process that is blocked in a kernel driver may
+// not exit immediately.
 const exitTimeout = time.Second
 
 // stop kills the process and waits for it to exit. No call may be running. Config.Redact is not read after stop returns.

@@ -11,7 +11,7 @@ import (
 // selfCommand returns a command that runs the current executable, even if its file was replaced. The child is killed
 // when its parent exits and inherits no stray file descriptors.
 func selfCommand() *exec.Cmd {
-	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // for inherited descriptors; Go already marks its own
+	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // mark inherited descriptors close-on-exec; Go marks its own
 	c := exec.Command("/proc/self/exe", arguments...)
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return c
@@ -22,7 +22,7 @@ func harden() error {
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return err
 	}
-	// Lock memory only if the limit can be lifted, or allocations could fail.
+	// Lock memory only if RLIMIT_MEMLOCK can be made unlimited. With a finite limit, later allocations could fail.
 	unlimited := unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}
 	if unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unlimited) == nil {
 		_ = unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT)

@@ -18,7 +18,7 @@ import (
 // server runs in the helper process and dispatches requests to the module.
 type server struct {
 	load   func(path, parameters string) (p11.Module, error)
-	module p11.Module // nil until callLoad, which is never concurrent with other calls
+	module p11.Module // set by callLoad, which runs before all other calls
 
 	out   sender
 	ended chan error // receives the first worker's exit error
@@ -55,8 +55,8 @@ func (s *server) work() {
 	}
 }
 
-// inlineCallLimit is the maximum duration of a call that the reading goroutine runs itself instead of handing off the
-// read. Waking another goroutine to take over reading takes about this long.
+// inlineCallLimit is the duration below which a signature counts as fast. The goroutine that reads requests computes
+// fast signatures itself, because waking another goroutine to take over reading takes about this long.
 const inlineCallLimit = 50 * time.Microsecond
 
 // next reads and handles one request. Another worker takes over reading while the call runs.
@@ -84,8 +84,8 @@ func (s *server) next() error {
 	return s.out.send(number, a)
 }
 
-// read returns the next request, which aliases message. It handles fast signature requests itself and sends their
-// replies in a batch.
+// read returns the next request that a worker must handle; r points into the buffer message. read handles signature
+// requests for fast mechanisms (see inlineCallLimit) itself and sends their replies in a batch.
 //
 // If sending those replies would block, read returns a nil request. The reading goroutine must never block on a write,
 // or the daemon could be unable to send and the two processes could deadlock.

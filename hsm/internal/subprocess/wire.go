@@ -16,16 +16,17 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Both directions carry frames:
+// The daemon and the helper process exchange frames of this form:
 //
-//	length (4) || number (8) || message
+//	length (4 bytes) || request number (8 bytes) || message
 //
 // length is the size of the message. A reply carries the number of its request, and replies may arrive in any order.
 // Integers are big-endian and 8 bytes long, except that lengths take 4 bytes. Each message has exactly one encoding.
 // The protocol is unversioned because both ends run the same executable.
 const (
 	frameHeaderBytes = 4 + 8
-	// maxFrame has room for a message and associated data of 16 MiB each, the most that package hsm sends.
+	// maxFrame is the maximum message size in bytes. It allows for 16 MiB of input plus 16 MiB of associated data, the
+	// most that package hsm sends in one call.
 	maxFrame = 33 << 20
 )
 
@@ -149,7 +150,7 @@ func (s *sender) send(number uint64, m message) error {
 // bufferSize is the read buffer size and the largest write buffer that is reused.
 const bufferSize = 16 << 10
 
-// call is a method of p11.Module.
+// call identifies the p11.Module method that a request invokes.
 type call uint8
 
 const (
@@ -183,7 +184,7 @@ const (
 	callDecrypt
 	callGenerateRandom
 	callSetPIN
-	callEnd // one more than the last
+	callEnd // marks the end of the valid values
 )
 
 // request holds the arguments of one call. Unused fields are zero.
@@ -396,7 +397,8 @@ func (p *parser) bool() bool {
 	return n == 1
 }
 
-// count returns the length of a list whose items have at least size bytes each.
+// count reads the length prefix of a list whose items have at least size bytes each. It marks the message as invalid if
+// that many items cannot fit in the remaining bytes.
 func (p *parser) count(size int) int {
 	b := p.take(4)
 	if b == nil {
