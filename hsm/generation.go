@@ -58,7 +58,7 @@ func (t *Token) generation(op string, k *keySet, generation uint32) (*masterKeys
 		return g, nil
 	}
 	return nil, fault.Wrap(fault.HSMUnavailable, op, fmt.Sprintf("this node's HSM has no master key of generation "+
-		"%d; run 'cryptoserve cluster master-key' for the cause and the fix", generation), ErrNoGeneration)
+		"%d; run 'cryptoserve cluster master-key' to see the cause and how to fix it", generation), ErrNoGeneration)
 }
 
 // hasExpectedKCV reports whether kcv equals the check value that the cluster recorded for the master key of the given
@@ -376,7 +376,7 @@ func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 	}
 	return fault.Wrap(fault.Conflict, op, "key "+LabelOf(label, generation)+" in the HSM cannot be used because "+
 		"its check value differs from the cluster's; "+
-		"delete the keys of this generation with the vendor utility so that they are transferred again", ErrOtherMaster)
+		"delete this generation's master and wrapping keys with the vendor utility so that they are transferred again", ErrOtherMaster)
 }
 
 // replaced returns the label of a master or wrapping key, of generation 2 or later, whose check value differs between

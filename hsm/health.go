@@ -255,7 +255,7 @@ func (t *Token) killStuck(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			t.killHelper("calls did not return after the HSM went down")
+			t.killHelper("PKCS#11 calls were still hanging after the HSM was marked down")
 		case <-ctx.Done():
 			return
 		}

@@ -553,7 +553,7 @@ func TestLegacyObjectIsProved(t *testing.T) {
 	if got, err := r.LegacyExpand(t.Context(), 1, blob, kcv, nil, 32); err != nil || !bytes.Equal(got.Reveal(), want.Reveal()) {
 		t.Errorf("beside a well-made object of another deployment: %v", err)
 	}
-	if r.log.count("does not match the imported key") == 0 {
+	if r.log.count("label of an imported master key") == 0 {
 		t.Error("the log does not tell")
 	}
 }

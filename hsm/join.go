@@ -285,8 +285,8 @@ func (t *Token) deleteReceived(op string, s *session) error {
 		return err
 	}
 	if pair == keys.ThisCluster && received == keys.UnknownCreator { // keys received by this join would carry our cluster ID
-		return fault.Wrap(fault.Conflict, op, "the HSM has keys that this join did not receive; nothing was deleted. "+
-			"To use them, delete "+LabelJoin+" with the vendor utility and join with --method preloaded", ErrNotOwner)
+		return fault.Wrap(fault.Conflict, op, "the HSM holds cluster keys that were not transferred by this join; "+
+			"nothing was deleted. To use those keys, delete the key pair "+LabelJoin+" with the vendor utility and join with --method preloaded", ErrNotOwner)
 	}
 	for _, label := range sharedLabels() {
 		found, err := t.findLabel(s, label)
@@ -299,7 +299,8 @@ func (t *Token) deleteReceived(op string, s *session) error {
 				return err
 			}
 			if !attributeEquals(attribute{want: false}, local) {
-				return fault.New(fault.Conflict, op, "the HSM holds both "+LabelJoin+" and a locally generated "+label+"; nothing was "+
+				return fault.New(fault.Conflict, op, "the HSM holds both the join key pair "+LabelJoin+
+					" and the locally generated key "+label+"; nothing was "+
 					"deleted. If this node belongs to a cluster, delete "+LabelJoin+" with the vendor utility")
 			}
 		}

@@ -165,7 +165,7 @@ func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
 			return nil, fault.New(fault.AlgorithmDisallowed, op, "unknown algorithm")
 		}
 		return nil, fault.New(fault.AlgorithmDisallowed, op,
-			"algorithm "+string(name)+" is not available with protection hsm")
+			"algorithm "+string(name)+" is not available for HSM-protected keys")
 	}
 	if len(use) > 0 && !slices.Contains(use, k.mechanism) {
 		return nil, fault.New(fault.AlgorithmDisallowed, op, "algorithm "+string(name)+" does not support this operation")

@@ -303,8 +303,8 @@ func (t *Token) renewKeySession(ctx context.Context, op string, keeper *session)
 		case <-ctx.Done():
 			return 0, fault.Wrap(fault.Unavailable, op, "the request was canceled while waiting for the HSM", ctx.Err())
 		case <-timer.C:
-			return 0, fault.New(fault.HSMUnavailable, op, "the HSM lost its cached keys and is waiting for "+
-				"operations that use them; retry later")
+			return 0, fault.New(fault.HSMUnavailable, op, "the HSM lost its cached keys, which cannot be reloaded "+
+				"until the operations that use them finish; retry later")
 		}
 	}
 	if err := t.replaceSession(keeper); err != nil {

@@ -137,8 +137,8 @@ func (t *Token) storeLegacy(ctx context.Context, op string, s *session, n uint32
 		return err
 	case !ok:
 		return fault.New(fault.Conflict, op, "the HSM already holds a different "+label+
-			", which may belong to another deployment; choose another number, or delete the key with the vendor "+
-			"utility")
+			", which may belong to another deployment; import under another key number, or delete the existing "+
+			"key with the vendor utility")
 	}
 	return t.syncFiles(op) // an earlier call may have been interrupted before syncing
 }
@@ -195,7 +195,8 @@ func (t *Token) findLegacy(s *session, n uint32, kcv []byte) (h pkcs11.ObjectHan
 		if class := classOf(err); class == classSession || class == classUnavailable || class == classPIN {
 			return 0, false, err
 		}
-		t.cfg.Log.Warn("HSM object does not match the imported key with its label", "token", t.cfg.TokenLabel, "label", label)
+		t.cfg.Log.Warn("ignoring an HSM object that has the label of an imported master key but does not match it",
+			"token", t.cfg.TokenLabel, "label", label)
 	}
 	return 0, false, nil
 }

@@ -179,7 +179,8 @@ func (t *Token) load(s *session) error {
 		return err
 	}
 	if len(joining) > 0 {
-		return fault.Wrap(fault.Unavailable, op, "the HSM holds "+LabelJoin+" from an incomplete join, so its keys cannot be used; "+
+		return fault.Wrap(fault.Unavailable, op, "the HSM holds the key pair "+LabelJoin+" from an incomplete join, so the "+
+			"cluster keys in the HSM cannot be used; "+
 			"join again", ErrNotProvisioned)
 	}
 	keys, err := t.findKeys(s)
@@ -190,7 +191,7 @@ func (t *Token) load(s *session) error {
 		if label, differs := before.identity.differs(keys.identity, t.cfg.NodeLabel); differs {
 			return fault.Wrap(fault.Conflict, op, "key "+label+" in the HSM changed since it "+
 				"was loaded; reconnect the original HSM, "+
-				"or restart to use this one", ErrOtherMaster)
+				"or restart the node to use the current HSM", ErrOtherMaster)
 		}
 	}
 	t.keys.Store(keys)

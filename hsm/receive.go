@@ -29,7 +29,7 @@ func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 			return t.receiveKeys(op, all, &transfer)
 		}
 		if len(present) < len(t.specs) {
-			return fault.Wrap(fault.Conflict, op, "the HSM is not prepared to receive keys because it has no "+LabelJoin+"; start the join again",
+			return fault.Wrap(fault.Conflict, op, "the HSM is not prepared to receive keys because it has no key pair "+LabelJoin+"; start the join again",
 				ErrNotProvisioned)
 		}
 		keys, err := t.findMatchingKeys(op, all[0], transfer.KeyCheckValues)
@@ -43,7 +43,8 @@ func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 
 func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err error) {
 	if t.keys.Load() != nil {
-		return fault.New(fault.Conflict, op, "the HSM's keys are in use, but it also holds "+LabelJoin+
+		return fault.New(fault.Conflict, op, "this node already uses the cluster keys in the HSM, but the HSM "+
+			"also holds the join key pair "+LabelJoin+
 			"; nothing was changed. Delete that key pair with the vendor utility")
 	}
 	if err := t.deleteReceived(op, all[0]); err != nil {
@@ -180,7 +181,7 @@ func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 		return err
 	}
 	if joining {
-		return fault.New(fault.Conflict, op, "the HSM holds "+LabelJoin+" from an incomplete key transfer; "+
+		return fault.New(fault.Conflict, op, "the HSM holds the key pair "+LabelJoin+" from an incomplete key transfer; "+
 			"finish that join or use an empty PKCS#11 token")
 	}
 	keys, err := t.findSharedKeys(s)
@@ -205,7 +206,7 @@ func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 			return fmt.Errorf("generate %s: %w", node.label, err)
 		}
 	case node.label == LabelNode:
-		return fault.New(fault.Conflict, op, "the HSM already holds "+LabelNode+", which may belong to another node; configure a unique "+
+		return fault.New(fault.Conflict, op, "the HSM already holds the node key "+LabelNode+", which may belong to another node; configure a unique "+
 			"key label for this node")
 	}
 	if err := t.reconnect(all); err != nil {

@@ -58,7 +58,8 @@ func (t *Token) removeGeneration(
 	ctx context.Context, op string, generation uint32, remove func(s *session, labels []string) error,
 ) error {
 	if generation < 2 || generation == t.Generation("") {
-		return fault.New(fault.Conflict, op, "the first and the active master key cannot be deleted from the HSM")
+		return fault.New(fault.Conflict, op, "neither the generation 1 master key nor the active master key can "+
+			"be deleted from the HSM")
 	}
 	t.unloadGeneration(generation) // even if the HSM is down
 	if err := t.lockKeygen(ctx, op); err != nil {
