@@ -20,7 +20,8 @@ const staleTempAge = 24 * time.Hour
 // Directory is a Target that stores backups as files with mode 0600 in a local directory or on a network share.
 type Directory struct {
 	path string
-	// Set by Track: the node's data directory, and the file in it that records that the marker has been seen.
+	// These fields are set by Track. dataDir is the node's data directory. record is the path of the file there that
+	// records that this node has seen the Marker file, and recordPrefix is the start of that file's name.
 	dataDir, record, recordPrefix string
 }
 
@@ -72,7 +73,8 @@ func (d *Directory) Put(ctx context.Context, name string, r io.Reader) error {
 	if _, err := io.Copy(f, &contextReader{ctx: ctx, r: r}); err != nil {
 		return d.wrapError("write to", err)
 	}
-	// Commit syncs too, but a cancellation during a slow sync must still prevent the backup from appearing.
+	// Sync before checking ctx, although Commit syncs too. If ctx is canceled during a slow sync, the backup must not
+	// be committed.
 	if err := f.Temp().Sync(); err != nil {
 		return d.wrapError("write to", err)
 	}
@@ -123,7 +125,8 @@ type sourceCloser struct {
 	io.Closer
 }
 
-// Part returns up to most bytes of a backup, starting at offset. It returns an empty slice at the end of the file.
+// Part reads part of a backup file, starting at offset. The parameter most is the maximum number of bytes to return.
+// Part returns an empty slice at the end of the file.
 func (d *Directory) Part(name string, offset int64, most int) (part []byte, err error) {
 	if err := checkName(name); err != nil {
 		return nil, err

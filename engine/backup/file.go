@@ -15,7 +15,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// frameBytes is the amount of plaintext in one frame. The body of a backup is a sequence of separately encrypted frames.
+// frameBytes is the number of plaintext bytes in one frame. The body of a backup is a sequence of separately encrypted
+// frames.
 const frameBytes = 64 << 10
 
 // Write writes a backup to w in constant memory. It calls body to produce the plaintext. The key must be 32 uniformly
@@ -63,7 +64,8 @@ func write(w io.Writer, key secret.Bytes, m Manifest, body func(io.Writer) error
 	return m, err
 }
 
-// bodyWriter splits its input into frames. The caller writes the final frame from the remaining buffer.
+// bodyWriter splits the backup's plaintext into frames of frameBytes bytes and encrypts them. It leaves the last
+// frame's data in buffer, and the caller must write it as the final frame.
 type bodyWriter struct {
 	frames *seal.FrameWriter
 	buffer []byte
@@ -199,7 +201,7 @@ func (b *Reader) next() ([]byte, error) {
 	return plaintext, nil
 }
 
-// frameDetail returns the message of a frame error from package seal without the trailing sentinel.
+// frameDetail returns the message of an error from seal.FrameReader, without the text of seal.ErrDamaged at its end.
 func frameDetail(err error) string {
 	return strings.TrimSuffix(err.Error(), ": "+seal.ErrDamaged.Error())
 }
@@ -239,9 +241,9 @@ func (h *trailerReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// explain returns the best explanation for the parse error err. If the underlying reader failed, it returns that
-// failure. If the file is shorter than a trailer, and so appeared empty to the callers of Read, it reports a truncated
-// backup or ErrNotBackup. Otherwise it returns err.
+// explain returns the error to report when parsing the backup failed with err. If the underlying reader failed, it
+// returns that failure. If the whole file is no longer than a trailer, Read returned no data at all, so explain
+// inspects the withheld bytes and reports either a truncated backup or ErrNotBackup. Otherwise it returns err.
 func (h *trailerReader) explain(err error) error {
 	switch {
 	case h.err != nil && !errors.Is(h.err, io.EOF):
@@ -254,7 +256,8 @@ func (h *trailerReader) explain(err error) error {
 	return ErrNotBackup
 }
 
-// checkTrailer compares what was read with the trailer. The source must have been read to its end.
+// checkTrailer verifies that the length and SHA-256 hash in the trailer match the bytes that were read. The file must
+// have been read to its end.
 func (h *trailerReader) checkTrailer() error {
 	if len(h.trailer) != trailerBytes {
 		return damaged("the file is truncated within its trailer")

@@ -24,7 +24,7 @@ const Format = 1
 
 const (
 	magic         = "cryptoserve-backup/"
-	maxManifest   = 256 << 10 // room for 100 master keys wrapped for custodians
+	maxManifest   = 256 << 10 // bytes; enough for 100 master keys in Manifest.Recovery
 	maxFirstLine  = len(magic) + 20
 	checkBytes    = 8
 	trailerBytes  = 8 + sha256.Size
@@ -58,7 +58,8 @@ func (h *Hex) UnmarshalText(text []byte) (err error) {
 
 func (h Hex) String() string { return hex.EncodeToString(h) }
 
-// Blob is data that must be readable without the backup key, such as a master key wrapped for the custodians.
+// Blob is a named piece of recovery data in the manifest. It must be readable without the backup key. An example is a
+// master key wrapped under the key custodians' recovery key.
 type Blob struct {
 	Name string `json:"name"`
 	Data []byte `json:"data"`
@@ -75,15 +76,16 @@ type Manifest struct {
 	// Index and Term identify the last Raft log entry applied to the state. They order the backups of one cluster.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
-	// StateDigest is the SHA-256 digest of the records, the same digest that nodes compare. Records is the record count.
+	// StateDigest is the SHA-256 digest of all records in the replicated state, the same digest that nodes compare with
+	// each other. Records is the number of those records.
 	StateDigest Hex    `json:"state_digest"`
 	Records     uint64 `json:"records"`
-	// MasterKCV is the check value of the first master key. KeyCheck is the check value of the backup key and is set by
-	// Write. Both are 8 bytes.
+	// MasterKCV is the key check value of the cluster's first master key (generation 1). KeyCheck is the check value of
+	// the key that encrypts the backup, and is set by Write. Both are 8 bytes.
 	MasterKCV Hex `json:"master_kcv"`
 	KeyCheck  Hex `json:"key_check"`
-	// LaterKCV is the check value of the master key generation that the backup is encrypted under. It is empty for the
-	// first generation.
+	// LaterKCV is set if the backup is encrypted under a master key that was created by a rotation. It holds that
+	// master key's check value.
 	LaterKCV Hex `json:"later_master_kcv,omitempty"`
 	// Program is the software version that created the backup. Commands is the cluster protocol version required to
 	// restore it.
@@ -126,9 +128,9 @@ var (
 	nonWordPattern = regexp.MustCompile(`[^A-Za-z0-9._:+-]`)
 )
 
-// PortableVersion rewrites a software version so that releases before cluster protocol version 4 accept it in a
-// manifest. Those releases report a backup as damaged if the version contains certain characters, such as the tilde in
-// a Debian version.
+// PortableVersion rewrites a software version string so that releases older than cluster protocol version 4 accept it
+// in a manifest. Those releases report a backup as damaged if the string contains certain characters, such as the tilde
+// in a Debian version.
 func PortableVersion(version string) string {
 	return strings.TrimLeft(nonWordPattern.ReplaceAllString(version, "-"), "._:+-")
 }
@@ -184,7 +186,8 @@ func (m *Manifest) validate() error {
 	return nil
 }
 
-// encode returns the head of a backup file. The encoding is canonical.
+// encode returns the start of a backup file: the first line followed by the manifest as JSON. Each manifest has exactly
+// one encoding.
 func (m *Manifest) encode() ([]byte, error) {
 	if err := m.validate(); err != nil {
 		return nil, err
@@ -228,7 +231,8 @@ func readHead(r io.Reader) (m Manifest, head []byte, err error) {
 	if err := json.Unmarshal(text, &m); err != nil {
 		return Manifest{}, nil, damaged("the manifest cannot be parsed")
 	}
-	// The encoding is canonical, so any difference means that the file was modified.
+	// Each manifest has exactly one valid encoding, so if encoding it again gives different bytes, the file was
+	// modified.
 	again, err := m.encode()
 	if err != nil {
 		return Manifest{}, nil, damaged("invalid manifest: " + err.Error())

@@ -15,7 +15,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// Marker is the file that identifies a directory as a backup target. The mount point of an unmounted share lacks it.
+// Marker is the name of the file that identifies a directory as a backup target. If a network share is not mounted, its
+// mount point lacks this file, which is how the node detects the problem.
 const Marker = ".cryptoserve-backup-target"
 
 const markerText = "CryptoServe writes backups to this directory only while this file exists.\n"
@@ -44,13 +45,15 @@ func device(path string) (id uint64, ok bool) {
 	return uint64(stat.Dev), err == nil //nolint:unconvert // the type depends on the platform
 }
 
-// needsMarker is false for a plain subdirectory of the data directory, which the node creates itself.
+// needsMarker reports whether the directory must contain the Marker file. An ordinary subdirectory of the node's data
+// directory does not need one, because the node creates it and it is not a mount point.
 func (d *Directory) needsMarker() bool {
 	below, err := filepath.Rel(d.dataDir, d.path)
 	return err != nil || !filepath.IsLocal(below) || d.Mounted()
 }
 
-// checkMarker fails if the marker is gone after this node has seen it, and otherwise reports whether it exists.
+// checkMarker reports whether the Marker file exists in the directory. It returns an error if the file is missing
+// although this node has seen it before.
 func (d *Directory) checkMarker() (marked bool, err error) {
 	if d.record == "" {
 		return false, nil
@@ -76,15 +79,16 @@ func (d *Directory) notMounted() error {
 		"restart the service, or run 'touch %s' if this is the intended directory", ErrNoTarget, d.path, filepath.Join(d.path, Marker))
 }
 
-// History summarizes the cluster's records of earlier backups to a target name.
+// History summarizes what the cluster has recorded about earlier backups to a target.
 type History struct {
 	UsedHere bool // this node has written a backup to the target
 	Mounted  bool // a node has written a backup while the target was a mounted file system
 }
 
-// Claim prepares a directory for a backup, if Track was called for it. It creates the Marker file if the directory
-// holds backups from a release that wrote no marker, or if the target has never been used. It fails if a previously
-// used target is now an empty directory or is no longer a mounted file system.
+// Claim checks that the directory is safe to write a backup to. It does nothing unless Track was called. If the Marker
+// file is missing, Claim creates it in two cases: the directory holds backups from a release that wrote no marker, or
+// the target has never been used. It fails if a previously used target is now an empty directory or is no longer a
+// mounted file system, because the share is then probably not mounted.
 func (d *Directory) Claim(ctx context.Context, h History) (created bool, err error) {
 	if d.record == "" || !d.needsMarker() {
 		return false, nil

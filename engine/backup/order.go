@@ -17,8 +17,8 @@ func FutureDated(t, now time.Time) bool { return t.Sub(now) > clockTolerance }
 
 // Compare orders two backups of one cluster, oldest first, by Raft term and index. Clocks can be wrong, so timestamps
 // only break ties between backups of the same state. When an operator forces a new cluster after quorum loss, the Raft
-// log may resume from an earlier position. Backups taken after that event therefore always sort after those taken
-// before it.
+// log may resume from an earlier position. Compare therefore looks at Manifest.TimesForced first, so that backups taken
+// after such an event always sort after those taken before it.
 func Compare(a, b *Manifest) int {
 	return cmp.Or(cmp.Compare(a.TimesForced, b.TimesForced), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index),
 		a.CreatedAt.Compare(b.CreatedAt), strings.Compare(a.ID, b.ID))

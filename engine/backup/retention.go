@@ -16,8 +16,8 @@ type Retention struct {
 	Monthly int
 }
 
-// Stored describes a backup in a target. Manifest is nil if it could not be read. Valid means that the manifest was
-// authenticated and the backup's last rehearsal, if any, succeeded.
+// Stored describes a backup in a target. Manifest is nil if the manifest could not be read. Valid means that the
+// manifest was authenticated and that the backup's last restore rehearsal, if any, succeeded.
 type Stored struct {
 	Name     string
 	Manifest *Manifest
@@ -29,9 +29,9 @@ type Stored struct {
 // of the policy, it keeps the latest valid backup by timestamp and the latest by Raft position. The two differ if a
 // clock was wrong.
 //
-// Backups outside the schedule (Manifest.Triggered) and backups dated in the future are counted separately, so they
-// never evict regular backups. Up to keep.Newest triggered backups are kept, each until keep.Newest regular backups
-// have followed it.
+// Automatic backups outside the schedule (Manifest.Triggered) and backups dated in the future are counted separately,
+// so they never cause a regular backup to be deleted. Up to keep.Newest triggered backups are kept. A triggered backup
+// expires once keep.Newest regular backups are newer than it.
 func Prune(cluster string, list []Stored, keep Retention, now time.Time) []string {
 	if keep == (Retention{}) {
 		return nil
@@ -52,9 +52,9 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 	kept := map[string]bool{}
 	keepLatest(kept, good, keep.Newest)
 	keepLatest(kept, past, keep.Newest)
-	keepLatest(kept, byTime(past), keep.Newest) // after a disk was rolled back, later backups have lower indexes
+	keepLatest(kept, byTime(past), keep.Newest) // after a disk rollback, newer backups can have lower Raft indexes
 	keepByDate(kept, past, keep)
-	keepByDate(kept, future, keep) // the current clock may be the wrong one
+	keepByDate(kept, future, keep) // these dates may be right and this node's clock wrong
 	var expired []string
 	for _, s := range slices.Backward(good) {
 		if !kept[s.Name] {
@@ -70,11 +70,11 @@ func byTime(list []Stored) []Stored {
 	})
 }
 
-// keepLatest marks the n latest regular backups as kept. It also marks up to n triggered backups that are newer than
-// the nth regular one.
+// keepLatest marks the n latest regular backups as kept. It also marks up to n triggered backups (Manifest.Triggered),
+// provided they are newer than the oldest of those n regular backups.
 func keepLatest(kept map[string]bool, latestFirst []Stored, n int) {
 	n = max(n, 1)
-	seen := map[bool]int{} // by Manifest.Triggered
+	seen := map[bool]int{} // backups counted so far, keyed by Manifest.Triggered
 	for _, s := range latestFirst {
 		if seen[false] < n && seen[s.Manifest.Triggered] < n {
 			kept[s.Name] = true

@@ -158,8 +158,8 @@ func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 	return nil
 }
 
-// abort removes the parts of a failed upload, which would otherwise use storage without being listed. The library does
-// this too, but not if the context was canceled.
+// abort removes the parts of a failed multipart upload, which would otherwise use storage without appearing in
+// listings. The minio library also removes them, but not if the context was canceled.
 func (s *S3) abort(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()

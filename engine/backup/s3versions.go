@@ -8,8 +8,8 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// Hidden returns the sorted IDs of the recoverable backups that are hidden by delete markers in a versioned bucket. It
-// requires the s3:ListBucketVersions permission.
+// Hidden returns the sorted IDs of backups that were deleted from a versioned bucket but can still be recovered,
+// because a delete marker only hides their data. It requires the s3:ListBucketVersions permission.
 func (s *S3) Hidden(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithCancel(ctx) // stops the library's goroutine on an early return
 	defer cancel()

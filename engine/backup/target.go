@@ -16,14 +16,14 @@ import (
 // Methods return ErrNotFound, ErrExists, ErrNoTarget, ErrCredentials or ErrFull, wrapped with a suggested fix, or an
 // error from the reader or the underlying system.
 type Target interface {
-	// Put stores the contents of r under an unused name. It is atomic: after a failure, the name holds either nothing
-	// or the complete backup. The backup is durable when Put returns nil. No error from r, including
-	// io.ErrUnexpectedEOF, is treated as the end of the data.
+	// Put stores the contents of r under a name that is not yet in use. It is atomic: after a failure, the backup is
+	// either absent or complete. The backup is durable when Put returns nil. Only io.EOF from r ends the data; any
+	// other error, including io.ErrUnexpectedEOF, fails the call.
 	Put(ctx context.Context, name string, r io.Reader) error
 	// Get returns a reader for a backup, which the caller must close. Reads fail once ctx is canceled.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// List returns all backups sorted by name, which is timestamp order; see Compare for the authoritative order. Other
-	// files are ignored.
+	// List returns all backups sorted by name, which orders them by timestamp. Timestamps can be wrong, so use Compare
+	// to determine which backup is newer. Files that are not backups are ignored.
 	List(ctx context.Context) ([]Item, error)
 	// Delete removes a backup. It returns ErrNotFound if the backup does not exist.
 	Delete(ctx context.Context, name string) error

@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// MaxShares is the maximum number of shares in a ceremony.
+	// MaxShares is the maximum number of shares into which a key ceremony can split the secret that protects the
+	// recovery key.
 	MaxShares = directory.MaxCustodians
 
 	keyBits         = 4096
@@ -44,7 +45,7 @@ func CheckThreshold(needed, shares int) error {
 }
 
 // New generates a recovery key and the given number of shares. needed is the threshold: any set of that many shares can
-// decrypt the key. The plaintext key is not retained.
+// decrypt the recovery key. The returned Custodians value holds the recovery key only in encrypted form.
 func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, error) {
 	if err := CheckThreshold(needed, shares); err != nil {
 		return nil, nil, err
@@ -83,13 +84,14 @@ func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, err
 	return c, list, nil
 }
 
-// ceremonyID derives a ceremony's ID from its public key.
+// ceremonyID derives the ID of a key ceremony from the public part of its recovery key.
 func ceremonyID(public []byte) string {
 	sum := sha256.Sum256(public)
 	return hex.EncodeToString(sum[:ceremonyBytes])
 }
 
-// sealingKey derives, from the secret that is split into shares, the key that encrypts the recovery key.
+// sealingKey derives the AES key that encrypts the RSA recovery key. sharedSecret is the random secret that is split
+// among the custodians.
 func sealingKey(sharedSecret group.Scalar) (*seal.Key, error) {
 	b, err := sharedSecret.MarshalBinary()
 	if err != nil {
@@ -117,7 +119,8 @@ func sealKey(sharedSecret group.Scalar, c *directory.Custodians, key *rsa.Privat
 	return k.Seal(nil, c.PublicKey, private)
 }
 
-// Verify checks a single share against the ceremony's commitments.
+// Verify checks that a single share belongs to the key ceremony c, using the ceremony's public Feldman commitments. No
+// other share is needed.
 func Verify(c *directory.Custodians, s *Share) error {
 	if s.Ceremony != c.ID {
 		return fmt.Errorf("share %d belongs to ceremony %s, but ceremony %s (created %s) is required", s.Number, s.Ceremony, c.ID, ceremonyDate(c))

@@ -1,10 +1,10 @@
 // Package custodian splits the appliance's recovery key among custodians and reconstructs it from their shares.
 //
-// The recovery key is an RSA-4096 key pair for which the HSM wraps the cluster's keys. The private key is encrypted
-// (package seal) under a key derived from a random secret. That secret is split with Feldman's verifiable secret
-// sharing over ristretto255 (github.com/cloudflare/circl/secretsharing). A directory.Custodians holds the encrypted
-// private key, the public key and the commitments that verify shares. It contains no secrets and is included in every
-// backup.
+// The recovery key is an RSA-4096 key pair. The HSM wraps the cluster's keys under its public key. Its private key is
+// encrypted (package seal) under a key derived from a random secret. That secret is split with Feldman's verifiable
+// secret sharing over ristretto255 (github.com/cloudflare/circl/secretsharing). A directory.Custodians holds the
+// encrypted private key, the public key and the commitments that verify shares. It contains no secrets and is included
+// in every backup.
 //
 // A printed share has 20 groups of 7 digits on 5 lines. The first 5 digits of each group encode 16 bits of
 //

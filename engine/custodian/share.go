@@ -27,7 +27,7 @@ const (
 	Lines = groups / lineGroups
 )
 
-// Share is one share of the secret that decrypts a recovery key.
+// Share is one custodian's share of the secret that decrypts the recovery key.
 type Share struct {
 	Ceremony string // directory.Custodians.ID
 	Number   int    // starts at 1
@@ -54,7 +54,8 @@ func (s *Share) Digits() string {
 	return text.String()
 }
 
-// digitsOf encodes one group with its check digits. position starts at 1.
+// digitsOf returns one 7-digit group of a printed share: value as five digits, followed by two check digits. The check
+// digits also cover position, the group's number within the share, counted from 1.
 func digitsOf(position, value int) string {
 	const modulus = 97
 	return fmt.Sprintf("%05d%02d", value, modulus+1-(position*100_000+value)*100%modulus)
@@ -84,8 +85,8 @@ func (e *ShareReader) NextLine() int { return len(e.values)/lineGroups + 1 }
 // StartsShare reports whether line is a valid first line of a share.
 func StartsShare(line string) bool { return lineNumber(groupsIn(line)) == 1 }
 
-// lineNumber returns which line of a printed share, counted from 1, has the digit groups in words, or 0 if none does.
-// It can tell because each group's check digits depend on the group's position.
+// lineNumber determines which line of a printed share the digit groups in words belong to, counting from 1. It returns
+// 0 if they match no line. This works because each group's check digits depend on the group's position.
 func lineNumber(words []string) int {
 	for line := 0; line < Lines && len(words) >= lineGroups; line++ {
 		if _, err := parseGroups(words, line*lineGroups+1); err == nil {
@@ -95,7 +96,8 @@ func lineNumber(words []string) int {
 	return 0
 }
 
-// parseGroups verifies consecutive groups, the first of which is at position first, counted from 1.
+// parseGroups verifies the check digits of consecutive digit groups of a share and returns their values. first is the
+// position of words[0] within the share, counted from 1.
 func parseGroups(words []string, first int) ([]uint16, error) {
 	var values []uint16
 	for i, word := range words {
@@ -120,7 +122,8 @@ func parseGroups(words []string, first int) ([]uint16, error) {
 // lookalikes replaces letters that readers and OCR mistake for digits. The check digits catch a wrong guess.
 var lookalikes = strings.NewReplacer("O", "0", "o", "0", "I", "1", "l", "1")
 
-// groupsIn splits a line into groups, whatever separates them. It returns nil for a blank line or a heading.
+// groupsIn splits a line of a printed share into its digit groups, accepting any separator between them. It returns nil
+// for a blank line or a heading.
 func groupsIn(line string) []string {
 	words := strings.FieldsFunc(norm.NFKC.String(line), func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
@@ -142,7 +145,8 @@ func groupsIn(line string) []string {
 	return words
 }
 
-// isHeading reports whether a line is text: its first word is not mostly digits, and no two words look like groups.
+// isHeading reports whether a line of a printed share is text rather than digit groups. A line counts as text if at
+// most half of its first word is digits and it has fewer than two 7-digit words.
 func isHeading(words []string) bool {
 	found := 0
 	for i, word := range words {

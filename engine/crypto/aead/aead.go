@@ -26,13 +26,13 @@ const CCMMaxPlaintext = 64 << 10
 // data.
 var ErrOpen = errors.New("aead: authentication failed")
 
-// suite implements one AEAD algorithm. seal appends nonce || ciphertext || tag, and open appends the plaintext. Callers
-// must pass a key of the correct length and, to open, at least a nonce and a tag.
+// suite implements one AEAD algorithm. seal appends nonce || ciphertext || tag to dst, and open appends the plaintext.
+// Callers must pass a key of the correct length. The input to open must be at least as long as a nonce plus a tag.
 type suite struct {
 	key      int
 	nonce    int
 	tag      int
-	padding  int // maximum padding
+	padding  int // maximum padding in bytes
 	max      uint64
 	tooLarge string // error detail for a plaintext longer than max
 	seal     func(dst, key, plaintext, associated []byte) ([]byte, error)

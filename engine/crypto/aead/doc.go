@@ -17,8 +17,8 @@
 //
 // For CBC and CTR, the tag is HMAC-SHA256(mac, uint64 big-endian length of the associated data || associated data ||
 // nonce || ciphertext). It is verified in constant time before decryption, and therefore before the padding is checked.
-// Both keys must be derived from one secret, because the tag does not commit to the encryption key; the envelope's key
-// commitment does.
+// The tag does not depend on the encryption key, so the encryption and MAC keys must be derived from one secret. The
+// key commitment in package envelope then covers both.
 //
 // AES-GCM nonces are generated inside the Go Cryptographic Module, as FIPS mode requires. All other nonces come from
 // crypto/rand. A random 12-byte nonce limits a key to 2^32 messages (SP 800-38D section 8.3), so callers must use each

@@ -10,8 +10,8 @@ import (
 	"hash"
 )
 
-// CBC and CTR use encrypt-then-MAC through sealMAC and openMAC. The key is enc || mac, where mac is the last 32 bytes.
-// Formats 1 to 3 use the same code but leave the associated data out of the MAC.
+// CBC and CTR use encrypt-then-MAC, implemented by sealMAC and openMAC. Their key is the AES key followed by a 32-byte
+// HMAC key. Ciphertext formats 1 to 3 use the same code but leave the associated data out of the MAC.
 
 func sealCBC(dst, key, nonce, plaintext, associated []byte) ([]byte, error) {
 	return sealMAC(dst, key, nonce, plaintext, boundMAC(macKey(key), associated), encryptCBC)
@@ -60,8 +60,8 @@ func openMAC(dst, key, sealed []byte, nonce int, mac hash.Hash, decrypt crypt) (
 	return decrypt(dst, encKey(key), message[:nonce], message[nonce:])
 }
 
-// boundMAC returns an HMAC-SHA256 initialized with uint64 big-endian len(associated) || associated. The length prefix
-// separates the associated data from the nonce.
+// boundMAC returns an HMAC-SHA256 to which the length of the associated data (a big-endian uint64) and the associated
+// data itself have been written. The length prefix marks where the associated data ends and the nonce begins.
 func boundMAC(key, associated []byte) hash.Hash {
 	h := hmac.New(sha256.New, key)
 	var length [8]byte
@@ -107,8 +107,8 @@ func decryptCBC(dst, key, iv, ciphertext []byte) ([]byte, error) {
 	return dst[:len(dst)-pad], nil
 }
 
-// cryptCTR encrypts or decrypts with the initial counter block nonce || uint32(0). A 16-byte nonce is used as the
-// counter block. The message size limit keeps the counter within 32 bits.
+// cryptCTR encrypts or decrypts with AES-CTR. For a 12-byte nonce, the initial counter block is nonce || uint32(0). A
+// 16-byte nonce is itself the initial counter block. The message size limit keeps the counter within 32 bits.
 func cryptCTR(dst, key, nonce, in []byte) ([]byte, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {

@@ -15,18 +15,21 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Construction identifies the encryption scheme of a format 1 to 3 ciphertext. The zero value is invalid.
+// Construction identifies an encryption scheme of upstream CryptoServe, as used in ciphertext formats 1 to 3. The zero
+// value is invalid.
 type Construction uint8
 
-// Upstream constructions. Nonces are 12 bytes, or 16 for CBC. Key sizes are in bytes, and "AES" means 16, 24 or 32.
+// Encryption schemes of upstream CryptoServe. Nonces are 12 bytes, or 16 for CBC. An AES key is 16, 24 or 32 bytes
+// unless stated otherwise. In CBC, CTR and XTS, the cipher key is followed by a 32-byte HMAC-SHA256 key, and the tag
+// does not cover associated data.
 const (
 	ConstructionUnknown Construction = iota
-	UpstreamGCM                      // key AES; compatible with AES-GCM
-	UpstreamCCM                      // key AES; compatible with AES-256-CCM
-	UpstreamChaCha                   // key 32; compatible with ChaCha20-Poly1305
-	UpstreamCBC                      // key AES || mac 32; tag = HMAC-SHA256(mac, IV || ciphertext), no associated data
-	UpstreamCTR                      // key 32 || mac 32; tag = HMAC-SHA256(mac, nonce || ciphertext), no associated data
-	UpstreamXTS                      // key 64 || mac 32; tag = HMAC-SHA256(mac, tweak || ciphertext), tweak = nonce || 0^4; read only
+	UpstreamGCM                      // compatible with AES-GCM
+	UpstreamCCM                      // compatible with AES-256-CCM
+	UpstreamChaCha                   // 32-byte key; compatible with ChaCha20-Poly1305
+	UpstreamCBC                      // tag = HMAC(IV || ciphertext)
+	UpstreamCTR                      // 32-byte AES key; tag = HMAC(nonce || ciphertext)
+	UpstreamXTS                      // decrypt only; 64-byte key; tag = HMAC(tweak || ciphertext), tweak = nonce || 4 zero bytes
 )
 
 // NonceBytes returns the length of the nonce, 0 for an unknown construction.
@@ -143,7 +146,7 @@ func (c Construction) validKey(key []byte) bool {
 	}
 }
 
-// xtsMaxBytes is the longest data unit: 2^20 blocks, SP 800-38E section 4.
+// xtsMaxBytes is the maximum size of an XTS data unit: 2^20 blocks (SP 800-38E section 4).
 const xtsMaxBytes = 1 << 20 * blockBytes
 
 // decryptXTS decrypts one XTS data unit of at least 16 bytes (IEEE 1619-2018 section 5.4) and appends the plaintext to

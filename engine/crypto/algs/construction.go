@@ -43,8 +43,8 @@ func (r Row) Cipher() string { return constructions[r.Name].cipher }
 // Mode returns the cipher mode, such as gcm. It is empty if Cipher is empty.
 func (r Row) Mode() string { return constructions[r.Name].mode }
 
-// ParseCipher returns the canonical spelling of a cipher name, ignoring case. Ciphers used only by read-only algorithms
-// are not recognized.
+// ParseCipher returns the canonical spelling of a cipher name, ignoring case. It does not recognize ciphers that are
+// used only by decrypt-only algorithms (Row.ReadOnly).
 func ParseCipher(s string) (string, bool) { return canonicalValue(s, Row.Cipher) }
 
 // ParseCipherMode is like ParseCipher for a cipher mode.

@@ -38,21 +38,23 @@ func ParseMode(s string) (Mode, error) {
 	}
 }
 
-// sourceModule is the version that crypto/fips140 reports for the toolchain's own, unfrozen module source.
+// sourceModule is the version string that crypto/fips140 reports when the binary was built with the Go toolchain's
+// current cryptography source instead of a frozen FIPS 140 snapshot.
 const sourceModule = "latest"
 
 // FrozenModule reports whether version names a snapshot of the Go Cryptographic Module that was frozen for FIPS 140
 // validation, rather than the toolchain's current source.
 func FrozenModule(version string) bool { return version != sourceModule && version != "" }
 
-// Validated reports whether the algorithm runs entirely in a frozen Go Cryptographic Module with FIPS mode enabled. It
-// does not check the current status of the module's CMVP certificate.
+// Validated reports whether the algorithm runs entirely in a snapshot of the Go Cryptographic Module that was frozen
+// for FIPS 140 validation. enabled is whether Go's FIPS mode is on, and version is the module's version. Validated does
+// not check the current status of the module's CMVP certificate.
 func (r Row) Validated(enabled bool, version string) bool {
 	return r.Runs == RunsModule && enabled && FrozenModule(version)
 }
 
 // Use distinguishes applying protection (encrypting, signing) from processing protected data (decrypting, verifying).
-// The zero value requires approval for both.
+// With the zero value, FIPS mode allows an algorithm only if it is approved for both uses.
 type Use uint8
 
 // Values of Use.
@@ -74,8 +76,8 @@ func (m Mode) Allows(r Row, u Use) bool {
 	}
 }
 
-// Choose returns the algorithm to use when name is the default. Unless FIPS mode is Disabled, it replaces name with its
-// approved substitute (Row.Instead), if there is one.
+// Choose adjusts a default algorithm to the FIPS mode. If the mode is not Disabled and name is not FIPS-approved,
+// Choose returns its approved substitute (Row.Instead), if there is one. Otherwise it returns name.
 func (m Mode) Choose(name Name) Name {
 	if r, ok := Lookup(name); ok && m != Disabled && r.Approval != Approved && r.Instead != "" {
 		return r.Instead

@@ -3,7 +3,7 @@ package algs
 // Name is an algorithm name as it appears in requests, records and ciphertext headers.
 type Name string
 
-// Authenticated encryption of data under a context's key.
+// Authenticated symmetric encryption algorithms.
 const (
 	AES128GCM        Name = "AES-128-GCM"
 	AES192GCM        Name = "AES-192-GCM"
@@ -13,7 +13,7 @@ const (
 	AES256CCM        Name = "AES-256-CCM"
 	AES256GCMSIV     Name = "AES-256-GCM-SIV"
 	ChaCha20Poly1305 Name = "ChaCha20-Poly1305"
-	AES256XTS        Name = "AES-256-XTS" // with HMAC-SHA256; read from imported ciphertexts only
+	AES256XTS        Name = "AES-256-XTS" // with HMAC-SHA256; only for decrypting imported ciphertexts
 )
 
 // Hybrid encryption, with a new encapsulated key for each message.
@@ -159,18 +159,21 @@ func (c Class) String() string {
 	return classNames[c]
 }
 
-// Runs identifies the implementation of an algorithm. The zero value is unknown.
+// Runs identifies where an algorithm is implemented: inside the Go Cryptographic Module, outside it, or both. The zero
+// value is unknown.
 type Runs uint8
 
-// Implementations for keys that are not HSM-protected.
+// Values of Runs. They apply only to keys that are not HSM-protected.
 const (
 	RunsUnknown Runs = iota
 	// RunsModule means that the algorithm runs entirely in the Go Cryptographic Module.
 	RunsModule
-	// RunsLibrary means that no FIPS validation covers the algorithm. It uses circl, tink-go, pion, x/crypto or
-	// standard library code outside the module, or uses the module in a non-approved way.
+	// RunsLibrary means that no FIPS validation covers the algorithm's implementation. Either it uses code outside the
+	// Go Cryptographic Module (circl, tink-go, pion, x/crypto or other standard library code), or it uses the module in
+	// a non-approved way.
 	RunsLibrary
-	// RunsComposed means that the module provides the primitives and code outside the module combines them.
+	// RunsComposed means that the Go Cryptographic Module provides the primitives and code outside the module combines
+	// them.
 	RunsComposed
 )
 
@@ -191,7 +194,8 @@ func (r Runs) String() string {
 // NotApproved.
 type Approval uint8
 
-// Values of Approval.
+// Values of Approval. ApprovedProcess means approved only for processing protected data, such as decrypting or
+// verifying.
 const (
 	NotApproved Approval = iota
 	ApprovedProcess

@@ -123,7 +123,8 @@ var rows = []Row{
 	{Name: X25519, Class: ClassAgreement, SecurityBits: 128, Source: "RFC 7748", Runs: RunsLibrary, Instead: ECDHP256},
 	{Name: ECDHP256, Class: ClassAgreement, SecurityBits: 128, Source: "SP 800-56A", Approval: Approved, Runs: RunsModule},
 	{Name: ECDHP384, Class: ClassAgreement, SecurityBits: 192, Source: "SP 800-56A", Approval: Approved, Runs: RunsModule},
-	// HPKE derives its nonces, which version 1.0.0 of the module does not count as an approved service.
+	// HPKE derives its GCM nonces instead of generating them randomly. Version 1.0.0 of the Go Cryptographic Module
+	// does not count that as an approved service, so these rows use RunsLibrary.
 	{Name: HPKEX25519AES256GCM, Class: ClassPublicEncryption, SecurityBits: 128, Source: "RFC 9180", Runs: RunsLibrary, Instead: HPKEP256AES256GCM},
 	{Name: HPKEX25519ChaCha20Poly1305, Class: ClassPublicEncryption, SecurityBits: 128, Source: "RFC 9180", Runs: RunsLibrary, Instead: HPKEP256AES256GCM},
 	{Name: HPKEP256AES128GCM, Class: ClassPublicEncryption, SecurityBits: 128, Source: "RFC 9180", Approval: Approved, Runs: RunsLibrary},
@@ -170,7 +171,7 @@ func Canonical(text string) Name {
 	return Name(text)
 }
 
-// byFolded maps folded names and aliases to canonical names.
+// byFolded maps algorithm names and aliases, in lowercase and without separators, to canonical names.
 var byFolded = func() map[string]Name {
 	m := map[string]Name{"blake2b": BLAKE2b512, "pbkdf2": PBKDF2SHA256}
 	for i := range rows {

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// DefaultMemoryBytes is the memory budget shared by concurrent computations. The largest permitted computation must
-	// fit.
+	// DefaultMemoryBytes is the total memory that concurrent password hashing computations may use. It must be enough
+	// for the largest permitted computation.
 	DefaultMemoryBytes int64 = MaxMemoryKiB << 10
-	// maxWait is the maximum time that a computation waits in the queue.
+	// maxWait is the maximum time that a password hashing computation waits for CPU and memory to become available.
 	maxWait = 10 * time.Second
 )
 
-// gcThresholdBytes is the memory use at which a computation triggers a garbage collection when it finishes. A
-// collection takes a few milliseconds, far less than the computation.
+// gcThresholdBytes is the memory use at or above which a password hashing computation triggers a garbage collection
+// when it finishes. A collection takes a few milliseconds, far less than the computation.
 const gcThresholdBytes = 32 << 20
 
 // budget limits concurrent password hashing. User logins have their own queue, so that applications cannot starve them.

@@ -18,8 +18,8 @@ import (
 )
 
 // Derive derives a key of p.OutputBytes bytes. It returns fault.Malformed, with the field name, if a parameter is out
-// of range, and fault.Unavailable if a password-based derivation times out in the queue. Canceling ctx stops the wait
-// but not a running computation.
+// of range. Password-based derivations wait in a queue for CPU and memory, and return fault.Unavailable if that wait
+// times out. Canceling ctx stops the wait but not a running computation.
 func Derive(ctx context.Context, name algs.Name, p *Params) ([]byte, error) {
 	return deriveWithBudget(ctx, name, p, minCostNew)
 }
@@ -112,7 +112,7 @@ func kbkdf(newHash func() hash.Hash, key, fixed []byte, n int) []byte {
 	return out[:n:n]
 }
 
-// memoryBytes returns the memory that a computation uses, to within a few kilobytes.
+// memoryBytes returns the memory that a password-based derivation with cost c uses, to within a few kilobytes.
 func memoryBytes(name algs.Name, c Cost) int64 {
 	switch name {
 	case algs.Argon2id:

@@ -22,28 +22,29 @@ const (
 
 	MinIterations     = 1_000
 	MaxIterations     = 10_000_000
-	maxWorkSHA256     = 10_000_000 // iterations x blocks
+	maxWorkSHA256     = 10_000_000 // limit on PBKDF2 iterations x output blocks
 	maxWorkSHA512     = 4_000_000
 	MinMemoryKiB      = 8 << 10
 	MaxMemoryKiB      = 256 << 10
 	MaxTime           = 10
 	MaxParallelism    = 16
-	maxMemoryTimesKiB = 1 << 20 // memory x time
+	maxMemoryTimesKiB = 1 << 20 // limit on Argon2id memory in KiB x passes
 	MinN              = 1 << 10
 	MaxN              = 1 << 20
 	MaxR              = 32
 	MaxP              = 16
-	maxScryptBytes    = 256 << 20 // 128 x N x r x p
+	maxScryptBytes    = 256 << 20 // limit on 128 x N x r x p
 )
 
 // minCost holds the minimum cost parameters for password-based derivation.
 type minCost struct{ iterations, memoryKiB, n int }
 
-// minCostNew applies to new derivations.
+// minCostNew holds the minimum costs for deriving a new key or password hash.
 var minCostNew = minCost{MinIterations, MinMemoryKiB, MinN}
 
-// minCostExisting returns the minimum costs that the algorithms define (RFC 9106 section 3.1, RFC 7914 section 2). Weak
-// existing hashes must remain verifiable so that they can be upgraded.
+// minCostExisting returns the minimum costs for verifying an existing password hash, which are the lowest that the
+// algorithms define (RFC 9106 section 3.1, RFC 7914 section 2). Weak existing hashes must remain verifiable so that
+// they can be upgraded.
 func minCostExisting(c Cost) minCost { return minCost{1, 8 * max(1, c.Parallelism), 2} }
 
 // Cost holds the work factors of a password-based algorithm. Fields that the algorithm does not use must be 0.
@@ -60,11 +61,11 @@ type Cost struct {
 // Params are the input of a derivation. A field that the algorithm does not use must be empty.
 type Params struct {
 	Secret      []byte // input key for HKDF and KBKDF, or the password
-	Salt        []byte // HKDF, passwords
+	Salt        []byte // HKDF and password-based algorithms
 	Info        []byte // HKDF
 	Label       []byte // KBKDF: purpose of the key
 	Context     []byte // KBKDF: party that the key belongs to
-	Cost        Cost   // passwords
+	Cost        Cost   // password-based algorithms only
 	OutputBytes int
 }
 
@@ -177,7 +178,7 @@ func checkPassword(name algs.Name, p *Params, least minCost) *fault.Field {
 		checkRange("info", len(p.Info), 0, 0, "bytes"),
 		checkRange("label", len(p.Label), 0, 0, "bytes"),
 		checkRange("context", len(p.Context), 0, 0, "bytes"),
-		checkRange("output_bytes", p.OutputBytes, 1, MaxOutput(name)), // before checkCost multiplies it
+		checkRange("output_bytes", p.OutputBytes, 1, MaxOutput(name)), // check first, since checkCost multiplies by this value
 		checkCost(name, p.Cost, p.OutputBytes, least),
 	)
 }

@@ -69,8 +69,8 @@ func (s ecies) aead(secret, ephemeral, recipient, info []byte) (cipher.AEAD, err
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// open decrypts ciphertext given the shared secret. ciphertext starts with ephemeral, and the caller has checked its
-// length.
+// open decrypts an ECIES ciphertext, given the ECDH shared secret. The ciphertext starts with the sender's ephemeral
+// public key, which is also passed as ephemeral. The caller must have checked the ciphertext's length.
 func (s ecies) open(op string, secret, ephemeral, recipient, ciphertext, info, aad []byte) ([]byte, error) {
 	aead, err := s.aead(secret, ephemeral, recipient, info)
 	if err != nil {
@@ -177,7 +177,7 @@ func ECIESOpen(name algs.Name, sharedSecret, recipientPublic, ciphertext, info, 
 	if err != nil {
 		return nil, err
 	}
-	if allZero(sharedSecret) { // low-order X25519 key, which an HSM might not reject
+	if allZero(sharedSecret) { // result of a low-order X25519 key, which an HSM might not reject
 		return nil, decryptFailed(op, causePoint)
 	}
 	return s.open(op, sharedSecret, ephemeral.Bytes(), recipient.Bytes(), ciphertext, info, aad)

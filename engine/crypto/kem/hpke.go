@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-const aeadTag = 16 // same for every AEAD in RFC 9180 section 7.3
+const aeadTag = 16 // tag size in bytes for every AEAD in RFC 9180 section 7.3
 
 // hpkeKEM is a KEM of RFC 9180 section 7.1 or draft-ietf-hpke-pq with its sizes in bytes.
 type hpkeKEM struct {
@@ -17,7 +17,7 @@ type hpkeKEM struct {
 	enc     int
 	x25519  bool   // public keys may have low order
 	curve   curve  // DHKEM only
-	seedOID string // hybrid KEMs whose seed has a PKCS #8 encoding
+	seedOID string // PKCS #8 OID, for hybrid KEMs whose seed has that encoding
 }
 
 func (k hpkeKEM) generate() (public, private []byte, err error) {

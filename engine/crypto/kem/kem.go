@@ -16,7 +16,8 @@ const (
 	MaxAAD       = 1 << 20
 )
 
-// Size holds an algorithm's sizes in bytes. Zero means not applicable or, for RSA keys, that the encoded size varies.
+// Size holds an algorithm's sizes in bytes. A field is zero if it does not apply to the algorithm. Public and Private
+// are also zero for RSA, whose encoded key size varies.
 type Size struct {
 	Public       int
 	Private      int
@@ -58,7 +59,8 @@ type decrypter interface {
 	decrypt(ciphertext, info, aad []byte) ([]byte, error)
 }
 
-// A publicKey implements encapsulator or encrypter, except for key agreement, where it is only validated.
+// A publicKey also implements encapsulator or encrypter. Key agreement public keys implement neither, because they are
+// parsed only to validate them.
 type publicKey any
 
 type encapsulator interface {
@@ -70,7 +72,7 @@ type encrypter interface {
 }
 
 // Generate returns a new key pair in canonical form. RSA generation can take several seconds. It returns
-// fault.AlgorithmDisallowed for a read-only algorithm.
+// fault.AlgorithmDisallowed for an algorithm that may only decrypt imported data.
 func Generate(name algs.Name) (public, private []byte, err error) {
 	const op = "kem.Generate"
 	s, err := lookupProtect(op, name)
@@ -101,7 +103,8 @@ type PublicKey struct {
 	encoded []byte
 }
 
-// ParsePublic parses and validates a public key. It returns fault.AlgorithmDisallowed for a read-only algorithm.
+// ParsePublic parses and validates a public key. It returns fault.AlgorithmDisallowed for an algorithm that may only
+// decrypt imported data.
 func ParsePublic(name algs.Name, public []byte) (*PublicKey, error) {
 	const op = "kem.ParsePublic"
 	s, err := lookupProtect(op, name)
@@ -224,7 +227,8 @@ func newPrivateKey(name algs.Name, s scheme, key privateKey) *PrivateKey {
 // is left to the garbage collector.
 func (k *PrivateKey) Destroy() { k.key.Store(nil) }
 
-// use returns the key as the interface T. detail is the error text if the algorithm does not implement T.
+// use returns the parsed private key as the operation interface T, such as decrypter. If the key's algorithm does not
+// support that operation, it returns an error with the text in detail.
 func use[T any](k *PrivateKey, op, detail string) (T, error) {
 	var none T
 	p := k.key.Load()

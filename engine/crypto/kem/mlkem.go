@@ -90,7 +90,7 @@ func (s circlScheme) parsePublic(b []byte) (publicKey, error) {
 	return circlPublic{s.kem, key}, nil
 }
 
-// fromPKCS8 parses an X-Wing key. expandable overrides it for ML-KEM.
+// fromPKCS8 returns the seed of an X-Wing private key. ML-KEM schemes use expandable.fromPKCS8 instead.
 func (s circlScheme) fromPKCS8(k pkcs8Key) ([]byte, error) { return k.rawSeed(s.oid, s.kem.SeedSize()) }
 
 type circlPrivate struct {
@@ -122,8 +122,9 @@ func (k circlPublic) encapsulate() (ciphertext, secret []byte, err error) {
 // expandable is a circl ML-KEM scheme that also supports expanded private keys.
 type expandable struct{ circlScheme }
 
-// parseExpanded adds two checks that circl omits: re-encoding verifies that the coefficients are reduced, and a round
-// trip verifies that the encapsulation key matches the secret vector.
+// parseExpanded parses an expanded ML-KEM private key and adds two checks that circl omits. Encoding the key again
+// verifies that its coefficients are reduced. An encapsulation followed by a decapsulation verifies that the embedded
+// public key matches the secret vector.
 func (s expandable) parseExpanded(b []byte) (privateKey, error) {
 	const damaged reason = "not a valid FIPS 203 decapsulation key"
 	key, err := s.kem.UnmarshalBinaryPrivateKey(b)

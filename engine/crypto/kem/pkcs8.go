@@ -35,7 +35,8 @@ const (
 // supports RSA, the NIST curves (RFC 5915), X25519 (RFC 8410), ML-KEM (RFC 9935), and X-Wing and HPKE with
 // MLKEM768-X25519 (draft-connolly-cfrg-xwing-kem-10 section 5.8). MLKEM768-P256 has no PKCS #8 encoding.
 //
-// An ML-KEM key must include the seed. An included expanded key or public key must match the private key.
+// An ML-KEM key must include the seed. If the encoding also includes an expanded key or a public key, that key must
+// match the private key.
 func ImportPKCS8(name algs.Name, der []byte) (public, private []byte, err error) {
 	const op, field = "kem.ImportPKCS8", "private_key"
 	s, err := lookupProtect(op, name)
@@ -105,8 +106,7 @@ func bitString(contents []byte) ([]byte, bool) {
 	return contents[1:], true
 }
 
-// rsa returns the embedded RSAPrivateKey. That structure includes the public key, so there is no separate one to
-// compare.
+// rsa returns the RSAPrivateKey structure inside the PKCS #8 key.
 func (k pkcs8Key) rsa() ([]byte, error) {
 	if k.oid != oidRSA {
 		return nil, errOtherAlgorithm
@@ -182,7 +182,8 @@ func checkECPublic(der cryptobyte.String, want []byte) error {
 	return nil
 }
 
-// rawSeed returns the contents of the key, a seed of n bytes.
+// rawSeed returns the privateKey field for algorithms that store a bare seed there. It fails unless the algorithm
+// identifier is oid and the seed is n bytes long.
 func (k pkcs8Key) rawSeed(oid string, n int) ([]byte, error) {
 	if k.oid != oid {
 		return nil, errOtherAlgorithm

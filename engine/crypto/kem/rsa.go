@@ -76,7 +76,7 @@ func (s oaep) parsePrivate(b []byte) (privateKey, error) {
 const notPrivateDER reason = "not a valid DER-encoded RSAPrivateKey"
 
 func (s oaep) parse(b []byte) (*rsa.PrivateKey, error) {
-	if len(b) > s.bits/8*5 { // eight integers, of which two are as long as the modulus and five half as long
+	if len(b) > s.bits/8*5 { // a valid key is about 4.5 times as long as its modulus
 		return nil, notPrivateDER
 	}
 	key, err := x509.ParsePKCS1PrivateKey(b)

@@ -64,7 +64,7 @@ func lookup(op string, name algs.Name) (scheme, error) {
 	return s, nil
 }
 
-// lookupProtect is like lookup but rejects read-only algorithms.
+// lookupProtect is like lookup but rejects algorithms that may only decrypt imported data (algs.Row.ReadOnly).
 func lookupProtect(op string, name algs.Name) (scheme, error) {
 	s, err := lookup(op, name)
 	if err != nil {

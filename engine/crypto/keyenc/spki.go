@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxInput limits the input size. The largest key, ML-DSA-87, is 3.6 KiB as PEM.
+	// maxInput is the maximum size in bytes of an encoded public key. The largest key, ML-DSA-87, is 3.6 KiB as PEM.
 	maxInput = 16 << 10
 
 	pemType  = "PUBLIC KEY" // RFC 7468 section 13

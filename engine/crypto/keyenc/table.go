@@ -24,7 +24,7 @@ const (
 	familyRSA              // RSAPublicKey
 	familyLattice          // ML-DSA and ML-KEM
 	familyHashBased        // SLH-DSA
-	familyRawOnly          // canonical form only
+	familyRawOnly          // has no PEM or JWK encoding
 )
 
 // kind describes how an algorithm's public keys are encoded.

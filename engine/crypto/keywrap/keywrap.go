@@ -71,8 +71,8 @@ func Wrap(pub *rsa.PublicKey, hashName algs.Name, key []byte) ([]byte, error) {
 	return append(wrapped, body...), nil
 }
 
-// Unwrap unwraps a key of up to most bytes that Wrap or another conforming implementation wrapped. Every invalid input
-// yields the same fault.Malformed error for the field wrapped_key.
+// Unwrap unwraps a key that Wrap or another conforming implementation wrapped. The parameter most is the maximum key
+// length in bytes. Every invalid input yields the same fault.Malformed error for the request field wrapped_key.
 func Unwrap(private *rsa.PrivateKey, hashName algs.Name, wrapped []byte, most int) ([]byte, error) {
 	const op = "keywrap.Unwrap"
 	if _, ok := hashOf(hashName); !ok {

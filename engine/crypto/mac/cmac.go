@@ -13,8 +13,8 @@ type cmac struct {
 	last  *prf.AESCMACPRF
 	chain cipher.BlockMode // CBC with a zero IV over everything before tail
 	state [aes.BlockSize]byte
-	// tail buffers the end of the message. While the message is at most two blocks long, tail holds all of it. After
-	// that, it always holds more than one block.
+	// tail buffers the last bytes of the message. While the message is at most two blocks long, tail holds all of it.
+	// For a longer message, tail always holds more than one block and at most two.
 	tail [2 * aes.BlockSize]byte
 	n    int
 	// scratch receives the CBC output, of which only the last block is used. It is allocated on first use.
@@ -42,7 +42,8 @@ func (c *cmac) write(p []byte) {
 			copy(c.tail[:], c.tail[aes.BlockSize:])
 			c.n -= aes.BlockSize
 		}
-		// When the tail holds exactly one block, process p in bulk and keep its last two blocks for the tail.
+		// If tail holds exactly one block and p is long, encrypt most of p directly without buffering it. The last two
+		// blocks of p, of which the second may be partial, are left for tail.
 		if c.n == aes.BlockSize && len(p) > 2*aes.BlockSize {
 			c.encrypt(c.tail[:aes.BlockSize])
 			bulk := (len(p) - aes.BlockSize - 1) / aes.BlockSize * aes.BlockSize

@@ -15,7 +15,7 @@ func startKMAC(newCSHAKE func(n, s []byte) *sha3.SHAKE) func(key, customization 
 	return func(key, customization []byte, n int) (computation, error) {
 		m := kmac{shake: newCSHAKE([]byte("KMAC"), customization), bytes: n}
 		rate := m.shake.BlockSize()
-		padded := make([]byte, 0, (len(key)+20)/rate*rate+rate) // 20: two numbers of 9 bytes at most
+		padded := make([]byte, 0, (len(key)+20)/rate*rate+rate) // 20 bytes cover two left_encode values of up to 9 bytes
 		padded = leftEncode(padded, uint64(rate))               //nolint:gosec // G115: 168 or 136
 		padded = leftEncode(padded, 8*uint64(len(key)))
 		padded = append(padded, key...)
@@ -26,7 +26,7 @@ func startKMAC(newCSHAKE func(n, s []byte) *sha3.SHAKE) func(key, customization 
 	}
 }
 
-func (m kmac) write(p []byte) { _, _ = m.shake.Write(p) } // fails only after Read, and sum is called once
+func (m kmac) write(p []byte) { _, _ = m.shake.Write(p) } // Write fails only after Read, which only sum calls
 
 func (m kmac) sum() []byte {
 	m.write(rightEncode(nil, 8*uint64(m.bytes))) //nolint:gosec // G115: at most MaxTagBytes

@@ -17,7 +17,7 @@ const (
 	MinTagBytes           = 16
 	MaxTagBytes           = 64 << 10 // KMAC only
 	MaxCustomizationBytes = 1024
-	// MaxKeyBytes limits HMAC and KMAC keys. SoftHSM2 has the same limit.
+	// MaxKeyBytes is the maximum length of an HMAC or KMAC key. SoftHSM2 has the same limit.
 	MaxKeyBytes = 512
 )
 
@@ -25,8 +25,8 @@ const (
 type Options struct {
 	// Customization is the KMAC customization string (S in SP 800-185). It must be empty for other algorithms.
 	Customization []byte
-	// OutputBytes is the tag length; 0 selects the default. It must be at least MinTagBytes and at most the hash size
-	// for HMAC, 16 for CMAC or MaxTagBytes for KMAC.
+	// OutputBytes is the tag length in bytes; 0 selects the default. The minimum is MinTagBytes. The maximum is the
+	// hash size for HMAC, 16 for CMAC and MaxTagBytes for KMAC.
 	OutputBytes int
 }
 

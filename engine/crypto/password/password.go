@@ -28,15 +28,16 @@ const bcryptPasswordBytes = 72
 type Result struct {
 	// Valid reports whether the password matches.
 	Valid bool
-	// NeedsRehash reports whether a valid password should be hashed again, because the hash uses a verify-only
-	// algorithm, a legacy encoding, or a cost, salt or digest size below the current defaults.
+	// NeedsRehash reports whether the caller should hash a valid password again and store the new hash. It is true if
+	// the stored hash uses a verify-only algorithm or a legacy encoding, or if its cost, salt size or digest size is
+	// below the current default.
 	NeedsRehash bool
 	Algorithm   algs.Name
 }
 
 // Hash hashes a password of 1 to 4096 bytes with PBKDF2-SHA256, PBKDF2-SHA512, Argon2id or scrypt and returns a PHC
 // string. A nil cost means kdf.DefaultCost. It returns fault.Malformed, with the field name, for invalid parameters,
-// and fault.Unavailable if the computation times out in the queue.
+// and fault.Unavailable if it times out while waiting for other password computations to finish.
 func Hash(ctx context.Context, name algs.Name, password []byte, cost *kdf.Cost) (string, error) {
 	if _, ok := algs.Of(name, algs.ClassPassword); !ok {
 		return "", invalidField("algorithm", "is not a supported password hashing algorithm")
@@ -58,7 +59,7 @@ func Hash(ctx context.Context, name algs.Name, password []byte, cost *kdf.Cost) 
 // with the default cost, so response time does not reveal whether a password is set.
 func Decoy(name algs.Name) string {
 	e := encoded{algorithm: name, cost: kdf.DefaultCost(name), salt: make([]byte, SaltBytes), hash: make([]byte, HashBytes)}
-	_, _ = rand.Read(e.salt) // as in Hash
+	_, _ = rand.Read(e.salt) // crypto/rand.Read never returns an error
 	_, _ = rand.Read(e.hash)
 	return e.String()
 }
@@ -82,8 +83,8 @@ func Row(name algs.Name) algs.Row {
 }
 
 // Verify checks a password against a password hash, using a constant-time comparison. It returns fault.Malformed for
-// the field "hash" or "password" if either is invalid for the algorithm, and fault.Unavailable if the computation times
-// out in the queue.
+// the field "hash" or "password" if either is invalid for the algorithm, and fault.Unavailable if it times out while
+// waiting for other password computations to finish.
 func Verify(ctx context.Context, hash string, password []byte) (Result, error) {
 	e, err := parse(hash)
 	if err != nil {

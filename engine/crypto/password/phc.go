@@ -12,7 +12,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Verify-only algorithms. They are not in the algs table and so are never approved.
+// Algorithms that are recognized in existing password hashes but never used for new ones. They are not in the table of
+// package algs, so they never count as FIPS-approved.
 const (
 	Argon2i algs.Name = "Argon2i"
 	Argon2d algs.Name = "Argon2d" // rejected by Verify

@@ -199,7 +199,7 @@ func pattern(n int) []byte {
 	return b
 }
 
-// derivation returns the cheapest valid parameters, to keep startup fast.
+// derivation returns the cheapest valid key derivation parameters for an algorithm, to keep the startup self-test fast.
 func derivation(name algs.Name) *kdf.Params {
 	p := &kdf.Params{Secret: message, OutputBytes: 32}
 	switch name {

@@ -17,8 +17,8 @@ import (
 // ecdsaScheme is ECDSA on one curve.
 type ecdsaScheme struct {
 	curve elliptic.Curve
-	hash  algs.Name // default and weakest allowed hash strength
-	order int       // size of the group order, a scalar, r and s in bytes
+	hash  algs.Name // default hash; weaker hashes are rejected
+	order int       // length in bytes of the group order, and so of a scalar, r or s
 	least int       // minimum digest size in bytes
 }
 
@@ -127,7 +127,7 @@ func (c *ecdsaScheme) derFromRaw(raw []byte) ([]byte, error) {
 	if len(raw) != 2*c.order {
 		return nil, errors.New("has the wrong length for a raw signature on the curve")
 	}
-	b := cryptobyte.NewFixedBuilder(make([]byte, 0, 2*c.order+9)) // two 2-byte headers, two leading zeros, one 3-byte header
+	b := cryptobyte.NewFixedBuilder(make([]byte, 0, 2*c.order+9)) // 9 bytes cover the DER headers and leading zeros
 	b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
 		b.AddASN1BigInt(new(big.Int).SetBytes(raw[:c.order]))
 		b.AddASN1BigInt(new(big.Int).SetBytes(raw[c.order:]))

@@ -86,7 +86,7 @@ func validateEd25519(public []byte) error {
 		return errors.New("is not an Ed25519 public key of 32 bytes")
 	}
 	y := slices.Clone(public)
-	y[31] &= 0x7f // the sign of x
+	y[31] &= 0x7f // clear the sign bit of x, leaving y
 	for _, small := range smallOrder {
 		if slices.Equal(y, small) {
 			return errors.New("is a point of small order")
@@ -97,7 +97,8 @@ func validateEd25519(public []byte) error {
 	if n.Cmp(fieldP) >= 0 {
 		return errors.New("is not a canonically encoded point")
 	}
-	// x^2 = u/v with u = y^2 - 1 and v = d y^2 + 1 (RFC 8032 section 5.1.3). It has a root when u*v is a square.
+	// The point is on the curve if x^2 = u/v has a solution, where u = y^2 - 1 and v = d y^2 + 1 (RFC 8032 section
+	// 5.1.3). That is the case if u*v is a square mod p.
 	n.Mul(n, n).Mod(n, fieldP)
 	v := new(big.Int).Mul(n, curveD)
 	v.Add(v, bigOne)

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxJWS = 64 << 10 // the largest generated JWS, for ML-DSA-87, is about 7.5 KiB
+	maxJWS = 64 << 10 // bytes; the largest generated JWS, for ML-DSA-87, is about 7.5 KiB
 	maxKid = 1024
 )
 
@@ -30,8 +30,9 @@ var (
 	jwsPKCS1 = []jwsAlgorithm{{"RS256", algs.SHA256}, {"RS384", algs.SHA384}, {"RS512", algs.SHA512}}
 )
 
-// jwsAlgorithms lists the "alg" values of each algorithm that has any. Signing uses the first value for a hash. See RFC
-// 7518 section 3.1, RFC 8037 section 3.1, RFC 9864 section 2.2 ("Ed25519") and RFC 9964 (ML-DSA).
+// jwsAlgorithms maps each signature algorithm that JWS supports to its "alg" header values. Signing uses the first
+// entry that matches the chosen hash. See RFC 7518 section 3.1, RFC 8037 section 3.1, RFC 9864 section 2.2 ("Ed25519")
+// and RFC 9964 (ML-DSA).
 var jwsAlgorithms = map[algs.Name][]jwsAlgorithm{
 	algs.Ed25519:      {{alg: "EdDSA"}, {alg: "Ed25519"}},
 	algs.ECDSAP256:    {{"ES256", algs.SHA256}},
@@ -50,8 +51,8 @@ var jwsAlgorithms = map[algs.Name][]jwsAlgorithm{
 
 // SignJWS returns a JWS with a detached payload, header || ".." || signature (RFC 7515 appendix F). The header is
 // {"alg":A,"kid":K}, omitting an empty kid. An empty hash selects the default. SignJWS returns fault.Malformed if JWS
-// does not define the algorithm or hash (SLH-DSA, the hybrid, SHA-3), or if kid is not valid UTF-8 of at most 1024
-// bytes.
+// does not define the algorithm or hash, as with SLH-DSA, Ed25519+ML-DSA-65 and SHA-3, or if kid is not valid UTF-8 of
+// at most 1024 bytes.
 func SignJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (string, error) {
 	input, o, err := JWSInput(key.name, hash, kid, payload)
 	if err != nil {
@@ -64,8 +65,8 @@ func SignJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (strin
 	return AssembleJWS(input, signature), nil
 }
 
-// JWSInput returns the JWS signing input (RFC 7515 section 5.1) and the signing options, for use with an external key.
-// Pass the input and its signature to AssembleJWS.
+// JWSInput returns the JWS signing input (RFC 7515 section 5.1) and the signing options, for callers that sign with a
+// key held elsewhere, such as in an HSM. Pass the input and its signature to AssembleJWS.
 func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input []byte, o Options, err error) {
 	const op = "signature.JWSInput"
 	c, err := find(op, name)

@@ -93,7 +93,8 @@ type PrivateKey struct {
 }
 
 // ParsePrivate parses and copies a canonical private key. It returns fault.Malformed if the key is invalid. Unlike
-// ImportPKCS8, it does not recompute the root of an SLH-DSA key, which costs as much as key generation.
+// ImportPKCS8, it does not check that an SLH-DSA key's PK.root matches its seeds, because that costs as much as
+// generating a key.
 func ParsePrivate(name algs.Name, private []byte) (*PrivateKey, error) {
 	const op = "signature.ParsePrivate"
 	s, err := find(op, name)
@@ -114,8 +115,9 @@ func ParsePrivate(name algs.Name, private []byte) (*PrivateKey, error) {
 // Public returns a copy of the canonical public key.
 func (k *PrivateKey) Public() []byte { return bytes.Clone(k.public) }
 
-// Destroy zeroizes the key where the libraries allow it; their internal caches and SLH-DSA keys are left to the garbage
-// collector. It must not be called concurrently with other methods. Sign fails after Destroy.
+// Destroy zeroizes the key as far as the underlying libraries allow. Copies inside those libraries, and SLH-DSA keys,
+// cannot be zeroized and are left to the garbage collector. Destroy must not be called concurrently with other methods.
+// Sign fails after Destroy.
 func (k *PrivateKey) Destroy() {
 	if k.signer != nil {
 		k.signer.destroy()

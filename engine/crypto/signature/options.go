@@ -62,7 +62,7 @@ type Options struct {
 	Prehashed bool
 	// Format is the encoding of an ECDSA signature.
 	Format Format
-	// Context is the context string of ML-DSA, SLH-DSA and the hybrid, at most 255 bytes. If empty, there is none.
+	// Context is the optional context string of ML-DSA, SLH-DSA and Ed25519+ML-DSA-65, at most 255 bytes.
 	Context []byte
 }
 
@@ -72,7 +72,8 @@ type settings struct {
 	prehashed bool
 	raw       bool
 	context   []byte
-	// deterministic disables hedging in ML-DSA and SLH-DSA, so that tests can compare against vectors.
+	// deterministic disables randomized (hedged) signing in ML-DSA and SLH-DSA, so that tests can compare signatures
+	// with test vectors.
 	deterministic bool
 }
 
@@ -86,7 +87,7 @@ var hashes = map[algs.Name]crypto.Hash{
 	algs.SHA3_512: crypto.SHA3_512,
 }
 
-// hashName is the inverse of hashes.
+// hashName returns the algorithm name of h, or "" if h is not in the hashes map.
 func hashName(h crypto.Hash) algs.Name {
 	for name, hash := range hashes {
 		if hash == h {

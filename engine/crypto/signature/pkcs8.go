@@ -17,7 +17,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// maxPKCS8 limits the input size. The largest key, ML-DSA-87 with its seed, expanded key and public key, is 7.5 KiB.
+// maxPKCS8 is the maximum size in bytes of a PKCS#8 key. The largest key, ML-DSA-87 with its seed, expanded key and
+// public key, is 7.5 KiB.
 const maxPKCS8 = 16 << 10
 
 // importer is a scheme whose private keys have a PKCS#8 encoding.
@@ -33,10 +34,12 @@ type importer interface {
 // ImportPKCS8 parses a DER PKCS#8 private key (RFC 5958; RFC 8410 for Ed25519, RFC 5915 for EC, RFC 9881 for ML-DSA,
 // RFC 9909 for SLH-DSA) and returns the key pair in canonical form. The caller must zeroize the private key.
 //
-// An ML-DSA key must include the seed. An included expanded key or public key must match the private key. An RSA-PSS
-// key may use rsaEncryption or id-RSASSA-PSS; OnlyHash returns the restriction of the latter. ImportPKCS8 returns
-// fault.Malformed for a wrong algorithm or size, for trailing data, and for Ed25519+ML-DSA-65, which has no PKCS#8
-// encoding.
+// An ML-DSA key must include the seed. If the encoding also includes an expanded key or a public key, that key must
+// match the private key. An RSA-PSS key may use the identifier rsaEncryption or id-RSASSA-PSS. The latter can restrict
+// the key to one hash, which OnlyHash returns.
+//
+// ImportPKCS8 returns fault.Malformed for a wrong algorithm or size, for trailing data, and for Ed25519+ML-DSA-65,
+// which has no PKCS#8 encoding.
 func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error) {
 	const op = "signature.ImportPKCS8"
 	s, err := find(op, name)
@@ -208,7 +211,8 @@ func (c *mldsaScheme[S, P]) oids() []asn1.ObjectIdentifier {
 	return []asn1.ObjectIdentifier{c.identifier}
 }
 
-// fromPKCS8 reads the CHOICE of RFC 9881 section 6: seed [0], expandedKey, or both in a SEQUENCE.
+// fromPKCS8 returns the seed of an ML-DSA private key. RFC 9881 section 6 defines three encodings: the seed alone, the
+// expanded key alone, or both. An expanded key alone is rejected.
 func (c *mldsaScheme[S, P]) fromPKCS8(_, inner []byte) ([]byte, error) {
 	input := cryptobyte.String(inner)
 	var seed, both, expanded cryptobyte.String
@@ -245,7 +249,7 @@ func (c *slhdsaScheme) oids() []asn1.ObjectIdentifier {
 	return []asn1.ObjectIdentifier{c.identifier}
 }
 
-// fromPKCS8 validates and returns the four concatenated key components (RFC 9909 section 6).
+// fromPKCS8 validates and returns an SLH-DSA private key, SK.seed || SK.prf || PK.seed || PK.root (RFC 9909 section 6).
 func (c *slhdsaScheme) fromPKCS8(_, inner []byte) ([]byte, error) {
 	if len(inner) != 4*c.n {
 		return nil, errOtherAlgorithm

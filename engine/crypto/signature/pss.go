@@ -44,8 +44,8 @@ func OnlyHash(key []byte) (algs.Name, error) {
 	return hash, nil
 }
 
-// PlainRSA rewrites an id-RSASSA-PSS SubjectPublicKeyInfo to use rsaEncryption and returns its hash restriction, like
-// OnlyHash. Other keys are returned unchanged.
+// PlainRSA rewrites an id-RSASSA-PSS SubjectPublicKeyInfo to use the identifier rsaEncryption. It also returns the hash
+// function that the original key was restricted to, or "" if it was unrestricted. Other keys are returned unchanged.
 func PlainRSA(spki []byte) (plain []byte, only algs.Name, err error) {
 	const op, field = "signature.PlainRSA", "public_key"
 	var body, algorithm cryptobyte.String
@@ -76,7 +76,8 @@ func PlainRSA(spki []byte) (plain []byte, only algs.Name, err error) {
 var errRestricted = errors.New("is restricted to unsupported RSA-PSS parameters; the key must allow the same " +
 	"SHA-2 or SHA-3 hash for the digest and MGF1, and a salt of the hash's length")
 
-// restriction reads RSASSA-PSS-params: RFC 4055 section 3.1.
+// restriction parses RSASSA-PSS-params (RFC 4055 section 3.1) and returns the hash function that they restrict the key
+// to, or "" if the key is unrestricted.
 func restriction(identifier asn1.ObjectIdentifier, parameters cryptobyte.String) (algs.Name, error) {
 	if !identifier.Equal(oidPSS) || parameters.Empty() {
 		return "", nil
@@ -89,7 +90,7 @@ func restriction(identifier asn1.ObjectIdentifier, parameters cryptobyte.String)
 		!body.ReadOptionalASN1(&salt, &hasSalt, tag(2)) || !body.SkipOptionalASN1(tag(3)) || !body.Empty() {
 		return "", errors.New("has invalid RSASSA-PSS parameters")
 	}
-	if !hasHash || !hasMask { // SHA-1
+	if !hasHash || !hasMask { // omitted fields default to SHA-1
 		return "", errRestricted
 	}
 	name, ok := hashIdentifier(hash)

@@ -15,7 +15,7 @@ import (
 // rsaScheme is RSASSA-PSS or RSASSA-PKCS1-v1_5 with a modulus of one size.
 type rsaScheme struct {
 	bits int
-	hash algs.Name // the default
+	hash algs.Name // default hash
 	pss  bool
 }
 
@@ -23,7 +23,7 @@ type rsaScheme struct {
 // requires.
 var pssOptions = &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash}
 
-// maxRSA limits the size of an encoded key. A 4096-bit private key is about 2,350 bytes.
+// maxRSA is the maximum size in bytes of an encoded RSA key. A 4096-bit private key is about 2,350 bytes.
 const maxRSA = 4096
 
 func (c rsaScheme) generate() (public, private []byte, err error) {

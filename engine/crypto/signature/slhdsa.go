@@ -15,7 +15,7 @@ import (
 type slhdsaScheme struct {
 	id             slhdsa.ID
 	identifier     asn1.ObjectIdentifier
-	n              int // FIPS 205 table 2
+	n              int // security parameter in bytes (FIPS 205 table 2)
 	signatureBytes int
 }
 
@@ -49,7 +49,7 @@ func (c *slhdsaScheme) pair(random io.Reader) (public, private []byte, err error
 	return public, private, err
 }
 
-// consistent checks that a private key's root matches its seeds.
+// consistent checks that the PK.root in an SLH-DSA private key is the one that its three seeds generate.
 func (c *slhdsaScheme) consistent(encoded []byte) error {
 	_, again, err := c.pair(bytes.NewReader(encoded[:3*c.n]))
 	if err != nil {

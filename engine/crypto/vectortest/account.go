@@ -14,7 +14,7 @@ const Mark = "VECTORS "
 type Line struct {
 	Algorithm string         `json:"algorithm"`
 	Source    string         `json:"source"`
-	Cases     int            `json:"cases"` // passed, failed and skipped
+	Cases     int            `json:"cases"` // total number of cases, whether passed, failed or skipped
 	Passed    int            `json:"passed"`
 	Accepted  int            `json:"accepted"` // passed cases with valid input; the rest were correctly rejected
 	LeftOut   map[string]int `json:"left_out,omitempty"`
@@ -47,7 +47,8 @@ func New(t testing.TB, algorithm, source string) *Account {
 	return a
 }
 
-// Check records one case. valid is the vector's expectation, and err is the result of the code under test.
+// Check records the outcome of one test vector. valid is true if the vector's input should be accepted, and err is the
+// result of the code under test.
 func (a *Account) Check(id any, valid bool, err error) {
 	a.t.Helper()
 	a.mu.Lock()

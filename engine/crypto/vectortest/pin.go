@@ -2,5 +2,6 @@
 
 package vectortest
 
-// The vectors are read from the module's directory. This import pins its version in go.mod.
+// The test vectors are read from the Wycheproof module's directory on disk. This import exists only to pin that
+// module's version in go.mod.
 import _ "github.com/c2sp/wycheproof"

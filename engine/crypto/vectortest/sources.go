@@ -24,8 +24,8 @@ func (h *Hex) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Wycheproof decodes a Wycheproof file, such as aes_gcm_test.json, into T. It avoids the project's Go package, which
-// would embed all 100 MB of vectors.
+// Wycheproof decodes a Wycheproof test vector file, such as aes_gcm_test.json, into T. It reads the file from disk
+// instead of importing Wycheproof's Go package, which would embed all 100 MB of vectors.
 func Wycheproof[T any](t testing.TB, name string) T {
 	t.Helper()
 	return Module[T](t, "github.com/c2sp/wycheproof", "testvectors_v1/"+name)

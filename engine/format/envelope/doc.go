@@ -15,9 +15,9 @@
 //	kc     = the last 32 bytes of okm, compared in constant time before anything is decrypted
 //	AAD    = header length || header || associated data of the caller
 //
-// The header is authenticated. Each message has its own key, so the limit of 2^32 messages does not apply. A is any
-// algorithm of class aead that is not read-only. AES-256-CBC and AES-256-CTR use 64 key bytes, for the cipher and the
-// MAC.
+// The header is authenticated. Each message has its own key, so the limit of 2^32 messages per key for random nonces
+// does not apply. C is the context name and K the key ID. A is any algorithm of class aead that is not decrypt-only.
+// AES-256-CBC and AES-256-CTR use 64 key bytes, for the cipher and the MAC.
 //
 // In a hybrid frame, A is an algorithm of class hybrid and the DEK is the 32-byte secret encapsulated for this message:
 //
@@ -28,8 +28,8 @@
 // The caller that decapsulates must check that L is the KEM's ciphertext length.
 //
 // A stream frame uses AES-256-GCM and encrypts data of any size in constant memory. Its header ends in
-// "kc":base64(32),"seg":65536}. okm and the AAD are computed as above, and okm[0:32] is the input key for package
-// stream. Open rejects stream frames.
+// "kc":base64(32),"seg":65536}. The derived key material okm and the AAD are computed as for any format 4 frame, and
+// okm[0:32] is the input key for package stream. Open rejects stream frames.
 //
 // # Format 3 (for older readers)
 //
@@ -47,10 +47,10 @@
 //	split: enc = HKDF-SHA256(DEK, salt "crypto-serve-v1", info "encryption", length of the DEK), mac = the same with
 //	info "authentication", 32 bytes
 //
-// The header is not authenticated, so its fields are only compared with the key's record. "aad" indicates whether
-// associated data was used and defaults to false. CBC and CTR cannot authenticate associated data in this format, so
-// Seal rejects it. Seal never writes AES-256-GCM-SIV in format 3, because upstream CryptoServe used that label for
-// plain AES-256-GCM and existing readers interpret it that way.
+// The header is not authenticated, so its fields can only be compared with the stored record of the key. "aad"
+// indicates whether associated data was used and defaults to false. CBC and CTR cannot authenticate associated data in
+// this format, so Seal rejects it. Seal never writes AES-256-GCM-SIV in format 3, because upstream CryptoServe used
+// that label for plain AES-256-GCM and existing readers interpret it that way.
 //
 // # Upstream formats 1 to 3
 //
@@ -68,10 +68,10 @@
 //	hybrid               {"v":1,"mode":A,"kid":K,"nonce":base64(12),"kem_ct_len":L}, body = KEM ciphertext (1088 or 1568) ||
 //	                     ciphertext || tag, key = HKDF-SHA256(KEM secret, no salt, "cryptoserve-hybrid-v1" || K, 32)
 //
-// For imported frames, associated data is required if the header indicates it. GCM, CCM and ChaCha20-Poly1305
-// authenticate it. Upstream rejected it for CBC and CTR, so passing any is an error. Upstream accepted but ignored it
-// for XTS, so only its presence is checked against a format 3 header, and format 2 accepts any. Formats 1 and 2 have no
-// key commitment.
+// If the header of an imported frame indicates that associated data was used, the caller must supply it. GCM, CCM and
+// ChaCha20-Poly1305 authenticate associated data. Upstream rejected it for CBC and CTR, so passing any is an error. For
+// XTS, upstream accepted associated data but ignored it. OpenImported therefore checks only that its presence matches
+// the header's "aad" field, and only in format 3. Formats 1 and 2 have no key commitment.
 //
 // # Strict parsing
 //

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// layout4 describes the format 4 body encryption for one algorithm.
+// layout4 describes how one algorithm encrypts the body of a format 4 ciphertext.
 type layout4 struct {
 	body   algs.Name // algorithm passed to package aead
 	keys   int       // key size in bytes
@@ -44,13 +44,14 @@ func plain4(name algs.Name) *layout4 {
 
 var hybrid4 = &layout4{body: algs.AES256GCM, keys: aead.KeyBytes(algs.AES256GCM), hybrid: true}
 
-// unknown4 is the layout that OpenDecoy uses for unknown algorithms.
+// unknown4 supplies the key size that OpenDecoy uses when a format 4 header names an unknown algorithm.
 var unknown4 = plain4(algs.AES256GCM)
 
 // sealer has the signature of aead.Seal. Tests substitute one with a fixed nonce.
 type sealer func(dst []byte, name algs.Name, key, plaintext, associated []byte) ([]byte, error)
 
-// Upper bounds on the size of a format 4 header, excluding names, and on AEAD overhead.
+// Buffer size estimates in bytes. headerRoom is an upper bound on a format 4 header without its context name, key ID
+// and algorithm name. aeadRoom is an upper bound on the nonce, padding and tag.
 const (
 	headerRoom = 200
 	aeadRoom   = 64
@@ -121,13 +122,14 @@ func messageKeys(dek []byte, alg algs.Name, encapsulated []byte, salt *[SaltByte
 	return hkdf.Expand(sha256.New, dek, string(info), keyBytes+CommitmentBytes)
 }
 
-// splitCommitment splits the output of messageKeys into key and commitment.
+// splitCommitment splits the output of messageKeys into the message key and the key commitment.
 func splitCommitment(okm []byte) (key, commitment []byte) {
 	n := len(okm) - CommitmentBytes
 	return okm[:n:n], okm[n:]
 }
 
-// committed reports, in constant time, whether the last 32 bytes of okm are the frame's commitment.
+// committed reports, in constant time, whether the last 32 bytes of the derived key material okm equal the key
+// commitment in the ciphertext's header.
 func (f *Frame) committed(okm []byte) bool {
 	_, kc := splitCommitment(okm)
 	return subtle.ConstantTimeCompare(kc, f.Commitment[:]) == 1
@@ -141,8 +143,9 @@ func tagError(err error) error {
 	return err
 }
 
-// StreamHeader returns the frame prefix and 32-byte segment key for a new stream. The segments' associated data must be
-// prefix || caller's associated data. Streams require format 4, AES-256-GCM and a DEK of KeyBytes bytes.
+// StreamHeader starts a new streaming ciphertext. It returns prefix, the header length and header that begin the
+// ciphertext, and the 32-byte key for package stream. The caller must use prefix followed by its own associated data as
+// the stream's associated data. Streams require format 4, AES-256-GCM and a data key (dek) of KeyBytes bytes.
 func StreamHeader(p Params, dek []byte) (prefix, key []byte, err error) {
 	if p.Format != 4 || p.Algorithm != algs.AES256GCM || len(p.Encapsulated) > 0 {
 		return nil, nil, fmt.Errorf("envelope: streaming is not supported for %q in format %d", p.Algorithm, p.Format)
@@ -164,8 +167,9 @@ func streamHeader(p *Params, dek []byte, salt *[SaltBytes]byte) (prefix, key []b
 	return appendHeader4(nil, p, salt, kc, true), key, nil
 }
 
-// StreamKey verifies the key commitment in constant time and returns the stream's 32-byte segment key. If the frame is
-// not a stream or the DEK has the wrong length, it does the same work as for a wrong key and returns ErrCommitment.
+// StreamKey verifies the key commitment in constant time and returns the 32-byte key that decrypts the stream. If the
+// ciphertext is not a stream or the data key (dek) has the wrong length, it returns ErrCommitment after doing the same
+// work as for a wrong key, so that timing does not reveal the cause.
 func (f *Frame) StreamKey(dek []byte) ([]byte, error) {
 	if !f.Stream || len(dek) != KeyBytes {
 		f.OpenDecoy(nil)

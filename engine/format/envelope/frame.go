@@ -27,7 +27,7 @@ var ErrFrame = errors.New("envelope: not a ciphertext frame")
 // Frame is a parsed ciphertext. Its slices alias the input. The header fields are untrusted until Open succeeds, and
 // are never authenticated in formats 1 to 3.
 type Frame struct {
-	Format     int    // 1 to 4; upstream SDK frames are labeled 4 but parsed as 1
+	Format     int    // 1 to 4; upstream SDK ciphertexts claim 4 but have the layout of 1
 	Context    string // empty in upstream hybrid frames
 	KeyID      string
 	Algorithm  algs.Name
@@ -35,11 +35,13 @@ type Frame struct {
 	HasAAD     bool   // associated data was used (format 3 and upstream SDK frames)
 	Salt       [SaltBytes]byte
 	Commitment [CommitmentBytes]byte
-	// OriginalHybrid marks an upstream format 1 frame with an encapsulated key. Only OpenImported can decrypt it.
+	// OriginalHybrid is true for a format 1 ciphertext that upstream CryptoServe wrote with hybrid (ML-KEM) encryption.
+	// Only OpenImported can decrypt it.
 	OriginalHybrid bool
 	// Encapsulated is the KEM ciphertext of a hybrid frame. ParseHeader and ReadHeader leave it nil.
 	Encapsulated []byte
-	// Stream marks a frame that is decrypted segment by segment with StreamKey.
+	// Stream is true for a streaming ciphertext, which package stream decrypts segment by segment with the key from
+	// StreamKey.
 	Stream bool
 
 	layout       *layout4 // format 4; nil for an unknown algorithm
@@ -51,7 +53,7 @@ type Frame struct {
 	body         []byte // bytes after the KEM ciphertext
 }
 
-// Parse parses a complete frame. It returns ErrFrame for invalid input.
+// Parse parses a complete ciphertext, header and body. It returns ErrFrame for invalid input.
 func Parse(b []byte) (Frame, error) {
 	f, rest, err := ParseHeader(b)
 	if err != nil {
@@ -63,8 +65,8 @@ func Parse(b []byte) (Frame, error) {
 	return f, nil
 }
 
-// ParseHeader parses the frame prefix at the start of b and returns the remaining bytes. Call Attach before decrypting
-// the frame.
+// ParseHeader parses the header length and header at the start of a ciphertext and returns the remaining bytes. Pass
+// the body to Attach before decrypting.
 func ParseHeader(b []byte) (f Frame, rest []byte, err error) {
 	if len(b) < 2 {
 		return Frame{}, nil, ErrFrame
@@ -80,8 +82,8 @@ func ParseHeader(b []byte) (f Frame, rest []byte, err error) {
 	return f, b[2+n:], nil
 }
 
-// ReadHeader reads exactly the frame prefix, at most MaxHeader+2 bytes, and leaves r at the start of the body. It
-// returns ErrFrame for truncated input and wraps other read errors.
+// ReadHeader reads a ciphertext's header length and header, at most MaxHeader+2 bytes, and leaves r at the start of the
+// body. It returns ErrFrame for truncated input and wraps other read errors.
 func ReadHeader(r io.Reader) (Frame, error) {
 	var f Frame
 	var length [2]byte
@@ -114,8 +116,8 @@ func readFull(r io.Reader, b []byte) error {
 	return nil
 }
 
-// Attach sets the body of a frame from ParseHeader or ReadHeader. It returns ErrFrame if the body is too short for any
-// algorithm.
+// Attach adds the ciphertext body to a Frame returned by ParseHeader or ReadHeader. It returns ErrFrame if the body is
+// too short for any algorithm.
 func (f *Frame) Attach(body []byte) error {
 	least := f.encapsulated + TagBytes
 	switch {
@@ -137,9 +139,9 @@ func (f *Frame) Attach(body []byte) error {
 // Prefix returns header length || header, the first part of the format 4 associated data. The caller must not modify it.
 func (f *Frame) Prefix() []byte { return f.prefix }
 
-// LegacyKeyBytes returns the length of the key that decrypts a frame written by upstream CryptoServe: 16, 24, 32 or 64
-// bytes, or the KEM secret length for a hybrid frame. For any other frame it returns 32, so that the caller can still
-// derive a key and decryption fails just as it does for a wrong key.
+// LegacyKeyBytes returns the length of the key that decrypts a ciphertext written by upstream CryptoServe: 16, 24, 32
+// or 64 bytes, or the KEM secret length for hybrid encryption. For any other ciphertext it returns 32, so that the
+// caller can still derive a key and decryption fails just as it does for a wrong key.
 func (f *Frame) LegacyKeyBytes() int {
 	if s := f.scheme; s != nil {
 		return s.dek

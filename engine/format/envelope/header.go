@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-const maxName = 256 // maximum length of a header string
+const maxName = 256 // maximum length in bytes of a name in a header
 
 var strictBase64 = base64.StdEncoding.Strict()
 
@@ -105,8 +105,8 @@ func (f *Frame) restHybrid1(s *scanner) {
 	s.expect(`}`)
 }
 
-// restSDK parses the rest of a header that the upstream CryptoServe SDK wrote when encrypting locally with the
-// context's data key. Such a header claims version 4, but the frame has the layout of format 1.
+// restSDK parses the remaining fields of a header written by the upstream CryptoServe SDK in its local encryption mode.
+// Such a header claims version 4, but the ciphertext has the layout of format 1.
 func (f *Frame) restSDK(s *scanner) {
 	f.Format = 1
 	f.nonceField(s)
@@ -223,7 +223,7 @@ func (c *scanner) bytes(dst []byte) {
 		c.ok = false
 		return
 	}
-	var buf [48]byte // the decoder needs room for whole quanta
+	var buf [48]byte // Decode writes 3 bytes at a time, so dst may be too short
 	got, err := strictBase64.Decode(buf[:], c.rest[:n])
 	if err != nil || got != len(dst) {
 		c.ok = false
@@ -233,8 +233,8 @@ func (c *scanner) bytes(dst []byte) {
 	c.rest = c.rest[n:]
 }
 
-// beginHeader appends a length placeholder and the fields common to formats 3 and 4, leaving the last string
-// unterminated.
+// beginHeader appends a placeholder for the header length, followed by the JSON fields that formats 3 and 4 have in
+// common. It omits the closing quote of the last value, which the caller appends with the next field.
 func beginHeader(dst []byte, p *Params) []byte {
 	dst = append(dst, 0, 0)
 	dst = append(dst, `{"v":`...)

@@ -11,21 +11,23 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// A message key is the AES key that format 4 derives from the DEK and one salt. Seal uses a new salt for each message.
-// A batch, or a client that was given the key, instead encrypts many messages under one message key with random nonces.
+// A message key is the AES key that ciphertext format 4 derives from the data key and one salt. Seal uses a new salt,
+// and thus a new message key, for each message. Batch requests, and clients that were given a message key, instead
+// encrypt many messages under one message key with random nonces.
 //
-//	head  = header length || header || KEM ciphertext of a hybrid
-//	frame = head || nonce (12) || ciphertext || tag (16)
-//	AAD   = header length || header || associated data of the caller
+//	head  = header length || header || KEM ciphertext (hybrid algorithms only)
+//	frame = head || nonce (12 bytes) || ciphertext || tag (16 bytes)
+//	AAD   = header length || header || caller's associated data
 
-// HasMessageKeys reports whether the algorithm supports message keys, which is true for AES-GCM and its hybrids.
+// HasMessageKeys reports whether the algorithm can encrypt many messages under one derived key (see NewMessageKey).
+// This is true for AES-GCM and for the hybrid algorithms that use it.
 func HasMessageKeys(alg algs.Name) bool {
 	l := layouts4[alg]
 	return l != nil && strings.HasSuffix(string(l.body), "-GCM")
 }
 
-// NewMessageKey derives a new message key from dek, the data key that Seal takes. It also returns the head, the bytes
-// that precede the nonce in every ciphertext under that key.
+// NewMessageKey derives an AES key for encrypting many messages from the data key dek and a new random salt. It also
+// returns head, the bytes that precede the nonce in every ciphertext under the derived key.
 func NewMessageKey(p Params, dek []byte) (head, key []byte, err error) {
 	var salt [SaltBytes]byte
 	_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error
@@ -54,7 +56,8 @@ type Messages struct {
 	gcm  cipher.AEAD
 }
 
-// NewMessages returns a Messages with a new message key. dek is as for Seal, and the algorithm must not be hybrid.
+// NewMessages returns a Messages with a new message key, derived from the data key dek. The algorithm must not be
+// hybrid.
 func NewMessages(p Params, dek []byte) (*Messages, error) {
 	head, key, err := NewMessageKey(p, dek)
 	if err != nil {
@@ -85,8 +88,9 @@ func ParseHead(b []byte) (Frame, error) {
 	return f, nil
 }
 
-// MessageKey verifies the key commitment in constant time and returns the frame's message key. If the frame has no
-// message key or the DEK has the wrong length, it does the same work as for a wrong key and returns ErrCommitment.
+// MessageKey verifies the key commitment in constant time and returns the AES key that was derived for this ciphertext
+// from the data key dek. If the ciphertext's format or algorithm does not support message keys, or dek has the wrong
+// length, it returns ErrCommitment after doing the same work as for a wrong key.
 func (f *Frame) MessageKey(dek []byte) ([]byte, error) {
 	if f.Format != 4 || f.Stream || !HasMessageKeys(f.Algorithm) || len(dek) != KeyBytes {
 		f.OpenDecoy(nil)

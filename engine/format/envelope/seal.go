@@ -20,7 +20,7 @@ var (
 // also have this length.
 const KeyBytes = 32
 
-// Params holds the header fields of a new frame.
+// Params holds the header fields of a new ciphertext.
 type Params struct {
 	Format    int
 	Context   string
@@ -31,8 +31,9 @@ type Params struct {
 	Encapsulated []byte
 }
 
-// Seal encrypts plaintext and appends the frame to dst, which must not overlap the other arguments. dek is KeyBytes
-// long in format 4 and has the cipher's key length in format 3. For a hybrid algorithm it is the encapsulated secret.
+// Seal encrypts plaintext and appends the ciphertext, including its header, to dst, which must not overlap the other
+// arguments. dek is the data key. It is KeyBytes long in format 4 and has the cipher's key length in format 3. For a
+// hybrid algorithm, dek is the KEM shared secret.
 //
 // Seal returns fault.TooLarge if plaintext exceeds the algorithm's limit, and fault.Malformed if format 3 does not
 // support the algorithm or cannot authenticate the associated data. Any other error is a programming error.
@@ -87,9 +88,12 @@ func (p *Params) check(dek []byte, want int) error {
 	return nil
 }
 
-// Open verifies the key commitment of a format 3 or 4 frame written by Seal, decrypts it and appends the plaintext to
-// dst. It returns ErrCommitment or ErrTag on failure. For a stream, an upstream-only frame or a DEK of the wrong
-// length, it does the same work as for a wrong key and returns ErrCommitment.
+// Open verifies the key commitment of a format 3 or 4 ciphertext written by Seal, decrypts it with the data key dek and
+// appends the plaintext to dst. It returns ErrCommitment or ErrTag on failure.
+//
+// Open cannot decrypt streams or the variants that only upstream CryptoServe writes. For those, and for a dek of the
+// wrong length, it returns ErrCommitment after doing the same work as for a wrong key, so that timing does not reveal
+// the cause.
 func (f *Frame) Open(dst, dek, associated []byte) ([]byte, error) {
 	switch f.Format {
 	case 4:
@@ -105,15 +109,15 @@ func (f *Frame) Open(dst, dek, associated []byte) ([]byte, error) {
 	return nil, ErrCommitment
 }
 
-// decoy is the key used by OpenDecoy. It is random for each process, so an attacker cannot craft a frame that it
-// decrypts.
+// decoy is the dummy key that OpenDecoy uses. It is random for each process, so an attacker cannot craft a ciphertext
+// that decrypts under it.
 var decoy = func() (key [64]byte) {
 	_, _ = rand.Read(key[:])
 	return key
 }()
 
-// OpenDecoy does the same work as decrypting the frame with a wrong key. Callers that have no key use it to hide that
-// fact from timing analysis.
+// OpenDecoy does the same work as decrypting the ciphertext with a wrong key. Call it when no key is available, so that
+// the response time does not reveal whether the key exists.
 func (f *Frame) OpenDecoy(associated []byte) {
 	switch {
 	case f.Format == 4:

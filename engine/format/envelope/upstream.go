@@ -10,17 +10,18 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// scheme is a valid combination of algorithm and mode in formats 1 to 3.
+// scheme is a valid combination of algorithm and cipher mode in ciphertext formats 1 to 3.
 type scheme struct {
 	algorithm    algs.Name
 	mode         string
 	construction aead.Construction
 	dek          int  // data key size in bytes
 	nonce        int  // size of the header's nonce in bytes
-	writable     bool // Seal writes it in format 3; otherwise upstream only
+	writable     bool // Seal can write it in format 3; if false, only upstream did
 }
 
-// schemes lists all combinations. OpenDecoy uses the first for unknown algorithms.
+// schemes lists every valid combination of algorithm and mode in formats 1 to 3. OpenDecoy uses the first entry when a
+// header names an unknown algorithm.
 var schemes = []scheme{
 	{algs.AES256GCM, "gcm", aead.UpstreamGCM, 32, 12, true},
 	{algs.AES128GCM, "gcm", aead.UpstreamGCM, 16, 12, true},
@@ -76,8 +77,9 @@ func format3Scheme(alg algs.Name) *scheme {
 	return nil
 }
 
-// bodyKey returns the key for the construction: dek itself, or the encryption and MAC keys derived from it. The caller
-// must pass the result to zeroize.
+// bodyKey returns the key that encrypts the ciphertext body. For AEAD ciphers this is the data key dek itself. For CBC,
+// CTR and XTS it is a cipher key followed by a MAC key, both obtained from dek. The caller must pass the result to
+// s.zeroize.
 func (s *scheme) bodyKey(dek []byte) ([]byte, error) {
 	if !s.splits() {
 		return dek, nil
@@ -160,12 +162,12 @@ func (f *Frame) open3(dst []byte, s *scheme, dek, associated []byte) ([]byte, er
 	return f.openBody(dst, s, dek, associated)
 }
 
-// OpenImported decrypts an upstream CryptoServe frame of format 1 to 3 and appends the plaintext to dst. key is the
-// imported data key of LegacyKeyBytes bytes, or the KEM secret for a hybrid frame. See the package documentation for
-// the handling of associated data.
+// OpenImported decrypts a format 1 to 3 ciphertext written by upstream CryptoServe and appends the plaintext to dst.
+// key is the imported data key of LegacyKeyBytes bytes, or the KEM shared secret for hybrid encryption. See the package
+// documentation for the handling of associated data.
 //
-// It returns ErrCommitment or ErrTag on failure. For any other frame or a key of the wrong length, it does the same
-// work as for a wrong key and returns ErrCommitment.
+// It returns ErrCommitment or ErrTag on failure. For a ciphertext in any other format, or a key of the wrong length, it
+// returns ErrCommitment after doing the same work as for a wrong key.
 func (f *Frame) OpenImported(dst, key, associated []byte) ([]byte, error) {
 	if f.OriginalHybrid && len(key) == KeyBytes {
 		return f.openHybrid1(dst, key, associated)
@@ -202,12 +204,13 @@ func (f *Frame) openBody(dst []byte, s *scheme, dek, associated []byte) ([]byte,
 		return nil, err
 	}
 	defer s.zeroize(key)
-	// ChaCha20-Poly1305 with mode ctr uses only the first 12 bytes of the nonce.
+	// Upstream stores a 16-byte nonce for ChaCha20-Poly1305 when the header's mode is "ctr", but uses only the first 12
+	// bytes.
 	out, err := aead.OpenUpstream(dst, s.construction, key, f.nonceBuf[:s.construction.NonceBytes()], f.body, associated)
 	return out, tagError(err)
 }
 
-// openHybrid1 decrypts an upstream hybrid frame with the decapsulated secret.
+// openHybrid1 decrypts a format 1 hybrid ciphertext from upstream CryptoServe, given the KEM shared secret.
 func (f *Frame) openHybrid1(dst, secret, associated []byte) ([]byte, error) {
 	key, err := hkdf.Key(sha256.New, secret, nil, "cryptoserve-hybrid-v1"+f.KeyID, 32)
 	if err != nil {

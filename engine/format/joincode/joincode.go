@@ -24,7 +24,7 @@ const (
 	checksumLabel = "cryptoserve/join-code/1"
 	checksumBytes = 4
 	secretBytes   = 32
-	// maxText limits the input of Parse. It exceeds the length of any valid code.
+	// maxText is the maximum input length of Parse in bytes. It exceeds the length of any valid invitation code.
 	maxText = 2048
 )
 
@@ -49,15 +49,16 @@ type Code struct {
 	Fingerprint [32]byte // SHA-256 of the cluster CA's DER certificate
 	ClusterID   string
 	Secret      Secret
-	// Since4 means that the cluster has finalized cluster protocol version 4. The joining node must know this before it
-	// creates its first HSM object.
+	// Since4 means that the cluster has finalized its upgrade to cluster protocol version 4. The joining node must know
+	// this before it creates its first HSM object, because only from that version on are HSM objects tagged with the
+	// cluster ID.
 	//
-	// The flag is encoded as one trailing byte. Releases that are too old to join such a cluster reject a code with
-	// that byte.
+	// The flag is encoded as one extra byte after the addresses. Releases that are too old to join such a cluster
+	// reject a code with that byte.
 	Since4 bool
 }
 
-// since4Mark is the trailing byte for Code.Since4.
+// since4Mark is the byte that follows the addresses in an invitation code if Code.Since4 is set.
 const since4Mark = 4
 
 var errNoCode = errors.New("invalid invitation code: expected one line that starts with " + Prefix + "; copy the complete code")

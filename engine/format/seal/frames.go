@@ -9,22 +9,23 @@ import (
 	"io"
 )
 
-// A framed stream has this layout:
+// A framed stream encrypts long data as a sequence of separately encrypted frames:
 //
-//	stream id (16, random) || frames
-//	frame = uint32 big-endian blob length || blob, as described in the package documentation
+//	stream ID (16 random bytes) || frames
+//	frame = length (big-endian uint32) || output of Key.Seal
 //
-// Each frame's associated data is the stream's associated data || stream id || uint64(frame number) || last(1). This
-// detects reordered, dropped, repeated or substituted frames and truncation. The final frame has last = 1 and must not
-// be followed by any data.
+// Each frame's associated data is the stream's associated data || stream ID || uint64(frame number) || last. last is
+// one byte: 1 for the final frame and 0 otherwise. This detects reordered, dropped, repeated or substituted frames and
+// truncation. No data may follow the final frame.
 const (
 	// StreamIDBytes is the length of the stream ID that precedes the first frame.
 	StreamIDBytes = 16
-	// MaxFrame limits the size of a frame's blob, and thus a reader's memory use.
+	// MaxFrame is the maximum size in bytes of one encrypted frame, without its length prefix. It limits a reader's
+	// memory use.
 	MaxFrame = 1 << 20
 
 	frameLengthBytes = 4
-	// FrameOverhead is how much longer a frame is than its plaintext.
+	// FrameOverhead is the number of bytes by which an encrypted frame is longer than its plaintext.
 	FrameOverhead = frameLengthBytes + Overhead
 )
 
@@ -116,7 +117,8 @@ func (f *FrameReader) Next() (plaintext []byte, last bool, err error) {
 	if _, err := io.ReadFull(f.r, blob); err != nil {
 		return nil, false, fmt.Errorf("frame %d cannot be read: %w", f.number, err)
 	}
-	// Treat the frame as last if no data follows; the associated data authenticates that assumption.
+	// Treat the frame as the last one if no data follows it. The last-frame flag is part of the associated data, so
+	// authentication fails if the stream was truncated here.
 	_, err = f.r.Peek(1)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, false, fmt.Errorf("failed to read past frame %d: %w", f.number, err)
@@ -149,7 +151,8 @@ func OpenFrames(r io.ReaderAt, size int64, key *Key, associated []byte) (*FrameF
 	return &FrameFile{r, size, f.frames}, nil
 }
 
-// From returns a reader that starts at a frame position previously returned by Number and Offset.
+// From returns a reader that starts at the given frame. number and offset must come from FrameReader.Number and
+// FrameReader.Offset on an earlier read of the same stream.
 func (f *FrameFile) From(number uint64, offset int64) *FrameReader {
 	next := f.frames
 	next.number = number

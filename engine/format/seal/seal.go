@@ -31,7 +31,7 @@ import (
 const (
 	// KeyBytes is the length of the key that New takes.
 	KeyBytes = 32
-	// Overhead is how much longer a sealed blob is than its plaintext.
+	// Overhead is the number of bytes by which the output of Seal is longer than its plaintext.
 	Overhead = versionBytes + saltBytes + gcmOverhead
 
 	version      = 1
@@ -41,18 +41,18 @@ const (
 	label        = "cryptoserve/seal/1"
 )
 
-// ErrDamaged is returned for every blob that fails to decrypt, whether it was modified, truncated, or encrypted under a
-// different key or associated data.
+// ErrDamaged is returned for every ciphertext that fails to decrypt, whether it was modified, truncated, or encrypted
+// under a different key or associated data.
 var ErrDamaged = errors.New("seal: the data is corrupt, or was encrypted under a different key or for a different " +
 	"purpose")
 
-// Key encrypts and decrypts blobs. It is safe for concurrent use.
+// Key encrypts and decrypts data in the format described in the package documentation. It is safe for concurrent use.
 type Key struct {
 	key secret.Bytes
 }
 
-// New returns a Key for 32 uniformly random bytes. It retains key without copying it. Destroy either key or the Key
-// when it is no longer needed.
+// New returns a Key that uses key, which must be 32 uniformly random bytes. The bytes are not copied, so calling
+// Destroy on either the argument or the result zeroizes them. Do so when the Key is no longer needed.
 func New(key secret.Bytes) (*Key, error) {
 	if key.Len() != KeyBytes {
 		return nil, fmt.Errorf("seal: key is %d bytes, expected %d", key.Len(), KeyBytes)

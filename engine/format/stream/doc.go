@@ -44,7 +44,8 @@
 // to wait for io.EOF.
 //
 // Unlike tink-go, this package rejects an empty final segment after another segment (tink-go accepts but never writes
-// one), distinguishes input errors from the end of the stream, and keeps a failed Writer failed.
+// one), distinguishes input errors from the end of the stream, and makes a Writer reject all further calls after an
+// error.
 //
 // # FIPS 140
 //

@@ -29,12 +29,12 @@ const (
 // spliced, has an invalid length, or uses a different key or associated data.
 var ErrDamaged = errors.New("stream: the ciphertext is damaged, or the key or associated data is wrong")
 
-// ErrRange means that a range is negative or inverted, or starts past the end of the plaintext. The last case is
-// reported only after the final segment has been authenticated.
+// ErrRange means that the requested byte range has a negative start, ends before it starts, or starts past the end of
+// the plaintext. The last case is reported only after the final segment has been authenticated.
 var ErrRange error = &fault.Error{Kind: fault.Malformed, Op: "stream", Detail: "the range is outside the plaintext",
 	Fields: []fault.Field{{Name: "range", Detail: "starts past the end of the plaintext or ends before it starts"}}}
 
-// ErrTooLong means a plaintext that needs more than MaxSegments segments.
+// ErrTooLong means that the plaintext would need more than MaxSegments segments.
 var ErrTooLong error = fault.New(fault.TooLarge, "stream", "a stream must be at most 256 TiB")
 
 // CiphertextLength returns the stream length for a plaintext length. It returns -1 if the length is negative or needs
@@ -141,7 +141,7 @@ func newNonce(prefix []byte) nonce {
 	return n
 }
 
-// at returns the nonce of a segment below MaxSegments.
+// at returns the nonce for the given segment number, which must be less than MaxSegments.
 func (n *nonce) at(segment int64, last bool) []byte {
 	binary.BigEndian.PutUint32(n[prefixBytes:], uint32(segment)) //nolint:gosec // G115: below MaxSegments
 	n[nonceBytes-1] = 0

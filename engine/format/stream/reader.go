@@ -16,7 +16,7 @@ type Reader struct {
 	aead     cipher.AEAD
 	nonce    nonce
 	buf      []byte // one segment plus a lookahead byte
-	ahead    bool   // next is valid
+	ahead    bool   // the field next holds a byte that was read ahead
 	next     byte   // first byte of the next segment
 	segment  int64  // number of the next segment
 	count    int64  // total segments, or -1 if unknown
@@ -24,7 +24,7 @@ type Reader struct {
 	first    int64  // first segment of the range; earlier ones are skipped
 	from, to int64  // plaintext range
 	rest     []byte // plaintext not yet returned by Read
-	err      error  // sticky; io.EOF at the end
+	err      error  // returned by all later calls; io.EOF at the end
 }
 
 // NewReader reads the stream header from r and returns a Reader for the whole stream. It does not retain the 32-byte
@@ -37,11 +37,12 @@ func NewReader(r io.Reader, key, associated []byte) (*Reader, error) {
 }
 
 // NewRangeReader is like NewReader but decrypts only the plaintext range [from, to). It reads r from the start, skips
-// earlier segments without decrypting them, and stops after the range's last segment. length is the stream length in
-// bytes, or negative if unknown; a mismatch yields ErrDamaged.
+// earlier segments without decrypting them, and stops after the range's last segment. length is the length of the
+// encrypted stream in bytes, or negative if unknown. If the actual length differs, the Reader returns ErrDamaged.
 //
-// A range that extends past the plaintext is clamped. A range that starts past it yields ErrRange, here or on the first
-// read. An empty range still authenticates its segment, so a wrong key never appears to succeed.
+// A range that extends past the end of the plaintext is shortened. A range that starts past the end yields ErrRange,
+// here or on the first read. Even for an empty range, the segment at that position is authenticated, so a wrong key
+// never appears to succeed.
 //
 // Every returned byte is authentic and correctly positioned. Truncation or modification after the range's last segment
 // is not detected.
@@ -88,10 +89,12 @@ func openFrom(src io.Reader, l layout, aead cipher.AEAD, prefix []byte) *Reader 
 	return &Reader{src: src, layout: l, aead: aead, nonce: newNonce(prefix), buf: make([]byte, l.segment+1), count: -1, to: math.MaxInt64}
 }
 
-// Next returns the non-empty part of the next segment that is within the range. The slice is valid until the next
-// method call. io.EOF means that the range is complete and, if it reaches the end of the stream, that the end is
-// authentic. Other errors are sticky: ErrDamaged, ErrRange or a wrapped read error. A read error that wraps io.EOF is
-// reported as io.ErrUnexpectedEOF.
+// Next returns the next piece of plaintext in the requested range. The piece is at most one segment long, is never
+// empty, and is valid until the next method call. io.EOF means that the range is complete; if the range reaches the end
+// of the stream, it also means that the stream was not truncated.
+//
+// Any other error is ErrDamaged, ErrRange or a wrapped read error, and all later calls return it too. A read error that
+// wraps io.EOF is reported as io.ErrUnexpectedEOF.
 func (o *Reader) Next() ([]byte, error) {
 	p := o.rest
 	o.rest = nil
@@ -145,8 +148,8 @@ func (o *Reader) WriteTo(w io.Writer) (int64, error) {
 	}
 }
 
-// open decrypts the next segment and returns the part within the range. It returns no data for a skipped segment, and
-// io.EOF with the range's last segment.
+// open decrypts the next segment and returns the part of its plaintext that is within the requested range. It returns
+// no data for a segment before the range. For the last segment of the range, it returns io.EOF along with the data.
 func (o *Reader) open() ([]byte, error) {
 	number := o.segment
 	sealed, last, err := o.read()

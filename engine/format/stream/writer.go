@@ -18,10 +18,10 @@ type Writer struct {
 	nonce   nonce
 	buf     []byte // current segment, preceded by the header for segment 0
 	start   int    // offset of the segment in buf
-	end     int    // end of the buffered plaintext, at most full
+	end     int    // end of the buffered plaintext in buf; never exceeds full
 	full    int    // end of a full segment's plaintext, leaving room for the tag
 	segment int64  // the number of the segment in buf
-	err     error  // sticky, so that a segment number is never reused
+	err     error  // first error; blocks further writes so that no nonce is reused
 }
 
 // NewWriter returns a Writer that encrypts to w under a uniformly random 32-byte key. The associated data is not stored
@@ -125,7 +125,7 @@ func (s *Writer) Close() error {
 // overlap the buffer.
 func (s *Writer) seal(plaintext []byte, last bool) error {
 	if s.segment >= MaxSegments-1 && !last {
-		return ErrTooLong // no number would be left for the last segment
+		return ErrTooLong // the last segment number is reserved for the final segment
 	}
 	sealed := s.aead.Seal(s.buf[:s.start], s.nonce.at(s.segment, last), plaintext, nil)
 	s.segment++
@@ -140,7 +140,8 @@ func (s *Writer) seal(plaintext []byte, last bool) error {
 	return nil
 }
 
-// maxIdle limits consecutive reads that return neither data nor an error.
+// maxIdle is the number of consecutive reads returning neither data nor an error after which fill fails with
+// io.ErrNoProgress.
 const maxIdle = 100
 
 // fill reads until buf is full or r returns io.EOF. Unlike io.ReadFull, it distinguishes the end of r from an

@@ -19,8 +19,8 @@ import (
 // DefaultSalt is the salt of an upstream deployment that did not configure one.
 const DefaultSalt = "cryptoserve-local-salt"
 
-// Master is the PRK from which a deployment's keys are expanded: HKDF-Extract (RFC 5869 section 2.2) of its master
-// string and salt.
+// Master is the HKDF pseudorandom key (PRK) from which an upstream deployment's keys are derived. It is the result of
+// HKDF-Extract (RFC 5869 section 2.2) on the deployment's master key string and salt.
 type Master [sha256.Size]byte
 
 // Extract computes the Master from a deployment's master string and salt.
@@ -32,7 +32,8 @@ func Extract(master, salt []byte) *Master {
 	return &prk
 }
 
-// Version is a row of the upstream key table. It identifies one derived data key.
+// Version is a row of upstream CryptoServe's key table. It identifies one version of a data key, which is derived from
+// the master key.
 type Version struct {
 	KeyID   string
 	Context string
@@ -53,8 +54,8 @@ type KeyPair struct {
 	Algorithm string // hybrid algorithm name
 	Nonce     []byte
 	Encrypted []byte
-	// WrapInfo is the HKDF info that derives the wrapping key. If it is empty, Info uses the value of later upstream
-	// releases, which is the info for key version 1 of the context, without a tenant.
+	// WrapInfo is the HKDF info for deriving the AES key that encrypts the private key. If it is empty, the Info method
+	// uses the default of later upstream releases, "{context}:v1:sz32".
 	WrapInfo string
 }
 
@@ -107,10 +108,11 @@ type Verdict uint8
 const (
 	Mismatch     Verdict = iota + 1 // wrong master key or key row
 	Match                           // correct key
-	Inconclusive                    // decryption failed, but associated data may be missing and there is no key commitment
+	Inconclusive                    // the key may be right, since missing associated data fails the same way
 )
 
-// Try reports whether ciphertext c was encrypted with the data key that m derives for key version v.
+// Try tests whether m is the master key behind ciphertext c. It derives the data key for key version v and tries to
+// decrypt c with it.
 func (m *Master) Try(c *Ciphertext, v *Version) (Verdict, error) {
 	size := c.frame.LegacyKeyBytes()
 	key, err := hkdf.Expand(sha256.New, m[:], string(v.Info(size)), size)
@@ -122,7 +124,7 @@ func (m *Master) Try(c *Ciphertext, v *Version) (Verdict, error) {
 	clear(plaintext)
 	switch {
 	case err == nil, errors.Is(err, envelope.ErrTag) && c.frame.Format == 3:
-		return Match, nil // format 3 verifies the key commitment before the tag
+		return Match, nil // in format 3, a tag error means that the key commitment matched
 	case errors.Is(err, envelope.ErrTag):
 		return Inconclusive, nil
 	default:
