@@ -180,7 +180,7 @@ func (m *Manifest) validate() error {
 	}
 	for _, b := range m.Recovery {
 		if !wordPattern.MatchString(b.Name) || len(b.Data) == 0 {
-			return errors.New("a recovery blob has no name or no data")
+			return errors.New("a recovery entry has no name or no data")
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ func FromHSM(name algs.Name, raw []byte, format Format) ([]byte, error) {
 		return c.derFromRaw(raw)
 	case rsaScheme:
 		if format == FormatDER {
-			return nil, malformed(op, "signature_format", "can be der only for ECDSA")
+			return nil, malformed(op, "signature_format", `can be "der" only for ECDSA`)
 		}
 		if len(raw) != c.bits/8 {
 			return nil, fault.New(fault.HSMUnavailable, op, "the HSM returned a signature of the wrong length")

@@ -129,7 +129,7 @@ func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settin
 	case len(o.Context) > maxContext:
 		return settings{}, malformed(op, "signature_context", "is longer than 255 bytes")
 	case o.Format == FormatDER:
-		return settings{}, malformed(op, "signature_format", "can be der only for ECDSA")
+		return settings{}, malformed(op, "signature_format", `can be "der" only for ECDSA`)
 	}
 	s := settings{prehashed: o.Prehashed, raw: true, context: o.Context}
 	if o.Prehashed {

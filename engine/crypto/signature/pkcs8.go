@@ -239,7 +239,7 @@ func (c *mldsaScheme[S, P]) fromPKCS8(_, inner []byte) ([]byte, error) {
 		}
 		return bytes.Clone(seed), nil
 	case input.PeekASN1Tag(der.OCTET_STRING):
-		return nil, errors.New("is an expanded key without its seed")
+		return nil, errors.New("contains only the expanded key; the seed is required")
 	default:
 		return nil, errOtherAlgorithm
 	}

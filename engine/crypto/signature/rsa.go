@@ -84,7 +84,7 @@ func (c rsaScheme) check(key *rsa.PublicKey) error {
 
 func (c rsaScheme) resolveOptions(op string, o Options) (settings, error) {
 	if o.Format == FormatDER {
-		return settings{}, malformed(op, "signature_format", "can be der only for ECDSA")
+		return settings{}, malformed(op, "signature_format", `can be "der" only for ECDSA`)
 	}
 	return prehashSettings(op, o, c.hash, 0)
 }

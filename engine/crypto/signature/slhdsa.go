@@ -57,7 +57,7 @@ func (c *slhdsaScheme) consistent(encoded []byte) error {
 	}
 	defer clear(again)
 	if subtle.ConstantTimeCompare(again, encoded) != 1 {
-		return errors.New("has a root that does not match its seeds")
+		return errors.New("has a PK.root value that does not match its seeds")
 	}
 	return nil
 }
