@@ -25,7 +25,8 @@ func skipCompacted(q *raft.AppendEntriesRequest, snapshot rollback.Position) *ra
 	}
 	rest := *q
 	rest.PrevLogEntry, rest.PrevLogTerm, rest.Entries = 0, 0, q.Entries[last+1:]
-	// Raft commits up to the end of its own log, which may extend beyond what this request has matched.
+	// Cap the commit index at the last entry of this request. Raft would otherwise commit up to the end of the
+	// follower's log, which may include entries that do not match the leader's.
 	rest.LeaderCommitIndex = min(q.LeaderCommitIndex, q.PrevLogEntry+uint64(len(q.Entries)))
 	return &rest
 }

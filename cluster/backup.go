@@ -22,7 +22,8 @@ func (n *Node) Backup() (*state.Backup, error) {
 	return state.NewBackup(v, n.cfg.ClusterID, term)
 }
 
-// ReadBackup reads a backup. Large sets of imported keys are spilled to an unlinked file in the node's directory.
+// ReadBackup reads a backup. If it contains many imported keys, they are stored in an unlinked temporary file in the
+// node's directory to save memory.
 func (n *Node) ReadBackup(r io.Reader) (*state.Backup, error) {
 	return state.ReadBackup(r, n.newScratch)
 }

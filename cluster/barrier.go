@@ -10,9 +10,9 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// barrierGroup lets concurrent callers share one barrier, an empty log entry that a node waits for to know that it is
-// up to date. Each round appends one barrier. A caller joins the next round, not the running one, so that its barrier
-// follows everything committed before the call.
+// barrierGroup lets concurrent callers share one barrier. A barrier is an empty log entry: a node that has applied it
+// has also applied every earlier write. Each round appends one barrier. A caller joins the next round, not the running
+// one, so that its barrier follows everything committed before the call.
 type barrierGroup struct {
 	mu      sync.Mutex
 	next    *barrierRound

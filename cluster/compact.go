@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// compactTrailingLogs is the number of log entries kept after a compaction. One must remain, because an empty log looks
-// truncated. That entry is newer than the one that destroyed a key, so it cannot contain the key.
+// compactTrailingLogs is the number of log entries that Compact keeps. One entry must remain, because the startup check
+// would mistake an empty log for a truncated one. The remaining entry cannot contain a destroyed key, because it was
+// written after the destruction.
 const compactTrailingLogs = 1
 
 // Compact purges destroyed keys from this node's disk. It replaces the log and all older snapshots with a new snapshot

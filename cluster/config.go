@@ -21,7 +21,8 @@ const (
 	leaderLease     = 200 * time.Millisecond
 	commitTimeout   = 20 * time.Millisecond
 
-	// commitWatchdogTimeout is how long a leader's entry may stay uncommitted before the node is unhealthy.
+	// commitWatchdogTimeout is how long an entry may stay uncommitted on the leader before the leader is considered
+	// unhealthy.
 	commitWatchdogTimeout = time.Second
 	// closeTimeout bounds the wait for Raft in Close, in case the disk hangs.
 	closeTimeout = 10 * time.Second
@@ -42,11 +43,12 @@ type Config struct {
 	// StorageKey is 32 uniformly random bytes, stable across restarts. Everything in Dir is encrypted or authenticated
 	// under keys derived from it. The node keeps a reference, so zeroize it only after Close.
 	StorageKey secret.Bytes
-	// Covers maps each master key generation after the first to its storage key. These keys encrypt the outer layer
-	// that Node.Cover adds to the disk after a master key rotation. The node keeps references to them.
+	// Covers maps the number (generation) of each master key after the first to the storage key derived from it. After
+	// a master key rotation, Node.Cover uses the new storage key to add an outer layer of encryption to the disk. The
+	// node keeps references to these storage keys.
 	Covers map[uint32]secret.Bytes
-	// SnapshotThreshold is the number of entries between snapshots, and TrailingLogs the number of entries kept after
-	// one. The defaults are 8192 and 10240.
+	// SnapshotThreshold is the number of log entries between snapshots (default 8192). TrailingLogs is the number of
+	// log entries kept after a snapshot (default 10240).
 	SnapshotThreshold uint64
 	TrailingLogs      uint64
 	// ElectionTimeout is the time without a leader before an election starts; the default is 300 ms. A single voter
@@ -55,8 +57,8 @@ type Config struct {
 
 	// Network connects the node to its peers. If it is nil, the node is a permanent single-node cluster.
 	Network Network
-	// Address is this node's advertised address, and may be empty. The node announces it at startup, because peers may
-	// have been down since it changed.
+	// Address is this node's advertised address, and may be empty. The node sends it to its peers at startup, because a
+	// peer that was down when the address changed knows only the old one.
 	Address string
 	// Join makes a node with an empty directory wait for a leader's configuration and log instead of bootstrapping a
 	// new cluster.
@@ -65,8 +67,9 @@ type Config struct {
 	// stale until there is a leader, so the node looks up in Seeds any member that is missing from that state.
 	Join  bool
 	Seeds []directory.Member
-	// Learn receives the active members reported by a peer during startup, so that the Network can admit them while
-	// this node is behind. It may be nil if the Network uses Node.Member.
+	// Learn is called during startup with the active members that a peer reported. The Network can then accept
+	// connections from members that this node's stale state does not list. Learn may be nil if the Network uses
+	// Node.Member.
 	Learn func([]directory.Member)
 	// Clock measures leases. The default is fence.BootClock.
 	Clock fence.Clock

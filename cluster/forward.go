@@ -190,8 +190,8 @@ func mayBeLogged(err error) bool {
 		!errors.Is(err, raft.ErrEnqueueTimeout)
 }
 
-// mayForward reports whether the member from may forward a command to the leader. A member may not forward commands
-// that create the cluster, add or reset members, renew leases (Tick), or report on behalf of another member.
+// mayForward reports whether the member with ID from may forward a command to the leader. A member may not forward
+// commands that create the cluster, add or reset members, renew leases (Tick), or report on behalf of another member.
 func mayForward(from string, once command.Once) bool {
 	inside, ok := state.Innermost(once)
 	if !ok {

@@ -41,11 +41,11 @@ type fsm struct {
 	markedViews    markedViews
 	ticks          tickHistory
 
-	closed        <-chan struct{} // aborts a snapshot in progress; may be nil
+	closed        <-chan struct{} // closed to abort a snapshot in progress; may be nil
 	disk          *storage.Store  // if nil, all imported keys stay in memory
 	newLegacyKeys atomic.Int64    // imported keys added to memory since the last snapshot
-	// diskKeyErr holds the error if an imported key could not be read from disk. stop is then called to shut the node
-	// down. If stop is nil, only the state machine stops.
+	// diskKeyErr holds the error if an imported key could not be read from disk. The stop function is then called to
+	// shut the node down. If stop is nil, only the state machine stops.
 	diskKeyErr atomic.Pointer[error]
 	stop       func(error)
 
@@ -53,7 +53,7 @@ type fsm struct {
 	// one would make this node diverge.
 	failed   atomic.Pointer[error]
 	failures chan error
-	// restoreErr is the error from the last failed snapshot load, which Raft discards.
+	// restoreErr is the error from the last failed snapshot load. It is saved here because Raft does not return it.
 	restoreErr atomic.Pointer[error]
 }
 
@@ -151,8 +151,8 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	return outcome, nil
 }
 
-// applyTick applies a tick, the log entry that renews leases, by passing its renewals to the fence. If t.Mark is set,
-// it also retains the current state for a digest comparison.
+// applyTick applies a tick, the log entry that renews leases, by passing its renewals to the lease tracker f.fence. If
+// t.Mark is set, it also retains the current state for a digest comparison.
 func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 	refreshes := make([]fence.Refresh, 0, len(t.Refreshes))
 	for _, r := range t.Refreshes {
@@ -168,9 +168,9 @@ func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 	}
 }
 
-// publish makes an applied batch visible. It stores the new view of the state, advances the epoch so that cached
-// authorization decisions are discarded, and then reports the applied index to the fence. Readers and waiters rely on
-// this order.
+// publish makes an applied batch visible in three steps. It stores the new view of the state. It then advances the
+// epoch counter, so that cached authorization decisions are discarded. Finally, it reports the applied index to the
+// lease tracker f.fence. Readers and waiters rely on this order.
 func (f *fsm) publish(e effects) {
 	v := state.NewView(f.db, e.applied)
 	f.view.Store(v)
@@ -186,8 +186,8 @@ func (f *fsm) publish(e effects) {
 	f.fence.Advance(e.applied)
 }
 
-// clusterChanged stops the node if it does not support the finalized protocol version, and revokes its lease if it was
-// removed.
+// clusterChanged reacts to a change of the cluster record or a member record. It stops this node if the node does not
+// support the cluster's protocol version. It revokes this node's lease if the node was removed from the cluster.
 func (f *fsm) clusterChanged(v *state.View) {
 	if c := v.Cluster(); c != nil && c.CommandVersion > command.LatestVersion() {
 		f.fail(fmt.Errorf("the cluster is finalized at protocol version %d, but this node supports only up to %d; "+
@@ -202,8 +202,8 @@ func (f *fsm) clusterChanged(v *state.View) {
 	}
 }
 
-// markedViews retains the state at each of the latest ticks that have Mark set, so that Node.Digests can compare all
-// nodes at the same log index.
+// markedViews retains the state as of each recent log entry that requested a digest comparison (command.Tick with Mark
+// set). Node.Digests can then compare all nodes at the same log index.
 type markedViews struct {
 	mu    sync.Mutex
 	views []*state.View

@@ -12,7 +12,8 @@ import (
 
 const fenceLease = fence.Lease
 
-// encodedTick is a Tick command that renews no leases. It has no effect on the state and serves as a barrier entry.
+// encodedTick is a Tick command that renews no leases and has no effect on the state. It serves as a barrier: a node
+// that has applied it has also applied every earlier write.
 var encodedTick = mustEncode(command.Tick{})
 
 func mustEncode(c command.Command) []byte {
@@ -50,7 +51,7 @@ func (n *Node) refreshLoop() {
 		}
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 		defer cancel()
-		_ = n.call(ctx, leader, methodRefresh, refreshRequest{nonce}, nil) // the next refresh retries
+		_ = n.call(ctx, leader, methodRefresh, refreshRequest{nonce}, nil) // on failure, the next iteration sends a new request
 	})
 }
 
@@ -73,7 +74,7 @@ func (n *Node) tickLoop() {
 		if len(taken) == 0 || n.solo.Load() || !n.isLeader() {
 			return
 		}
-		_ = n.tick(ctx, taken) // nodes that were not renewed send another refresh
+		_ = n.tick(ctx, taken) // on failure, the nodes request their renewals again
 	})
 }
 

@@ -20,8 +20,8 @@ const (
 	// A non-voter is promoted after it has stayed within promotionMaxLag entries of the leader for promotionDelay.
 	promotionMaxLag = 500
 	promotionDelay  = time.Second
-	// configChangeTimeout bounds one Raft configuration change, and enterSoloTimeout the wait for former members'
-	// leases to expire.
+	// configChangeTimeout bounds one Raft configuration change. enterSoloTimeout bounds the wait for former members'
+	// leases to expire before a node switches to single-node mode.
 	configChangeTimeout = 5 * time.Second
 	enterSoloTimeout    = 2 * fenceLease
 	// removalGracePeriod is how long a removed node still receives entries over existing connections, so that it learns
@@ -60,8 +60,8 @@ func (n *Node) reconcileLoop() {
 // reconcileState is the state that reconcileLoop keeps between iterations.
 type reconcileState struct {
 	known         map[string]directory.Member // member records seen so far
-	removed       map[string]time.Time        // when a removal was seen; zero once its connections are dropped
-	caughtUpSince map[string]time.Time        // since when a non-voter has been caught up
+	removed       map[string]time.Time        // when each node's removal was seen; zero once it is disconnected
+	caughtUpSince map[string]time.Time        // when each non-voter caught up with the leader
 	hadLease      bool                        // this node held a lease in the last iteration
 }
 
@@ -70,9 +70,9 @@ func (r *reconcileState) gracePeriodOver(id string) bool {
 	return time.Since(r.removed[id]) >= removalGracePeriod
 }
 
-// updateConnections closes the existing connections of removed members; Member already rejects new ones. If changed is
-// set, it verifies the membership of every connected peer again. That is needed when this node acquires a lease,
-// because it then stops trusting Config.Seeds.
+// updateConnections closes the existing connections of removed members; Node.Member already rejects new connections. If
+// changed is set, it also verifies again that every connected peer is a member. That is needed when this node acquires
+// a lease, because from then on it trusts only the replicated member records and ignores Config.Seeds.
 func (n *Node) updateConnections(r *reconcileState, changed bool) {
 	for _, m := range n.View().Members() {
 		if m.ID == n.cfg.NodeID {
@@ -152,7 +152,7 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 		switch countVoters(servers) {
 		case 0, 1:
 			return nil
-		case 2: // the other voter cannot win an election without this node, which it now rejects
+		case 2: // the other voter rejects this removed node, so it could not win an election
 			return n.awaitConfigChange(ctx, "leave", n.raft.RemoveServer(raft.ServerID(n.cfg.NodeID), index, configChangeTimeout))
 		}
 		return n.awaitConfigChange(ctx, "transfer leadership", n.raft.LeadershipTransfer())

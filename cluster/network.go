@@ -78,9 +78,9 @@ func (n *Node) Address(id string) (address string, ok bool) {
 	return m.Address, true
 }
 
-// addressChange is a new address that a member announced at startup. It overrides the member record until the address
-// in the record changes. The record alone is not enough: updating it takes a quorum, which the nodes may be able to
-// form only after they have found each other.
+// addressChange is a new address that a member announced at startup. It overrides the address in the member record
+// until that record is updated. The override is needed because updating the record takes a quorum, and the nodes may be
+// unable to form one without knowing the new address.
 type addressChange struct{ from, to string }
 
 // recordAddressChange stores the address that a member announced.
@@ -92,7 +92,7 @@ func (n *Node) recordAddressChange(id, address string) {
 
 // member returns a member record, or nil. A node that has just started has a stale or empty state, so it falls back to
 // Config.Seeds and to the members that peers reported. Once the node holds a lease, it uses only the replicated state.
-// Otherwise a compromised member could report fake members, which would still be accepted after its own removal.
+// Otherwise a compromised peer could report fake members, and they would still be accepted after that peer was removed.
 func (n *Node) member(id string) *directory.Member {
 	if m := n.View().Member(id); m != nil {
 		return m
@@ -108,7 +108,8 @@ func (n *Node) member(id string) *directory.Member {
 	return n.learnedMember(id)
 }
 
-// learnedMember returns a member record that a peer reported at startup. It returns nil once this node has held a lease.
+// learnedMember returns a member record that a peer reported at startup. It returns nil once this node has held a
+// lease, because the node's own state is then up to date.
 func (n *Node) learnedMember(id string) *directory.Member {
 	learned := n.learnedMembers.Load()
 	if learned == nil || n.Current() {

@@ -56,19 +56,19 @@ type Node struct {
 
 	guard            rollback.Guard
 	checkingRollback atomic.Bool                        // the startup rollback check is running
-	rolledBack       atomic.Bool                        // the check detected a rollback
+	rolledBack       atomic.Bool                        // the startup check found this node was rolled back
 	learnedMembers   atomic.Pointer[[]directory.Member] // reported by a peer; cleared once this node has a lease
 	addressChanges   sync.Map                           // member ID -> addressChange
 
-	rollbackCheckVoters atomic.Pointer[[]string] // voters in the latest round of the check
-	blockage            atomic.Pointer[Blockage] // blockage of any voter in that round
-	resumed             atomic.Bool              // an operator unblocked this node
+	rollbackCheckVoters atomic.Pointer[[]string] // voters in the latest round of the rollback check
+	blockage            atomic.Pointer[Blockage] // non-nil if the rollback check blocks any voter
+	resumed             atomic.Bool              // an operator overrode the rollback check; see Resume
 	shutdown            atomic.Bool              // see PlanShutdown
 
-	// solo is set while this node is the only server in the Raft configuration. It then has an unlimited lease and
-	// appends no lease renewals.
+	// solo is set while this node is the only server in the Raft configuration. The node then has an unlimited lease
+	// and appends no lease renewals.
 	solo                atomic.Bool
-	refreshes           fence.Collector // collected on the leader
+	refreshes           fence.Collector // lease renewal requests that the leader has received
 	commitAnnouncements chan struct{}
 	barriers            barrierGroup
 	barrierTerm         uint64 // last term in which awaitTermBarrier succeeded; owned by reconcileLoop
@@ -277,7 +277,7 @@ func (n *Node) fail(err error) {
 	n.endSolo()
 	n.fence.Revoke()
 	n.trans.mute()
-	if first { // notify last, so that observers see a stopped node
+	if first { // notify last, so that receivers of Failed see a stopped node
 		n.fsm.failures <- err
 	}
 }

@@ -14,30 +14,33 @@ import (
 )
 
 // To save memory, most imported keys are offloaded: they are read on demand from the latest snapshot file (see
-// state/legacykeys.go). Each snapshot offloads the keys that it contains, and the node takes a snapshot when too many
-// keys are in memory.
+// state/legacykeys.go). After a snapshot is written, the imported keys that it contains are evicted from memory. The
+// node takes a snapshot when too many imported keys are in memory.
 const (
 	// offloadMinKeys is the number of imported keys at which offloading begins.
 	offloadMinKeys = 1000
-	// unloadBatchSize is the number of keys evicted per transaction. A batch delays log entries by about 1 ms.
+	// unloadBatchSize is the number of imported keys evicted from memory per transaction. Each transaction delays the
+	// application of log entries by about 1 ms.
 	unloadBatchSize = 500
-	// These constants decide when a snapshot is taken to offload keys. At least offloadMinNewKeys keys must have been
-	// added or changed since the last snapshot. In addition, one of the following must hold:
+	// These constants decide when a snapshot is taken to move imported keys from memory to disk. At least
+	// offloadMinNewKeys keys must have been added or changed since the last snapshot. In addition, one of the following
+	// must hold:
 	//
 	//   - Those keys are at least an eighth of all imported keys. This bounds how often a large import rewrites the
 	//     snapshot.
-	//   - No key has changed for offloadIdleDelay, which is longer than the pauses while keys are being resealed.
+	//   - No key has changed for offloadIdleDelay. The delay is longer than the pauses that occur while keys are
+	//     being re-encrypted under a new master key.
 	offloadMinNewKeys     = offloadMinKeys
 	offloadNewKeysDivisor = 8
 	offloadIdleDelay      = 10 * time.Minute
 	offloadCheckInterval  = 5 * time.Second
 	// offloadRetryDelay is the delay after a failed snapshot, for example on a full disk.
 	offloadRetryDelay = 5 * time.Minute
-	// offloadTrailingLogs is the number of log entries kept after an offload snapshot. It is small because import
-	// entries are 256 KiB each and are read at every start.
+	// offloadTrailingLogs is the number of log entries kept after a snapshot that moves imported keys to disk. It is
+	// small because the entries of a key import are 256 KiB each, and the whole log is read at every start.
 	offloadTrailingLogs = 64
-	// After a start, the node reads all offloaded keys in the background to find corruption before a key is needed. It
-	// spends at most 1/verifyTimeDivisor of the elapsed time on this.
+	// After a start, the node reads all imported keys on disk in the background, to find corruption before a key is
+	// needed. It spends at most 1/verifyTimeDivisor of the elapsed time on this.
 	verifyTimeDivisor = 10
 )
 
@@ -93,8 +96,8 @@ func (f *fsm) offloadKeys(id string, s *fsmSnapshot) error {
 	for part := range slices.Chunk(s.view.LegacyKeysInMemory(), unloadBatchSize) {
 		moved = moved && f.updateLayout(s.db, func(txn *memdb.Txn) { state.Unload(txn, part) })
 	}
-	// Older views keep the evicted keys in memory or the previous snapshot file open. Advancing the epoch makes callers
-	// that cache a view fetch a new one.
+	// Older views of the state keep the evicted keys in memory or keep the previous snapshot file open. Advancing the
+	// epoch counter makes callers drop the views that they have cached.
 	f.epoch.Add(1)
 	f.markedViews.clear()
 	return nil
@@ -125,8 +128,9 @@ func (u cancelableLoader) LoadFrame(encoded []byte) (records uint64, leave bool,
 	return u.Loader.LoadFrame(encoded)
 }
 
-// updateLayout runs how, a transaction that moves records between memory and disk without changing their content. It
-// returns false and changes nothing if a restore has replaced db or a key could not be read from disk.
+// updateLayout runs the function how in a transaction that moves records between memory and disk without changing their
+// content. It returns false and changes nothing if a restore has replaced db or an imported key could not be read from
+// disk.
 func (f *fsm) updateLayout(db *memdb.MemDB, how func(*memdb.Txn)) bool {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()

@@ -39,9 +39,9 @@ func (n *Node) nodeStatus() directory.NodeStatus {
 	}
 }
 
-// Nodes returns the live status of each active member, in order of ID. The leader collects it, so that all nodes report
-// the same result. If there is no leader or it lacks this RPC, this node collects it instead. A node that does not
-// respond within a second is unreachable.
+// Nodes returns the live status of each active member, in order of ID. The leader collects the statuses, so that all
+// nodes report the same result. If there is no leader, or the leader's version lacks this RPC, this node collects them
+// instead. A member that does not respond within a second is reported as unreachable.
 func (n *Node) Nodes(ctx context.Context) []directory.NodeStatus {
 	if leader := n.leader(); leader != "" && leader != n.cfg.NodeID {
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout+rpcTimeout/2)
@@ -101,9 +101,9 @@ func (n *Node) isVoter(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
-// Digests returns the state digest of each active member at a common log index, in order of ID. To fix that index, it
-// appends an entry at which every node retains its state. A node has no digest if it does not reach the entry in time
-// or skips it by installing a snapshot.
+// Digests returns the state digest of each active member at a common log index, in order of ID. To choose that index,
+// it appends a log entry that makes every node retain its state. A node has no digest if it does not reach the entry in
+// time or skips the entry by installing a snapshot.
 func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	ids := n.activeIDs()
 	found := make([]directory.NodeDigest, len(ids))

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// maxCommandBytes limits an encoded command to well below the size that slows Raft down.
+// maxCommandBytes is the maximum size of an encoded command. It is well below the entry size at which Raft slows down.
 const maxCommandBytes = 256 << 10
 
 const opPropose = "cluster.Propose"
@@ -140,8 +140,9 @@ func (n *Node) raftApply(ctx context.Context, data []byte) (uint64, command.Outc
 	}
 }
 
-// futureError waits for a Raft future. It returns raft.ErrRaftShutdown if Raft stops first, because queued requests are
-// then never completed. Futures have a ShutdownCh field for this purpose, but Raft sets it on only a few types.
+// futureError waits for a Raft future. If Raft stops first, queued requests are never completed, so it returns
+// raft.ErrRaftShutdown. Futures have a ShutdownCh field for this purpose, but Raft sets the field on only a few types,
+// so futureError sets it by reflection.
 func (n *Node) futureError(f raft.Future) error {
 	if v := reflect.Indirect(reflect.ValueOf(f)); v.Kind() == reflect.Struct {
 		if ended := v.FieldByName("ShutdownCh"); ended.CanSet() {

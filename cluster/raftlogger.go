@@ -51,9 +51,9 @@ func (s *slogSink) shouldLog(text string) bool {
 	return !before || now.Sub(last) > errorRepeatInterval
 }
 
-// Accept logs Raft errors as errors, warnings as info and everything else as debug. Raft warns about every election,
-// including the one at startup, and conditions that need operator action appear in Status. A persistent error is logged
-// once.
+// Accept logs Raft errors as errors, warnings as info and everything else as debug. Warnings are downgraded because
+// Raft warns about every election, including the one at startup. Conditions that need operator action appear in Status
+// instead. An error that keeps recurring is logged only once.
 func (s *slogSink) Accept(_ string, at hclog.Level, msg string, args ...any) {
 	level, ctx := slog.LevelDebug, context.Background()
 	switch at {
@@ -66,7 +66,7 @@ func (s *slogSink) Accept(_ string, at hclog.Level, msg string, args ...any) {
 	if !s.log.Enabled(ctx, level) {
 		return
 	}
-	for i, a := range args { // hclog passes a copy
+	for i, a := range args { // safe to modify: hclog passes a copy
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
 			args[i] = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
 		}

@@ -54,7 +54,7 @@ func (t raftTransport) AppendEntries(
 	return t.baseTransport.AppendEntries(id, to, q, a)
 }
 
-// RequestVote requests a vote, unless the node is muted or the rollback guard forbids campaigning.
+// RequestVote requests a vote, unless this node has failed or its startup rollback check forbids it to campaign.
 func (t raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
 	if t.muted.Load() {
 		return errMuted
@@ -88,7 +88,7 @@ func (raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (r
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// Consumer returns the incoming RPCs that pass the filter.
+// Consumer returns the incoming RPCs that rpcFilter lets through to Raft.
 func (t raftTransport) Consumer() <-chan raft.RPC {
 	if t.rpcFilter == nil {
 		return t.baseTransport.Consumer()

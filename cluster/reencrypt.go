@@ -34,7 +34,7 @@ func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey 
 	if reencrypted, err := n.storage.EncryptedUnder(generation); reencrypted || err != nil {
 		return err
 	}
-	// Compaction keeps the last entry, so that entry must be written under the new key.
+	// Compaction keeps the last log entry, so append an entry that is encrypted under the new storage key first.
 	if err := n.awaitNewEntry(ctx); err != nil {
 		return err
 	}

@@ -74,8 +74,8 @@ func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
 }
 
 // restore merges the backup into the current state and installs the result as a Raft snapshot. The state must not
-// change in between. To ensure that, the caller blocks local proposals, a barrier applies all earlier entries, and the
-// restore fails if the term changes.
+// change between these two steps. To ensure that, the caller blocks local proposals, restore first waits until all
+// earlier entries are applied, and it fails if the Raft term changes.
 func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	if err := n.stoppedErr(); err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore failed and nothing was changed; check "+
@@ -113,8 +113,8 @@ func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	}
 }
 
-// restoreSource writes the snapshot only after Raft has assigned its index and term, which the authenticated header
-// includes.
+// restoreSource supplies the restored state to Raft as a snapshot. It encodes the snapshot only after Raft has assigned
+// an index and term, because the snapshot's authenticated header includes them.
 type restoreSource struct {
 	term    uint64
 	view    *state.View
@@ -128,8 +128,8 @@ func (*restoreSource) Read([]byte) (int, error) {
 
 var _ io.WriterTo = (*restoreSource)(nil)
 
-// WriteTo writes the snapshot. It returns 0 to match the size that restore gave Raft, since the real size is not known
-// in advance.
+// WriteTo writes the snapshot and always reports 0 bytes written. The real size is not known in advance, so restore
+// declares a size of 0 to Raft, and the two numbers must match.
 func (r *restoreSource) WriteTo(w io.Writer) (int64, error) {
 	sink, ok := w.(*storage.Sink)
 	if !ok {

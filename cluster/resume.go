@@ -30,12 +30,12 @@ type Blockage struct {
 	RolledBack bool `cbor:"1,keyasint,omitempty"`
 }
 
-// guardResponse is the state of a voter's rollback guard. It is separate from compareLogsResponse, which protocol version 3
-// decodes strictly.
+// guardResponse is the state of a voter's startup rollback check. These fields cannot be added to compareLogsResponse,
+// because nodes at protocol version 3 reject unknown fields in that message.
 type guardResponse struct {
-	Term     uint64    `cbor:"1,keyasint"` // of the last log entry
+	Term     uint64    `cbor:"1,keyasint"` // term of the last log entry
 	Index    uint64    `cbor:"2,keyasint"`
-	Shutdown bool      `cbor:"3,keyasint,omitempty"` // the log ends at a cluster shutdown
+	Shutdown bool      `cbor:"3,keyasint,omitempty"` // the log ends at a planned cluster shutdown
 	Blocked  *Blockage `cbor:"4,keyasint,omitempty"`
 }
 
@@ -97,8 +97,8 @@ func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guar
 }
 
 // reviewQuorum examines the voters that responded to the startup rollback check. If they form a quorum and the newest
-// of their logs ends at a planned cluster shutdown, it tells the guard to accept that quorum. It also records whether
-// any of them is blocked, for Status.
+// of their logs ends at a planned cluster shutdown, it lets this node rejoin Raft without waiting for the other voters.
+// It also records, for Status, whether the check is blocking any voter.
 func (n *Node) reviewQuorum(voters []string, comparisons map[string]rollback.Comparison) {
 	n.rollbackCheckVoters.Store(&voters)
 	if len(comparisons)+1 <= len(voters)/2 {
@@ -123,7 +123,8 @@ func (n *Node) reviewQuorum(voters []string, comparisons map[string]rollback.Com
 	n.blockage.Store(blockage)
 }
 
-// blockedNodes returns the sorted IDs of the blocked nodes and their combined blockage, nil if there are none.
+// blockedNodes returns the sorted IDs of the nodes that the startup rollback check blocks, and a Blockage that
+// summarizes them. Both results are nil if no node is blocked.
 func blockedNodes(states map[string]guardResponse) (ids []string, all *Blockage) {
 	rolledBack := false
 	for id, s := range states {
@@ -138,9 +139,10 @@ func blockedNodes(states map[string]guardResponse) (ids []string, all *Blockage)
 	return ids, &Blockage{RolledBack: rolledBack}
 }
 
-// Resume lets a quorum that the rollback guard blocks elect a leader, and returns the names of the nodes it unblocked.
-// Membership is unchanged, and only a node with the newest log among those present can win the election. Committed
-// entries are lost only if one of the present nodes was rolled back. If that is known, acceptLoss is required.
+// Resume overrides the startup rollback check, so that a quorum of blocked nodes can elect a leader. It returns the
+// names of the nodes that it unblocked. Membership is unchanged, and only a node with the newest log among those
+// present can win the election. Committed entries are lost only if one of the present nodes was rolled back. If a
+// rollback was detected, acceptLoss must be set.
 //
 // begin is called after all checks and before anything changes; its error aborts the operation. Other errors are
 // fault.Conflict (nothing changed) and fault.Unavailable (safe to retry).
@@ -195,8 +197,8 @@ func (n *Node) serveResume(from string, c resumeRequest) error {
 	return n.unblock(c.AcceptLoss)
 }
 
-// unblock tells the rollback guard to accept any quorum. This takes effect in the next round of the rollback check,
-// which verifies again that a quorum is present.
+// unblock lets this node pass the startup rollback check with any quorum of voters. This takes effect in the next round
+// of the check, which verifies again that a quorum is present.
 func (n *Node) unblock(acceptLoss bool) error {
 	if acceptLoss && n.storage.RolledBack() { // otherwise the next start would report the same rollback again
 		if err := n.storage.ResetExternalMark(n.lastPosition().Index); err != nil {

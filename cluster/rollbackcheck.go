@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// rollbackCheckInterval is the delay between rounds of the check, and rollbackCheckTimeout bounds each round.
+	// rollbackCheckInterval is the delay between rounds of the startup rollback check, and rollbackCheckTimeout bounds
+	// each round.
 	rollbackCheckInterval = 100 * time.Millisecond
 	rollbackCheckTimeout  = time.Second
-	// rollbackRecheckInterval is how often a node that is catching up repeats the check, because the entries it waits
-	// for may have been truncated.
+	// rollbackRecheckInterval is how often a node that is catching up repeats the rollback check. The check is repeated
+	// because a new leader may have truncated the entries that the node is waiting for.
 	rollbackRecheckInterval = 5 * time.Second
 	// maxCountedTicks is the number at which a log comparison stops counting ticks (lease renewal entries). It only has
 	// to exceed maxTickLag in package rollback, the count above which two logs are inconsistent.
@@ -38,9 +39,9 @@ type compareLogsResponse struct {
 	Now    uint64   `cbor:"1,keyasint"` // the responder's current term
 	Term   uint64   `cbor:"2,keyasint"` // term of its last log entry
 	Index  uint64   `cbor:"3,keyasint"`
-	Missed int      `cbor:"4,keyasint"` // ticks after the caller's last entry that name the caller
+	Missed int      `cbor:"4,keyasint"` // lease renewals for the caller after the caller's last entry
 	Voters []string `cbor:"5,keyasint"` // voters known to the responder
-	Gap    int      `cbor:"7,keyasint"` // entries after the caller's last that the responder cannot inspect
+	Gap    int      `cbor:"7,keyasint"` // compacted entries after the caller's last entry
 	// Members lists the active members, which may have joined or moved while the caller was down.
 	Members []directory.Member `cbor:"8,keyasint,omitempty"`
 }
@@ -51,7 +52,7 @@ func (n *Node) runRollbackCheck() {
 	defer n.checkingRollback.Store(false)
 	wasRolledBack := n.storage.RolledBack()
 	var voters []string
-	var newest rollback.Position // end of the log that voters came from; membership may have changed while this node was down
+	var newest rollback.Position // end of the newest log seen so far, which supplies the voter list
 	for {
 		if end := n.lastPosition(); voters == nil || newest.Before(end) {
 			voters, newest = voterIDs(n.servers()), end
@@ -70,7 +71,7 @@ func (n *Node) runRollbackCheck() {
 				n.learnMembers(r.Members)
 			}
 		})
-		if unsupported { // a voter predates the check; the guard applies once it is upgraded
+		if unsupported { // a voter's version lacks the log comparison RPC, so skip the check
 			n.guard.Release()
 			return
 		}
@@ -118,9 +119,9 @@ func (n *Node) votingSuspendedReason() string {
 	return n.withNames(n.guard.Reason(n.lastPosition()))
 }
 
-// withNames adds the name of each known member to its ID in a text.
+// withNames replaces each known member ID in text with "name (ID)".
 func (n *Node) withNames(text string) string {
-	names := map[string]string{} // the local state and the peer's may both be empty
+	names := map[string]string{} // from both sources, since either may be empty
 	for _, m := range n.cfg.Seeds {
 		names[m.ID] = m.Name
 	}

@@ -57,14 +57,15 @@ type leaderResponse struct {
 
 // barrierRequest asks the leader to append an entry after everything committed so far.
 type barrierRequest struct {
-	Mark bool `cbor:"1,keyasint,omitempty"` // every node retains its state at the entry
+	Mark bool `cbor:"1,keyasint,omitempty"` // make every node retain its state for a digest comparison
 }
 
 type refreshRequest struct {
 	Nonce [16]byte `cbor:"1,keyasint"`
 }
 
-// indexRequest names a log index. methodApplied responds once it is applied, and methodDigest returns the digest at it.
+// indexRequest names a log index. A methodApplied call returns once the peer has applied that index. A methodDigest
+// call returns the peer's state digest at that index.
 type indexRequest struct {
 	Index uint64 `cbor:"1,keyasint"`
 }

@@ -27,8 +27,8 @@ func (n *Node) enterSolo(ctx context.Context) error {
 	return nil
 }
 
-// leaveSolo ends the unlimited lease before a node is added. It first obtains a regular lease through a tick, so that
-// no request is rejected in between.
+// leaveSolo ends the unlimited lease of single-node mode before a second node is added. It first obtains a regular
+// lease through the log, so that no request is rejected during the switch.
 func (n *Node) leaveSolo(ctx context.Context) error {
 	if !n.solo.Load() {
 		return nil
@@ -42,7 +42,7 @@ func (n *Node) leaveSolo(ctx context.Context) error {
 	return nil
 }
 
-// beginSolo grants the unlimited lease, unless the node has stopped.
+// beginSolo enters single-node mode, in which the lease never expires. It does nothing if the node has stopped.
 func (n *Node) beginSolo() {
 	n.soloMu.Lock()
 	defer n.soloMu.Unlock()
@@ -52,7 +52,7 @@ func (n *Node) beginSolo() {
 	}
 }
 
-// endSolo ends the unlimited lease. It must be called before a node is added to Raft.
+// endSolo leaves single-node mode and ends its unlimited lease. It must be called before a node is added to Raft.
 func (n *Node) endSolo() {
 	n.soloMu.Lock()
 	defer n.soloMu.Unlock()

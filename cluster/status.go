@@ -15,14 +15,14 @@ type Status struct {
 	Healthy   bool   // proposals can succeed
 	Reason    string // why the node is unhealthy
 	PutBack   bool   // a rollback was detected at startup
-	Voteless  string // why it cannot vote yet and which nodes it needs; empty if it can
-	Waits     bool   // it cannot vote because it needs more voters, not because it is catching up
-	Resumed   bool   // an operator has unblocked it since it started
+	Voteless  string // why the node cannot vote yet; empty if it can
+	Waits     bool   // the rollback check needs responses from more voters
+	Resumed   bool   // an operator has overridden the rollback check; see Node.Resume
 	// Blocked is set while this node cannot vote and the startup rollback check blocks a quorum of running voters.
 	// Node.Resume unblocks them.
 	Blocked *Blockage
-	// LogWrite is the slowest recent write to the Raft log. At 50 ms (a quarter of the leader lease) the disk needs
-	// attention, and at 100 ms leadership becomes unstable.
+	// LogWrite is the duration of the slowest recent write to the Raft log. At 50 ms (a quarter of Raft's leader lease)
+	// the disk needs attention, and at 100 ms leadership becomes unstable.
 	LogWrite time.Duration
 }
 

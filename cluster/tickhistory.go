@@ -11,11 +11,11 @@ import (
 // after the log has been compacted.
 type tickHistory struct {
 	mu    sync.Mutex
-	since uint64              // all ticks after this index were recorded
-	ticks map[string][]uint64 // latest maxCountedTicks indexes per node; "" covers all nodes
+	since uint64              // all lease renewals after this log index were recorded
+	ticks map[string][]uint64 // per node, its latest renewals' log indexes; the key "" is any node
 }
 
-// record adds an applied tick.
+// record adds the lease renewals in the applied log entry at index.
 func (m *tickHistory) record(index uint64, t command.Tick) {
 	if len(t.Refreshes) == 0 {
 		return
@@ -37,15 +37,16 @@ func (m *tickHistory) record(index uint64, t command.Tick) {
 	}
 }
 
-// reset clears the history after a snapshot up to index since is installed. Snapshots contain no ticks.
+// reset clears the history after a snapshot up to index since is installed, because snapshots do not record lease
+// renewals.
 func (m *tickHistory) reset(since uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.since, m.ticks = since, nil
 }
 
-// countBetween counts the recorded ticks in (after, upTo] that name node. It also returns the index after which the
-// history is complete.
+// countBetween counts the recorded renewals of node's lease at log indexes in (after, upTo]. It also returns the index
+// after which the history is complete.
 func (m *tickHistory) countBetween(after, upTo uint64, node string) (count int, since uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

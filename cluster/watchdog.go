@@ -15,10 +15,10 @@ type watchdog struct {
 	timeout  time.Duration
 	isLeader func() bool
 	// localDiskSlow reports whether this node's disk is the cause of a stall. If the followers are the cause, the
-	// watchdog waits longer, because stopping this node would not help: after a restart it responds only once it has
-	// replayed its log, so the next leader would stall too.
+	// watchdog waits longer, because stopping this node would not help. After a restart, this node would not respond
+	// until it had replayed its log, so the next leader would be unable to commit as well.
 	localDiskSlow func() bool
-	// onTrip is called when the watchdog has tripped, and may be nil.
+	// onTrip is called when the watchdog decides that the leader is stuck. It may be nil.
 	onTrip func()
 	stuck  atomic.Bool
 	// transferStartedAt and lastRejectedAt are the first and latest times, in Unix nanoseconds, at which Raft rejected
@@ -26,7 +26,8 @@ type watchdog struct {
 	transferStartedAt, lastRejectedAt atomic.Int64
 }
 
-// followerTimeoutFactor multiplies the timeout when the local disk is healthy and the leader is waiting for followers.
+// followerTimeoutFactor multiplies the watchdog's timeout when the local disk is healthy and the leader is waiting for
+// followers.
 const followerTimeoutFactor = 60
 
 func newWatchdog(limit time.Duration, leads, slow func() bool, onTrip func()) *watchdog {
@@ -40,14 +41,15 @@ func (w *watchdog) trip() {
 	}
 }
 
-// watch starts timing one entry. Call stop with the entry's result.
+// watch starts timing the commit of one log entry. Call stop with the result of the commit.
 func (w *watchdog) watch() (stop func(err error)) {
 	var ended atomic.Bool
 	timer := time.AfterFunc(w.timeout, func() {
 		if !w.isLeader() {
 			return
 		}
-		// After a process pause, all timers fire together. Give the commit a moment to complete.
+		// If the process was paused, this timer may fire before the commit has had a chance to run. Wait a little
+		// longer.
 		time.AfterFunc(w.timeout/4, func() {
 			if !w.isLeader() || ended.Load() {
 				return

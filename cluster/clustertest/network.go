@@ -92,7 +92,8 @@ func (n *Network) Delay(d time.Duration) {
 	n.delay = d
 }
 
-// Mangle duplicates the given fraction of calls up to 50 ms later, and delays all calls by up to 5 ms to reorder them.
+// Mangle reorders and duplicates RPCs. It delays every call by up to 5 ms, and repeats the fraction part of all calls
+// up to 50 ms later.
 func (n *Network) Mangle(part float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

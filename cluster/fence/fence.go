@@ -58,7 +58,7 @@ type Fence struct {
 	node           string
 	clock          Clock
 	duration       int64 // lease duration in nanoseconds
-	peerLeaseBound int64 // maximum remaining lease of a peer after its tick is applied here
+	peerLeaseBound int64 // nanoseconds that a peer's lease can last after this node applies the renewal
 
 	// lease is the expiry of this node's lease: infiniteLease in single-node mode, or 0 without a lease.
 	lease atomic.Int64
@@ -67,17 +67,17 @@ type Fence struct {
 
 	mu             sync.Mutex
 	solo           bool
-	granted        int64 // latest expiry granted by a published tick, or 0
+	granted        int64 // latest lease expiry granted by a tick that readers can see, or 0
 	outstanding    []outstandingNonce
-	pending        []grant          // from ticks that are applied but not yet published
-	lastTick       map[string]int64 // when the latest tick naming each node was applied
-	startedAt      int64            // default for nodes missing from lastTick
+	pending        []grant          // leases from ticks that are applied but not yet visible to readers
+	lastTick       map[string]int64 // per peer, when this node applied its latest lease renewal
+	startedAt      int64            // assumed renewal time of peers missing from lastTick
 	applied        uint64
 	appliedChanged chan struct{} // closed and replaced when applied grows
 	steppedBack    uint64        // number of backward clock jumps detected
 }
 
-// outstandingNonce pairs a nonce with its clock reading.
+// outstandingNonce is a lease renewal request that has not been granted yet, with the time at which it was created.
 type outstandingNonce struct {
 	nonce Nonce
 	at    int64
@@ -89,8 +89,8 @@ type grant struct {
 	until int64
 }
 
-// New returns a Fence with no applied entries and no lease. As after Restored, it assumes that every peer's lease has
-// just been renewed.
+// New returns a Fence with no applied entries and no lease. The Fence does not know when the peers' leases were last
+// renewed, so it assumes that all of them were renewed just now.
 func New(config Config) *Fence {
 	if config.Clock == nil {
 		config.Clock = BootClock
@@ -129,9 +129,9 @@ func (f *Fence) Refresh() Nonce {
 	return n.nonce
 }
 
-// Applied reports that the state machine has applied the tick at index, which contains the given renewal requests. The
-// entry need not be visible to readers yet, so a lease that it grants takes effect only at Advance(index). Applied must
-// be called for every tick, including during log replay.
+// Applied tells the Fence that the state machine has applied the tick (lease renewal entry) at index, which contains
+// the given renewal requests. The entry need not be visible to readers yet, so a lease that it grants takes effect only
+// at Advance(index). Applied must be called for every tick, including during log replay.
 func (f *Fence) Applied(index uint64, ticks []Refresh) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -191,8 +191,8 @@ func (f *Fence) Restored() {
 	f.restart()
 }
 
-// Revoke ends this node's lease, including an unlimited one, and voids outstanding nonces. Unlike Restored, it keeps
-// the applied index, so WaitApplied still succeeds for applied entries.
+// Revoke ends this node's lease, including an unlimited one, and voids pending renewal requests. Unlike Restored, it
+// keeps the applied index, so WaitApplied still succeeds for applied entries.
 func (f *Fence) Revoke() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -251,7 +251,8 @@ func (f *Fence) Remaining() time.Duration {
 	return time.Duration(max(0, lease-f.clock()))
 }
 
-// now reads the clock. After a backward jump it discards all earlier readings, as Restored does. f.mu must be held.
+// now reads the clock. If the clock has jumped backward, earlier readings are meaningless, so now ends this node's
+// lease and assumes that every peer's lease was just renewed. f.mu must be held.
 func (f *Fence) now() int64 {
 	now := f.clock()
 	if now < f.lastReading.Load() {
@@ -263,7 +264,8 @@ func (f *Fence) now() int64 {
 	return now
 }
 
-// restart drops all grants and assumes that every peer's lease was just renewed. f.mu must be held.
+// restart discards this node's granted leases and pending renewal requests, and assumes that every peer's lease was
+// just renewed. f.mu must be held.
 func (f *Fence) restart() {
 	f.dropGrants()
 	f.startedAt = f.clock()
@@ -273,7 +275,8 @@ func (f *Fence) restart() {
 	}
 }
 
-// dropGrants discards granted leases and outstanding nonces, but not single-node mode. f.mu must be held.
+// dropGrants discards this node's granted leases and pending renewal requests. It does not turn off single-node mode.
+// f.mu must be held.
 func (f *Fence) dropGrants() {
 	f.granted, f.outstanding, f.pending = 0, nil, nil
 	f.publish()

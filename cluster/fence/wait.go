@@ -12,8 +12,8 @@ import (
 const (
 	// retryDelay is the delay before retrying a peer that could not be reached.
 	retryDelay = 25 * time.Millisecond
-	// maxSleep is the longest sleep between clock readings. Timers stop while the host is suspended, but the clock does
-	// not.
+	// maxSleep is the longest sleep between clock readings. Timers stop while the host is suspended but the lease clock
+	// does not, so a long sleep could overshoot a deadline.
 	maxSleep = 100 * time.Millisecond
 )
 
@@ -40,12 +40,13 @@ func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-// Wait blocks until no node serves from a state older than index, the entry of a revocation. It first waits for this
-// node to apply the entry, and then until each peer has reported the entry or its lease has expired.
+// Wait blocks until no node serves from a state older than index, which is the log index of a revocation. It first
+// waits for this node to apply that entry. It then waits until each peer has either confirmed the entry or lost its
+// lease.
 //
-// others must list all current and former members; nodes named in ticks are included automatically. Wait returns the
-// time that it took. An error means that ctx was canceled: the entry is committed, but a node may honor the old
-// permission until its lease expires.
+// others must list all current and former members; any other node whose lease was recently renewed is included
+// automatically. Wait returns the time that it took. An error means that ctx was canceled: the entry is committed, but
+// a node may honor the old permission until its lease expires.
 func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask WaitPeerFunc) (time.Duration, error) {
 	begin := f.clock()
 	waited := func() time.Duration { return time.Duration(max(0, f.clock()-begin)) }

@@ -8,7 +8,8 @@ import (
 )
 
 // maxTickLag is the number of ticks by which the logs of two nodes that stopped together may differ. A tick is the log
-// entry that renews leases. The leader appends one every 100 ms, and each running node is named in two of every five.
+// entry that renews leases. The leader appends one every 100 ms, and two of every five ticks renew the lease of any
+// given running node.
 const maxTickLag = 5
 
 // Position is the term and index of a log entry. The zero value comes before all.
@@ -26,14 +27,14 @@ type Comparison struct {
 	// Missed is the number of lease renewals (ticks) for this node that the other log has after the end of this node's
 	// log. A high count shows that this node ran for longer than its own log records.
 	Missed int
-	// Lacks is the number of ticks in this node's log after the end of the other node's log.
+	// Lacks is the number of lease renewal entries (ticks) in this node's log after the end of the other node's log.
 	Lacks int
 	// Gap is the number of entries between the two log ends that were compacted and cannot be inspected.
 	Gap int
 }
 
-// consistent reports whether the two logs end within maxTickLag ticks of each other, as they do when both nodes stopped
-// together. Entries that cannot be inspected count as ticks.
+// consistent reports whether the two logs end within maxTickLag lease renewal entries of each other, as they do when
+// both nodes stopped together. Compacted entries cannot be inspected, so each of them counts as a renewal.
 func (a Comparison) consistent() bool {
 	return a.Missed+a.Gap <= maxTickLag && a.Lacks+a.Gap <= maxTickLag
 }
@@ -52,7 +53,7 @@ type restrictions struct {
 	quorum  bool     // a quorum of voters responded, this node included
 	term    uint64   // the node may have voted in any term up to this one
 	best    Position // the node may have acknowledged entries up to here
-	reason  string   // why it cannot vote until its log reaches best
+	reason  string   // why the node cannot vote until its log reaches best
 }
 
 // Start suspends all participation in Raft until Decide allows it.
@@ -65,18 +66,20 @@ func (g *Guard) Start() {
 func (g *Guard) Release() { g.restrictions.Store(nil) }
 
 // Trust lets Decide accept any quorum of voters, even if their logs are too far apart to rule out a rollback. A
-// detected rollback still blocks the node unless acceptLoss is set. The limits on voting stay, so the newest log wins.
+// detected rollback still blocks the node unless acceptLoss is set. The voting rules of MayElect still apply, so only a
+// node with the newest log can be elected.
 func (g *Guard) Trust(acceptLoss bool) {
 	g.acceptLoss.CompareAndSwap(false, acceptLoss)
 	g.trusted.Store(true)
 }
 
-// Decide updates the restrictions from the other voters' comparisons and reports whether they were conclusive. voters
-// includes this node. knownRollback means that a rollback was already detected, and rolledBack reports whether one is
-// known now.
+// Decide updates this node's restrictions from the comparisons of its log with those of the other voters. voters
+// includes this node, and knownRollback means that a rollback was already detected. decided reports whether the
+// comparisons were conclusive, and rolledBack whether a rollback is now known.
 //
-// The result is conclusive if a quorum that includes this node has consistent logs, or if enough peers responded to
-// intersect every quorum that this node was ever part of. In a three-node cluster, that means both peers.
+// The comparisons are conclusive if a quorum that includes this node has consistent logs. They are also conclusive if
+// enough peers responded to intersect every quorum that this node was ever part of; in a three-node cluster, that means
+// both peers.
 func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comparison, knownRollback bool) (decided, rolledBack bool) {
 	l := &restrictions{}
 	var unreachable []string
@@ -141,7 +144,8 @@ func (g *Guard) Reason(end Position) string {
 	return ""
 }
 
-// RequiredTerm returns the minimum acceptable leader term if term is below it, and 0 otherwise.
+// RequiredTerm checks a leader's term against the highest term that peers reported at startup. If the leader's term is
+// lower, it returns that highest term, and the leader must be rejected. Otherwise it returns 0.
 func (g *Guard) RequiredTerm(term uint64) (behind uint64) {
 	if l := g.restrictions.Load(); l != nil && term < l.term {
 		return l.term

@@ -28,7 +28,7 @@ func checkAdminRestrictions(txn *memdb.Txn, u *directory.User, c command.Command
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && a.DisabledByAdmin && c.Status == directory.Enabled {
 			return disabledByAdmin
 		}
-	case command.DeleteApplication: // deleting would let the creator register it again
+	case command.DeleteApplication: // the creator could otherwise recreate it without the restrictions
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && (a.DisabledByAdmin || len(a.RevokedByAdmin) > 0) {
 			return disabledByAdmin
 		}
@@ -80,8 +80,8 @@ func recordAdminRestriction(txn *memdb.Txn, u *directory.User, c command.Command
 }
 
 // updatedAdminRevocations returns the new value of Application.RevokedByAdmin after an administrator changes the
-// application's grants from before to after. already is the previous value. A permission that is granted again leaves
-// the list.
+// application's grants. before and after are the old and new grants, and already is the previous value of
+// RevokedByAdmin. A permission that is granted again is removed from the list.
 func updatedAdminRevocations(already, before, after []directory.Grant) []directory.Grant {
 	var list []directory.Grant
 	add := func(context string) {

@@ -11,7 +11,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// The per-tenant limit on approval requests, and the retention of decided or expired requests in milliseconds.
+// maxApprovals is the maximum number of approval requests per tenant. approvalRetention is how long a decided or
+// expired request is kept, in milliseconds.
 const (
 	maxApprovals      = 1000
 	approvalRetention = 90 * 24 * 60 * 60 * 1000
@@ -22,8 +23,8 @@ var (
 	requesterPermissionsChanged = rejection(fault.Forbidden, "the rights of the one who wanted it have changed")
 )
 
-// ApprovalActionOf returns the action that a command performs and the tenant whose users approve it, or empty values if
-// it cannot need approval.
+// ApprovalActionOf returns the action that a command performs and the tenant whose users must approve it. It returns
+// empty values for a command that never needs approval.
 func ApprovalActionOf(c command.Command) (act directory.ApprovalAction, tenant string) {
 	switch c := c.(type) {
 	case command.ScheduleDestruction:
@@ -42,7 +43,8 @@ func ApprovalActionOf(c command.Command) (act directory.ApprovalAction, tenant s
 	return "", ""
 }
 
-// withStartTime returns c with its start time set to at, so that waiting periods begin with the last approval.
+// withStartTime returns c with its start time set to at. It is used to start the waiting period of a destruction or
+// deletion at the final approval instead of at the request.
 func withStartTime(c command.Command, at int64) command.Command {
 	switch c := c.(type) {
 	case command.ScheduleDestruction:
@@ -59,7 +61,8 @@ func withStartTime(c command.Command, at int64) command.Command {
 	}
 }
 
-// requestApproval adds an approval request. Its number of approvers must equal the tenant's current setting.
+// requestApproval adds an approval request. The number of approvers that the request requires must equal the tenant's
+// current setting.
 func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome {
 	a := c.Approval
 	inside, err := c.Inner()
@@ -113,9 +116,10 @@ func requesterUnchanged(txn *memdb.Txn, a *directory.Approval) bool {
 	return u != nil && maySignIn(txn, u) && u.Revision == a.Revision
 }
 
-// decideApproval records a decision and executes the request's command once it has enough approvals. Each user other
-// than the requester counts once. The approver's permission is not checked here: the engine checks it, and the
-// enclosing command.Guarded is rejected if the approver's account has changed since.
+// decideApproval records a decision and executes the request's command once it has enough approvals. Each user can
+// approve once, and the requester cannot approve. The approver's permission is not checked here. The engine checks it
+// before proposing, and the enclosing command.Guarded is rejected if the approver's account has changed since that
+// check.
 func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 	a := first[directory.Approval](txn, tableApprovals, indexID, c.Tenant, c.ID)
 	d := c.Decision
@@ -158,7 +162,8 @@ func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 	return out
 }
 
-// isIndependentApprover reports whether voter is independent of the requester and of all earlier approvers.
+// isIndependentApprover reports whether voter counts as a different person from the requester and from each earlier
+// approver. Two accounts do not if one person could control both; see directory.CommonController.
 func isIndependentApprover(txn *memdb.Txn, a *directory.Approval, voter *directory.User) bool {
 	others := []string{a.Requester}
 	for _, d := range a.Decisions {
@@ -173,15 +178,15 @@ func isIndependentApprover(txn *memdb.Txn, a *directory.Approval, voter *directo
 	return true
 }
 
-// requiredApprovals returns the number of approvals that a request needs: the number at its creation or the current
-// setting, whichever is greater.
+// requiredApprovals returns the number of approvals that a request needs. It is the number required when the request
+// was created or the tenant's current setting, whichever is greater.
 func requiredApprovals(txn *memdb.Txn, a *directory.Approval) int {
 	tenant := first[directory.Tenant](txn, tableTenants, indexID, a.Tenant)
 	return max(int(a.Required), tenant.EffectiveSettings().Approvers(a.Act))
 }
 
-// withdrawApprovals removes a user's decisions from the tenant's pending requests. These are all approvals, because a
-// rejection closes a request.
+// withdrawApprovals removes the approvals that a user has given to the tenant's pending requests. A pending request has
+// no other decisions, because a rejection closes it.
 func withdrawApprovals(txn *memdb.Txn, u *directory.User) {
 	byUser := func(d directory.Decision) bool { return d.User == u.ID }
 	for _, a := range all[directory.Approval](txn, tableApprovals, indexID+"_prefix", u.Tenant) {

@@ -11,7 +11,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxAuditLogs limits the audit logs of one node. A node starts a new log when records are missing from its current one.
+// maxAuditLogs is the maximum number of audit logs per node. A node starts a new log when records are missing from its
+// current log.
 const maxAuditLogs = 16
 
 // AuditLogs returns the audit log records of all nodes, including removed nodes.
@@ -24,8 +25,8 @@ func (v *View) AuditLog(origin string) *directory.AuditLog {
 	return first[directory.AuditLog](v.txn, tableAuditLogs, indexID, origin)
 }
 
-// recordCheckpoint accepts only checkpoints signed by the HSM of the node that owns the log, so a node cannot forge
-// another node's checkpoint.
+// recordCheckpoint stores the latest checkpoint of an audit log. The checkpoint must be signed by the HSM of the node
+// that owns the log, so a node cannot forge another node's checkpoint.
 func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcome {
 	next := c.Log
 	if !next.Valid() {
@@ -35,7 +36,7 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 	if err != nil {
 		return rejection(fault.Malformed, "the checkpoint is not one that the node signed")
 	}
-	if !validAuditLogKeys(&next) { // an unparsable key would break the whole cluster's verification policy
+	if !validAuditLogKeys(&next) { // one unparsable public key would break audit verification for all nodes
 		return rejection(fault.Malformed, "a key of the audit log is none")
 	}
 	signed, err := checkpoint.Open(next.Checkpoint, token)

@@ -20,7 +20,8 @@ import (
 // digest equals the state digest. Unlike a snapshot, a backup is not bound to a cluster.
 const (
 	backupFormat = 1
-	// maxBackupRecord limits a reader's allocation for one record. Real records are far smaller.
+	// maxBackupRecord is the maximum size of one record in bytes. It bounds the memory that a reader allocates; real
+	// records are far smaller.
 	maxBackupRecord = 1 << 20
 	tableNone       = 0
 )
@@ -118,7 +119,8 @@ func writeLengthPrefixed(w io.Writer, encoded []byte) error {
 // ReadBackup reads the output of Backup.Write into a new state. It returns an error unless the record count and digest
 // match the trailer.
 //
-// Large sets of imported keys are spilled to a Scratch. If newScratch is nil, they stay in memory.
+// If there are many imported keys, they are stored in a temporary file from newScratch. If newScratch is nil, they stay
+// in memory.
 func ReadBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error) {
 	s, err := readBackup(r, newScratch)
 	if err != nil {

@@ -10,15 +10,16 @@ import (
 // maxProblems limits the problems listed in a Report. Report.Found still counts all of them.
 const maxProblems = 100
 
-// Report is the result of a restore rehearsal.
+// Report is the result of a restore rehearsal, which checks a backup without restoring it.
 type Report struct {
 	Cluster string
 	Index   uint64
 	Term    uint64
-	Digest  [32]byte // computed from the records; compare with the manifest
+	Digest  [32]byte // computed from the records, for comparison with the backup manifest
 	Records uint64
 	Tables  []TableCount
-	// Problems lists inconsistencies, by record ID, that a restore would carry over. Found is their total number.
+	// Problems describes up to maxProblems inconsistent records, which a restore would copy into the cluster. Found is
+	// the total number of inconsistencies.
 	Problems []string
 	Found    int
 }
@@ -106,7 +107,7 @@ func (c *consistencyChecker) checkRecord(record any) {
 		c.checkValid(r.Validate())
 		c.requireTenant(r.Tenant, "import "+r.ID)
 	case *keys.LegacyMaster:
-		if r.Tenant != "" { // a deleted tenant's number stays reserved
+		if r.Tenant != "" { // empty if the tenant was deleted; the record only reserves the key's number
 			c.requireTenant(r.Tenant, fmt.Sprintf("imported master key %d", r.Number))
 		}
 	case *keys.LegacyKey:
@@ -150,8 +151,8 @@ func (c *consistencyChecker) checkNamedKey(r *keys.Object) {
 	c.checkVersions("key "+r.Name, r.ActiveKey, r.Versions, t.ObjectVersions(r.Name))
 }
 
-// checkVersions verifies that the active version of a context or key exists, and so does every number from 1 to count.
-// After a restore, two versions can share a number; see merger.mergeNewer.
+// checkVersions verifies that the active version of a context or named key exists, and that there is a version for
+// every number from 1 to count. After a restore, two versions can share a number; see merger.mergeNewer.
 func (c *consistencyChecker) checkVersions(of, active string, count uint32, versions []*keys.Version) {
 	seen := map[uint32]bool{}
 	named := false

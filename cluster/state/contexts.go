@@ -124,7 +124,8 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 	return accepted
 }
 
-// dropContext removes a context with its named keys and the given versions of both.
+// dropContext removes a context, its named keys and the given key versions, which belong to the context or to those
+// named keys.
 func dropContext(txn *memdb.Txn, c *directory.Context, versions []*keys.Version) {
 	dropVersions(txn, versions)
 	dropWhere(txn, tableObjects, func(o *keys.Object) bool { return o.Context == c.Name }, indexID+"_prefix", c.Tenant)
@@ -177,7 +178,8 @@ func checkNewVersion(txn *memdb.Txn, ctx *directory.Context, v *keys.Version, nu
 	return accepted
 }
 
-// checkNewActiveVersion validates a new active version of a named key or, if object is empty, of a context's own key.
+// checkNewActiveVersion validates a new active key version. object is the name of the named key that owns the version,
+// or empty if the context itself owns it.
 func checkNewActiveVersion(
 	txn *memdb.Txn, v *keys.Version, tenant, context, object string, algorithm algs.Name, number uint32,
 ) command.Outcome {

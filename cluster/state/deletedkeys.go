@@ -9,8 +9,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// deletedRecord marks a tenant, or a destroyed key version whose context was deleted, so that a restore does not bring
-// it back. IDs are random and never reused. It is stored since protocol version 4.
+// deletedRecord records that a tenant was deleted, or that a destroyed key version was deleted with its context. It
+// keeps a restore from bringing the tenant or version back. Their IDs are random and never reused. These records are
+// stored since protocol version 4.
 type deletedRecord struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Version string `cbor:"2,keyasint,omitempty"` // key version ID; empty for the whole tenant
@@ -28,7 +29,8 @@ func markDeleted(txn *memdb.Txn, tenant, version string, at int64) {
 	put(txn, tableDeleted, &deletedRecord{Tenant: tenant, Version: version, At: at})
 }
 
-// restoreDeletions adds the backup's deletion records to a restored state, so that they outlive the loss of a site.
+// restoreDeletions copies the backup's records of deleted tenants and key versions into a restored state, so that a
+// cluster rebuilt after a site loss still knows of those deletions.
 func (b *Backup) restoreDeletions(txn *memdb.Txn) {
 	for record := range allRecords(b.view.txn, tableDeleted) {
 		put(txn, tableDeleted, record)
@@ -36,17 +38,18 @@ func (b *Backup) restoreDeletions(txn *memdb.Txn) {
 }
 
 // replayDeletions keeps a restore from bringing back tenants and contexts that were deleted after the backup. It
-// repeats those deletions on a private copy of the backup and makes that copy m.backup. If a deleted name has since
-// been reused, the merge then treats the new record like any other that is newer than the backup.
+// repeats those deletions on a private copy of the backup and stores the copy in m.backup. If the name of a deleted
+// tenant or context has since been reused, the merge treats the new record like any other record that is newer than the
+// backup.
 func (m *merger) replayDeletions(b *Backup) {
 	// Before protocol version 4, a deletion left no record, so it has to be inferred. If the current state lists the
-	// run that created this backup, it once had all of the backup's keys, and any that it lacks were deleted. Otherwise
-	// a missing key may be a lost write, which the restore must bring back.
+	// backup run that created this backup, the cluster once had all of the backup's keys, so any key that is missing
+	// now was deleted. Otherwise a missing key may be a lost write, which the restore must bring back.
 	descends := m.sameLineage && slices.ContainsFunc(m.current.BackupRuns(), func(r *directory.BackupRun) bool {
 		return r.Succeeded() && !r.Restore && !r.Rehearse && r.Index == b.Index && r.Digest == b.Digest
 	})
 	var tenants []*directory.Tenant
-	var versions []*keys.Version // as destroyed
+	var versions []*keys.Version // deleted key versions, marked as destroyed
 	for _, t := range b.view.Tenants() {
 		then, now := b.view.Tenant(t.ID), m.current.Tenant(t.ID)
 		if now.Record() == nil && (m.deletion(t.ID, "") != nil ||
@@ -85,9 +88,9 @@ func (m *merger) deletion(tenant, version string) *deletedRecord {
 	return first[deletedRecord](m.current.txn, tableDeleted, indexID, tenant, version)
 }
 
-// freeReusedNames drops from txn each context or named key that owns one of the destroyed versions, if the current
-// state has reused its name. The old settings, such as the algorithm and minimum version, must not apply to the
-// unrelated new key.
+// freeReusedNames drops from txn the context or named key that owns each destroyed version, if the current state has a
+// new context or named key with the same name. The old settings, such as the algorithm and minimum version, must not
+// apply to the unrelated new key.
 func (m *merger) freeReusedNames(txn *memdb.Txn, destroyed []*keys.Version) {
 	seen := map[[3]string]bool{}
 	for _, v := range destroyed {
@@ -132,8 +135,8 @@ func dropGrants(txn *memdb.Txn, c *directory.Context) {
 	}
 }
 
-// cloneState returns a write transaction on a new state with the records of from. Both states share the records and the
-// imported keys on disk.
+// cloneState returns a write transaction on a new state that has the same records as the transaction from. Both states
+// share the records in memory and the imported keys on disk.
 func cloneState(from *memdb.Txn) *memdb.Txn {
 	db := New()
 	txn := db.Txn(true)

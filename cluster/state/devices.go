@@ -37,8 +37,8 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 	return accepted
 }
 
-// pendingDevices returns the device logins that are undecided and unexpired at the given time, attributed to their
-// source networks.
+// pendingDevices returns the device logins that are undecided and unexpired at the given time. Each is paired with the
+// network that it came from, so that limits can apply per network.
 func pendingDevices(list []*directory.Device, at int64) []pendingRecord[directory.Device] {
 	var pending []pendingRecord[directory.Device]
 	for _, d := range list {

@@ -19,8 +19,8 @@ type Frames interface {
 	Frame(i int) ([]byte, error)
 }
 
-// diskKeys looks up imported keys in the frames of a snapshot file. The frames are immutable, so it is safe for
-// concurrent use.
+// diskKeys looks up imported keys in a snapshot file, which is divided into chunks of records called frames. The file
+// is immutable, so diskKeys is safe for concurrent use.
 type diskKeys struct {
 	*diskKeyIndex
 	frames Frames
@@ -30,7 +30,7 @@ type diskKeys struct {
 	readErr     atomic.Pointer[error]
 }
 
-// newDiskKeys returns nil if the index has no frames.
+// newDiskKeys returns a reader for the imported keys that index describes, or nil if there are none on disk.
 func newDiskKeys(index *diskKeyIndex, frames Frames, onReadError func(error)) *diskKeys {
 	if len(index.first) == 0 {
 		return nil
@@ -38,8 +38,8 @@ func newDiskKeys(index *diskKeyIndex, frames Frames, onReadError func(error)) *d
 	return &diskKeys{diskKeyIndex: index, frames: frames, onReadError: onReadError}
 }
 
-// frameCacheSize is the number of slots in the frame cache, which is direct-mapped by frame number. Callers tend to
-// reuse the same keys.
+// frameCacheSize is the number of snapshot frames (chunks of records) that are cached in memory. Frame i uses slot i %
+// frameCacheSize. A small cache helps because callers tend to reuse the same imported keys.
 const frameCacheSize = 16
 
 type cachedFrame struct {
@@ -47,16 +47,17 @@ type cachedFrame struct {
 	encoded []byte
 }
 
-// legacyRecord is an imported key with its primary key.
+// legacyRecord is an imported key version together with its primary key in the table.
 type legacyRecord struct {
 	key     string // primary key
 	record  *keys.LegacyKey
-	encoded []byte // snapshot item; nil for a key in memory
+	encoded []byte // the record as encoded in the snapshot; nil if it is in memory
 }
 
 func diskKeysOf(txn *memdb.Txn) *diskKeys { return first[diskKeys](txn, tableDiskKeys, indexID, "") }
 
-// frameOf returns the number of the frame that would contain a primary key, or -1 if the key is out of range.
+// frameOf returns the number of the snapshot frame that would contain the record with the given primary key, or -1 if
+// the primary key is outside the range on disk.
 func (s *diskKeys) frameOf(key string) int {
 	if key > s.last {
 		return -1
@@ -64,7 +65,8 @@ func (s *diskKeys) frameOf(key string) int {
 	return sort.Search(len(s.first), func(i int) bool { return s.first[i] > key }) - 1
 }
 
-// find returns an imported key, or nil. It skips the disk read if the index rules the key out.
+// find returns the imported key with the given primary key, or nil. It skips the disk read if the in-memory index shows
+// that there is no such record.
 func (s *diskKeys) find(key string) *keys.LegacyKey {
 	i := s.frameOf(key)
 	if i < 0 || !s.mayContain(i, key) {
@@ -73,12 +75,14 @@ func (s *diskKeys) find(key string) *keys.LegacyKey {
 	return s.findInFrame(i, key)
 }
 
-// findUniformTime is like find, but always reads a frame, so that its timing does not reveal whether the key exists.
+// findUniformTime is like find, but always reads a snapshot frame, so that its timing does not reveal whether the
+// imported key exists.
 func (s *diskKeys) findUniformTime(key string) *keys.LegacyKey {
 	return s.findInFrame(max(s.frameOf(key), 0), key)
 }
 
-// mayContain reports whether frame i may contain key, judging by the 16-bit key hashes in the in-memory index.
+// mayContain reports whether snapshot frame i may contain the record with the given primary key. It uses only the
+// 16-bit hashes in the in-memory index, so false positives are possible.
 func (s *diskKeys) mayContain(i int, key string) bool {
 	of := fingerprint(key)
 	for all := s.fingerprints[i]; len(all) > 0; all = all[2:] {
@@ -97,7 +101,7 @@ func fingerprint(key string) uint16 {
 	return uint16(h.Sum32())    //nolint:gosec // intentional truncation to 16 bits
 }
 
-// findInFrame searches frame i, decoding only the records whose fingerprint matches.
+// findInFrame searches snapshot frame i for a primary key. It decodes only the records whose 16-bit hash matches.
 func (s *diskKeys) findInFrame(i int, key string) (found *keys.LegacyKey) {
 	place := &s.cache[i%frameCacheSize]
 	frame := place.Load()
@@ -150,7 +154,8 @@ func (s *diskKeys) from(key string) iter.Seq[legacyRecord] {
 	}
 }
 
-// read returns the keys in frame i. If the frame is unreadable, it reports the error to onReadError and returns nil.
+// read returns the imported keys in snapshot frame i. If the frame is unreadable, it reports the error to onReadError
+// and returns nil.
 func (s *diskKeys) read(i int) []legacyRecord {
 	encoded, err := s.frames.Frame(i)
 	var list []legacyRecord
@@ -183,8 +188,8 @@ func (v *View) DiskKeyError() error {
 	return nil
 }
 
-// VerifyDiskKeys reads every key on disk to detect corruption. It calls next after each frame and stops if next returns
-// false.
+// VerifyDiskKeys reads every imported key on disk to detect corruption. It calls next after each chunk of the snapshot
+// file and stops if next returns false.
 func (v *View) VerifyDiskKeys(next func() bool) {
 	s := diskKeysOf(v.txn)
 	if s == nil {

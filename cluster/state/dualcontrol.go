@@ -15,7 +15,7 @@ func operators(txn *memdb.Txn) []*directory.User {
 	})
 }
 
-// dualControl returns the dual control rule for the current records.
+// dualControl returns the inputs for deciding whether an operation needs a second approver, and who qualifies as one.
 func dualControl(txn *memdb.Txn, at int64) directory.DualControl {
 	p := directory.DualControl{
 		Cluster: first[directory.Cluster](txn, tableCluster, indexID, ""),
@@ -38,9 +38,9 @@ func countOtherApprovers(txn *memdb.Txn, user string, at int64) int {
 	return len(p.SecondApprovers(u))
 }
 
-// recordOperatorRemoval sets Cluster.OperatorEnded if a command of the user by has left that user with fewer possible
-// second approvers. before is their number before the command. Dual control then stays in force for a grace period, so
-// an operator cannot bypass it by removing the others.
+// recordOperatorRemoval sets Cluster.OperatorEnded if a user's command has reduced the number of operators who could be
+// that user's second approver. by is the user's ID, and before is that number before the command. Dual control then
+// stays in force for a grace period, so an operator cannot bypass it by removing the other operators.
 func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	if before <= countOtherApprovers(txn, by, at) {
 		return
@@ -50,7 +50,7 @@ func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	put(txn, tableCluster, &next)
 }
 
-// recentlyRecovered reports whether a user's account came from an access recovery less than
+// recentlyRecovered reports whether a user obtained access through the emergency access recovery procedure less than
 // directory.RecoveryNoticePeriod ago.
 func recentlyRecovered(txn *memdb.Txn, user string, at int64) bool {
 	u := first[directory.User](txn, tableUsers, indexID, user)

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxRevoked limits the individually revoked, unexpired access tokens of one application.
+// maxRevoked is the maximum number of unexpired access tokens that can be revoked individually for one application.
 const maxRevoked = 1000
 
 func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
@@ -65,7 +65,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 		if u.Recovered(c.RecoveredAt) == 0 {
 			return rejection(fault.Conflict, "the user did not come in by a recovery of access in the last week")
 		}
-	} else if out := checkLastRoleHolder(txn, u); out.Refused != 0 { // the user is left without a credential
+	} else if out := checkLastRoleHolder(txn, u); out.Refused != 0 { // the user loses all credentials below
 		return out
 	}
 	owned := applicationsOf(txn, u)
@@ -81,7 +81,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 			revokeFamiliesAt(txn, a.ID, c.NotBefore)
 		}
 		if heir != nil {
-			drop(txn, tableApplications, a) // recount it under its new creator
+			drop(txn, tableApplications, a) // so that it counts toward the new owner's quota
 			next.CreatedBy = heir.ID
 		}
 		put(txn, tableApplications, &next)

@@ -29,7 +29,7 @@ func (v *View) KeyInventory() keys.Inventory {
 			found[keys.MasterKeyName(m.Generation)] = keys.InventoryEntry{Count: 1}
 		}
 	}
-	if c := v.Custodians(); c != nil { // the shares of a ceremony open only the backups created after it
+	if c := v.Custodians(); c != nil { // a ceremony's shares decrypt only the backups created after it
 		found["custodians/"+c.ID] = keys.InventoryEntry{Count: 1}
 	}
 	return found

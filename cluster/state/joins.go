@@ -17,14 +17,15 @@ const (
 	maxJoins           = 100
 )
 
-// Size limits, in bytes, for the keys in a join. A P-256 SubjectPublicKeyInfo has 91 bytes, and an RSA-4096 one 550.
+// Size limits, in bytes, for the public and wrapped keys in a join request. A P-256 SubjectPublicKeyInfo has 91 bytes,
+// and an RSA-4096 SubjectPublicKeyInfo has 550 bytes.
 const (
 	maxNodeKey = 256
 	maxJoinKey = 2048
-	maxWrapped = 2048 // per key in a transfer
+	maxWrapped = 2048 // each wrapped key sent to the joining node
 )
 
-// kcvBytes is the length of a key check value.
+// kcvBytes is the length of a key check value in bytes.
 const kcvBytes = 8
 
 var (
@@ -69,8 +70,9 @@ func dropJoinInvitation(txn *memdb.Txn, c command.DropJoinInvitation) command.Ou
 	return accepted
 }
 
-// requestJoin consumes a join invitation and records the request. The proposer has already parsed the keys and checked
-// proof of possession. Doing so here could make nodes diverge, because parsers change between versions.
+// requestJoin consumes a join invitation and records the request. The proposer has already parsed the node's public
+// keys and checked proof of possession. Parsing them here could make nodes diverge, because parsers change between
+// software versions.
 func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 	j := c.Join
 	i := first[directory.JoinInvitation](txn, tableJoinCodes, indexCode, string(j.Hash[:]))
@@ -209,14 +211,15 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 	return accepted
 }
 
-// joinHasSecondApprover reports whether the approver and the inviter satisfy dual control. An approval by the appliance
-// itself always does.
+// joinHasSecondApprover reports whether the user who approves a join and the user who invited the node satisfy dual
+// control. It also returns true if the approver is the appliance itself rather than a user.
 func joinHasSecondApprover(txn *memdb.Txn, j *directory.Join, c command.DecideJoin) bool {
 	approver := first[directory.User](txn, tableUsers, indexID, c.By)
 	return approver == nil || dualControl(txn, c.At).Satisfied(first[directory.User](txn, tableUsers, indexID, j.InvitedBy), approver)
 }
 
-// validTransfer reports whether a key transfer contains every key.
+// validTransfer reports whether a key transfer contains the wrapped master key, both wrapped wrapping keys and their
+// key check values.
 func validTransfer(t *directory.KeyTransfer) bool {
 	for _, wrapped := range [][]byte{t.Master, t.WrapPrivate, t.WrapSecret} {
 		if len(wrapped) == 0 || len(wrapped) > maxWrapped {

@@ -49,8 +49,9 @@ func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, numb
 	return accepted
 }
 
-// consumeImport validates the pending import with this ID, through which v was imported, and deletes its single-use key
-// pair. It modifies txn on success, so callers must run it after all other checks.
+// consumeImport validates and deletes the pending import with the given ID. A pending import is the single-use key pair
+// under which the key material of v was wrapped for upload. consumeImport modifies txn on success, so callers must run
+// it after all other checks.
 func consumeImport(txn *memdb.Txn, id string, v *keys.Version, protection keys.Protection) command.Outcome {
 	if id == "" {
 		if v.Imported {
@@ -68,7 +69,8 @@ func consumeImport(txn *memdb.Txn, id string, v *keys.Version, protection keys.P
 	return out
 }
 
-// pendingImport returns an import key pair that is valid at the given time for the given protection.
+// pendingImport returns the single-use key pair of a key import. The key pair must be unexpired at the given time and
+// must have been created for the given protection level.
 func pendingImport(txn *memdb.Txn, tenant, id string, protection keys.Protection, at int64) (*keys.Import, command.Outcome) {
 	pair := first[keys.Import](txn, tableImports, indexID, tenant, id)
 	switch {
@@ -228,9 +230,10 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 	return accepted
 }
 
-// legacyKeyVerified reports whether an imported key version is known to be correct. A key pair is, because the import
-// decrypted its private key. A derived key counts as correct once a key of the same imported master key has decrypted a
-// ciphertext in its context. Until then, it may have been derived from a wrong master secret or salt.
+// legacyKeyVerified reports whether an imported key version is known to be correct. An imported key pair is always
+// correct, because the import decrypted its private key. A derived key may have come from a wrong master secret or
+// salt. It counts as correct only once a ciphertext in its context has been decrypted with a key derived from the same
+// imported master key.
 func legacyKeyVerified(txn *memdb.Txn, k *keys.LegacyKey) bool {
 	u := first[keys.Usage](txn, tableUsage, indexID, keys.LegacyUse(k.Master, k.Context))
 	return k.Algorithm != "" || u != nil && u.Processed > 0
@@ -259,7 +262,7 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	for _, one := range contexts {
 		u := first[keys.Usage](txn, tableUsage, indexID, keys.LegacyUse(c.Master, one.Name))
 		if u != nil && schedule && u.LastProcess > c.At+c.Wait {
-			continue // recorded by a clock that was ahead; the waiting period reveals any real use
+			continue // a future timestamp from a wrong clock; any real use shows up during the wait
 		}
 		if u != nil && u.LastProcess+c.Wait > c.At {
 			return rejection(fault.KeyState, "the imported keys opened something within the waiting period for destructions: "+
@@ -275,8 +278,8 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 }
 
 // eraseLegacyMaster erases the key material of an imported master key. The record remains, so that a restore does not
-// bring the key back. It keeps the key's number, which is never reused, and the key check value that identifies its HSM
-// object. tenant becomes the record's tenant, and is empty if the tenant is being deleted.
+// bring the master key back. The record keeps the master key's number, which is never reused, and the key check value
+// that identifies its HSM object. The record's tenant is set to tenant, which is empty if the tenant is being deleted.
 func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directory.Context, tenant string) {
 	for _, one := range contexts {
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))
@@ -284,8 +287,8 @@ func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directo
 	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.Tenant, n.Wrapped, n.DestroyAt = tenant, nil, 0 })
 }
 
-// sameLegacyKey reports whether two records describe the same key. It ignores the creation time and the sealed bytes,
-// which differ when an import is repeated.
+// sameLegacyKey reports whether two records describe the same imported key. It ignores the creation time and the
+// encrypted key bytes, which differ when an import is repeated.
 func sameLegacyKey(a, b *keys.LegacyKey) bool {
 	x, y := *a, *b
 	x.CreatedAt, y.CreatedAt = 0, 0

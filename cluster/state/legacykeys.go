@@ -19,16 +19,16 @@ import (
 // The tables below are derived data and are excluded from snapshots and digests.
 const (
 	tableDiskKeys   = "shelf"      // at most one *diskKeys
-	tableTombstones = "tombstones" // deletions of keys on disk
+	tableTombstones = "tombstones" // deletions of imported keys that are still on disk
 	tableCounts     = "legacycounts"
 )
 
 // legacyTableNumber identifies tableLegacy in snapshots.
 const legacyTableNumber = 12
 
-// tombstone hides deleted imported keys that are still in the immutable snapshot file. If id is set, it covers that
-// key. If master is set, it covers all keys of that imported master key. If neither is set, it covers all keys of the
-// tenant.
+// tombstone hides deleted imported keys that are still in the immutable snapshot file. If id is set, it hides the key
+// with that ID. If master is set, it hides all keys of that imported master key. If neither is set, it hides all
+// imported keys of the tenant.
 type tombstone struct {
 	tenant string
 	master uint32
@@ -63,7 +63,7 @@ func legacyKeyUniformTime(txn *memdb.Txn, tenant, id string) *keys.LegacyKey {
 	return cmp.Or(first[keys.LegacyKey](txn, tableLegacy, indexID, tenant, id), found)
 }
 
-// unlessDeleted returns k, or nil if a tombstone covers it.
+// unlessDeleted returns k, an imported key read from disk, or nil if k was deleted after the snapshot was written.
 func unlessDeleted(txn *memdb.Txn, k *keys.LegacyKey) *keys.LegacyKey {
 	if k == nil || isDeleted(txn, k) {
 		return nil
@@ -71,7 +71,7 @@ func unlessDeleted(txn *memdb.Txn, k *keys.LegacyKey) *keys.LegacyKey {
 	return k
 }
 
-// isDeleted reports whether a tombstone covers a key on disk.
+// isDeleted reports whether an imported key on disk was deleted after the snapshot was written.
 func isDeleted(txn *memdb.Txn, k *keys.LegacyKey) bool {
 	return tombstoneOf(txn, tombstone{k.Tenant, 0, k.KeyID}) != nil ||
 		tombstoneOf(txn, tombstone{k.Tenant, k.Master, ""}) != nil || tombstoneOf(txn, tombstone{k.Tenant, 0, ""}) != nil
@@ -139,7 +139,7 @@ func putLegacy(txn *memdb.Txn, k *keys.LegacyKey) {
 func replaceLegacy(txn *memdb.Txn, before, k *keys.LegacyKey) {
 	if before != nil {
 		countLegacy(txn, before, -1)
-		if before.Master != k.Master { // otherwise destroying the new master key would expose the old key on disk
+		if before.Master != k.Master { // hide the old record on disk, or it would reappear when k.Master is destroyed
 			insert(txn, tableTombstones, &tombstone{tenant: k.Tenant, id: k.KeyID})
 		}
 	}
@@ -159,7 +159,7 @@ func dropLegacy(txn *memdb.Txn, tenant string, master uint32) {
 			remove(txn, tableCounts, c)
 		}
 	}
-	insert(txn, tableTombstones, &tombstone{tenant: tenant, master: master}) // needed even without disk keys: a snapshot may be in progress
+	insert(txn, tableTombstones, &tombstone{tenant: tenant, master: master}) // always needed: a snapshot in progress may contain the keys
 }
 
 // legacyCounts returns a tenant's imported key counts, sorted by master key and context. An empty tenant selects all

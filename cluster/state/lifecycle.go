@@ -56,7 +56,8 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 	return accepted
 }
 
-// validWait reports whether at+wait is a valid deadline. A sum that overflowed would be due immediately.
+// validWait reports whether at+wait is a valid deadline. It rejects a sum that overflows, because such a deadline would
+// appear to have passed already.
 func validWait(at, wait int64) bool { return at > 0 && wait >= 0 && wait <= math.MaxInt64-at }
 
 func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.Outcome {

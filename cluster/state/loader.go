@@ -16,16 +16,16 @@ import (
 type Loader struct {
 	txn            *memdb.Txn // nil to build only the index
 	index          diskKeyIndex
-	pastDiskFrames bool // the run of frames left on disk has ended
+	pastDiskFrames bool // the consecutive frames of imported keys have all been read
 	// mixedFrameKeys lists the primary keys of imported keys that share a frame with other records. It is filled only
 	// if txn is nil.
 	mixedFrameKeys []string
 }
 
-// diskKeyIndex is the in-memory index of the frames left on disk.
+// diskKeyIndex is the in-memory index of the snapshot frames (chunks of records) whose imported keys stay on disk.
 type diskKeyIndex struct {
 	first        []string // first primary key of each frame, sorted
-	fingerprints []string // two bytes per key in each frame; see diskKeys.mayContain
+	fingerprints []string // per frame, a 2-byte hash of each primary key; see diskKeys.mayContain
 	last         string   // last primary key of the last frame
 	counts       map[keys.LegacyCount]int
 }
@@ -35,8 +35,8 @@ func NewLoader(txn *memdb.Txn) *Loader {
 	return &Loader{txn: txn, index: diskKeyIndex{counts: map[keys.LegacyCount]int{}}}
 }
 
-// LoadFrame loads one frame and returns its record count. If leave is true, the records were only indexed and the frame
-// must remain readable.
+// LoadFrame loads one snapshot frame and returns the number of records in it. If leave is true, the records were
+// indexed but not loaded into memory, so the caller must keep the frame readable on disk.
 func (l *Loader) LoadFrame(encoded []byte) (n uint64, leave bool, err error) {
 	if !l.pastDiskFrames {
 		if list, err := decodeLegacy(encoded); err == nil && len(list) > 0 {
@@ -105,15 +105,16 @@ var (
 	errMixedFrame = errors.New("the frame has records of other tables")
 )
 
-// summaryHeader starts a summary, the encoded diskKeyIndex that is cached on disk. It is followed by the first key and
-// the fingerprints of each frame. A change to this format, to the fingerprint function or to LegacyKey.Kind requires a
-// new version number in storage.indexPurpose, which invalidates the cached summaries.
+// summaryHeader is the first item of a summary, the encoded diskKeyIndex that is cached on disk. The header is
+// followed, for each snapshot frame, by the frame's first primary key and its fingerprints. A change to this format, to
+// the fingerprint function or to LegacyKey.Kind requires a new version number in storage.indexPurpose, which
+// invalidates the cached summaries.
 type summaryHeader struct {
 	Last   string             `cbor:"1,keyasint"`
 	Counts []keys.LegacyCount `cbor:"2,keyasint"`
 }
 
-// Summary returns the encoded index, for LoadSummary at the next start.
+// Summary encodes the index of the imported keys on disk, so that the next start can load it with LoadSummary.
 func (l *Loader) Summary() ([]byte, error) {
 	head := summaryHeader{Last: l.index.last}
 	for kind, n := range l.index.counts {
@@ -130,7 +131,8 @@ func (l *Loader) Summary() ([]byte, error) {
 	return all, err
 }
 
-// LoadSummary loads the index from a summary instead of from the frames. On error the Loader is unchanged.
+// LoadSummary loads the index of the imported keys from the output of Summary, which avoids reading them all. On error
+// the Loader is unchanged.
 func (l *Loader) LoadSummary(summary []byte) error {
 	var head summaryHeader
 	rest, err := command.UnmarshalFirstTrusted(summary, &head)
@@ -156,8 +158,8 @@ func (l *Loader) LoadSummary(summary []byte) error {
 	return nil
 }
 
-// AttachFrames completes the loaded state by connecting it to the frames left on disk. onReadError is called when a
-// frame is unreadable.
+// AttachFrames completes the loaded state by giving it access to the snapshot frames whose imported keys stay on disk.
+// onReadError is called when a frame is unreadable.
 func (l *Loader) AttachFrames(frames Frames, onReadError func(error)) {
 	s := newDiskKeys(&l.index, frames, onReadError)
 	if s == nil {

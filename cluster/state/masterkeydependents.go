@@ -10,7 +10,7 @@ import (
 )
 
 // MasterNeeds counts the records that depend on each master key generation at the given time, in Unix milliseconds. It
-// reads every key.
+// scans all key versions.
 func (v *View) MasterNeeds(at int64) map[uint32]map[keys.Need]int { return masterNeeds(v.txn, at) }
 
 func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {

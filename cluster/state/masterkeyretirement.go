@@ -12,8 +12,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// retireMasterKey marks an unused master key generation for deletion from the HSMs. It also deletes the copy that is
-// wrapped for the custodians' recovery key. Backups created under that generation still contain their own copy.
+// retireMasterKey marks an unused master key generation for deletion from the HSMs. Unless the master key is being
+// abandoned as lost, it also deletes the copy that is wrapped under the custodians' recovery key. Backups created under
+// that generation still contain their own copy.
 func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome {
 	m, by := masterKeyOf(txn, c.Generation), first[directory.User](txn, tableUsers, indexID, c.By)
 	switch {
@@ -78,7 +79,7 @@ func recentlyReplaced(txn *memdb.Txn, m *directory.MasterKey, now int64) bool {
 	return at != 0 && now < at+masterKeyDrainMillis && (at <= now+masterKeyDrainMillis || !since4(txn))
 }
 
-// replacedAt returns when master key before was replaced: the activation time of the next generation with the same
+// replacedAt returns when the given master key was replaced: the activation time of the next generation with the same
 // owner (the cluster or a tenant). It returns 0 if there is no such generation, for example because the tenant was
 // deleted.
 func replacedAt(txn *memdb.Txn, before *directory.MasterKey) int64 {
@@ -120,5 +121,5 @@ func recordDiskGeneration(txn *memdb.Txn, c command.CoverDisk) command.Outcome {
 // isRetired reports whether a key version depends on a retired master key and is therefore unusable.
 func isRetired(txn *memdb.Txn, v *keys.Version) bool {
 	m := masterKeyOf(txn, v.MasterKey())
-	return m != nil && m.RetiredAt != 0 && !m.Abandon // an abandoned key may be found again
+	return m != nil && m.RetiredAt != 0 && !m.Abandon // a master key abandoned as lost may be found again
 }

@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// maxMasterKeys limits the master key generations that are activated and not retired, counted across the cluster
-	// and all tenants. Every HSM stores all of them.
+	// maxMasterKeys is the maximum number of master key generations that are activated and not retired, counted across
+	// the cluster and all tenants. Every HSM has to store all of them.
 	maxMasterKeys = 100
-	// Once maxFirstMasterKeys master keys exist, a tenant without its own master key cannot get one. The remaining
-	// capacity is reserved for rotating the keys in use.
+	// Once maxFirstMasterKeys master keys exist, a tenant that has no master key of its own can no longer get one. The
+	// remaining capacity is reserved for rotating the existing master keys.
 	maxFirstMasterKeys = maxMasterKeys / 2
-	// maxGenerations limits the master key generations ever created, because the records of retired ones are kept.
+	// maxGenerations limits the number of master key generations ever created, because the record of a retired
+	// generation is never deleted.
 	maxGenerations = 10_000
 )
 
@@ -34,8 +35,8 @@ func (v *View) MasterKeys() []*directory.MasterKey {
 	return all[directory.MasterKey](v.txn, tableMasterKeys, indexID)
 }
 
-// Generation returns the master key generation for a tenant's new keys: the tenant's newest generation if it has one,
-// otherwise the cluster's. An empty tenant selects the cluster.
+// Generation returns the master key generation that protects a tenant's new keys. This is the newest active generation
+// that belongs to the tenant or, if there is none, to the cluster. An empty tenant selects the cluster.
 func (v *View) Generation(tenant string) uint32 { return activeGeneration(v.txn, tenant) }
 
 func activeGeneration(txn *memdb.Txn, tenant string) uint32 {
@@ -52,7 +53,8 @@ func activeGeneration(txn *memdb.Txn, tenant string) uint32 {
 	return cluster
 }
 
-// Protects reports whether m is the generation used for new keys of the cluster or of an existing tenant.
+// Protects reports whether master key m is the one that protects new keys, either for the cluster or for a tenant that
+// still exists.
 func (v *View) Protects(m *directory.MasterKey) bool { return protects(v.txn, m) }
 
 func protects(txn *memdb.Txn, m *directory.MasterKey) bool {
@@ -130,7 +132,7 @@ func askMasterKey(txn *memdb.Txn, c command.AskMasterKey) command.Outcome {
 		r.OAEP == "" || len(r.OAEP) > directory.NodeNameMax || len(r.Signature) == 0 || len(r.Signature) > maxNodeKey:
 		return rejection(fault.Malformed, "the request for the master key is not whole")
 	}
-	// A node that held the keys may ask again after its HSM was rolled back.
+	// A node that already held this master key may request it again, for example after its HSM was rolled back.
 	put(txn, tableMasterKeys, m.With(directory.MasterHolder{Node: c.Node, Request: &r}))
 	return accepted
 }
@@ -196,9 +198,9 @@ func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outc
 	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.ActiveAt = c.At })
 }
 
-// cancelRotation cancels a pending master key rotation. If no HSM has generated the new keys yet, it deletes the
-// generation's record. Otherwise it marks the generation as retired, which tells every node, including one that is
-// down, to delete its copy, and keeps the number from being reused.
+// cancelRotation cancels a pending master key rotation. If no HSM has generated the new master key yet, it deletes the
+// generation's record. Otherwise it marks the generation as retired. That keeps the generation number from being
+// reused, and makes every node delete its copy of the key, including a node that is currently down.
 func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
@@ -231,7 +233,8 @@ func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
 }
 
 // restoreMasterKeys adds the records of master key generations that only the backup has, because restored keys depend
-// on them. It clears their lists of holding nodes, since the backup may be restored into a different cluster.
+// on them. It clears each record's list of the nodes that hold the master key, since the backup may be restored into a
+// different cluster.
 func (b *Backup) restoreMasterKeys(txn *memdb.Txn) {
 	for _, m := range b.view.MasterKeys() {
 		if m.ActiveAt != 0 && masterKeyOf(txn, m.Generation) == nil {
@@ -242,7 +245,7 @@ func (b *Backup) restoreMasterKeys(txn *memdb.Txn) {
 	}
 }
 
-// maxAuthority is the size limit, in bytes, for a CA's certificate and for its key.
+// maxAuthority is the size limit, in bytes, for a CA's certificate and for its private key.
 const maxAuthority = 4096
 
 func prepareAuthority(txn *memdb.Txn, c command.PrepareAuthority) command.Outcome {

@@ -6,7 +6,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// KeysUnder names the keys that are unusable without a master key generation. It reads every key.
+// KeysUnder returns descriptions of the keys that would be unusable without the given master key generation. It scans
+// all keys in the state.
 func (v *View) KeysUnder(generation uint32) (names []string) {
 	under := func(sealed, wrapped []byte) bool {
 		sealedUnder, _ := keys.SealedUnder(sealed)
@@ -16,7 +17,7 @@ func (v *View) KeysUnder(generation uint32) (names []string) {
 	for _, tenant := range v.Tenants() {
 		owner := " of tenant " + tenant.Name
 		if m := masterKeyOf(v.txn, generation); m != nil && m.Tenant == tenant.ID {
-			owner = "" // implied by the generation
+			owner = "" // omit the tenant: the master key belongs to it
 		}
 		add := func(format string, args ...any) { names = append(names, fmt.Sprintf(format, args...)+owner) }
 		t := v.Tenant(tenant.ID)

@@ -143,13 +143,14 @@ func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome 
 	began := !since3(txn) && c.Version >= 3
 	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) {
 		n.CommandVersion = c.Version
-		if began { // for finalization during access recovery; applyGuarded sets the time for users
+		if began { // for finalization by an access recovery; applyGuarded covers users' commands
 			n.LegacyUsesSince = lastRecovery(txn)
 		}
 	})
 }
 
-// lastRecovery returns the creation time of the newest invitation issued by the appliance itself, or 0.
+// lastRecovery returns the time of the latest access recovery, or 0. An access recovery is recognized by its
+// invitation, which the appliance issues itself and which therefore has no creator.
 func lastRecovery(txn *memdb.Txn) (at int64) {
 	for _, i := range all[directory.Invitation](txn, tableInvitations, indexID) {
 		if i.CreatedBy == "" {

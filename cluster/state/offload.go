@@ -10,18 +10,18 @@ import (
 // After a snapshot, imported keys are evicted from memory in two steps. SwitchFrames makes lookups use the new snapshot
 // file, and Unload then removes the in-memory copies in batches.
 
-// SwitchFrames makes txn read imported keys from the new snapshot that l has indexed. before is the state from which
-// that snapshot was written. Changes made since then are preserved.
+// SwitchFrames makes txn read imported keys from a new snapshot file, which l has indexed. The parameter before is the
+// state from which that snapshot was written. Changes made since then are preserved.
 func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, onReadError func(error)) {
 	next := newDiskKeys(&l.index, frames, onReadError)
-	for _, key := range l.mixedFrameKeys { // the new frames do not include these
+	for _, key := range l.mixedFrameKeys { // keys outside the on-disk index must be in memory
 		tenant, id := splitLegacyID(key)
 		if k := legacyKey(txn, tenant, id); k != nil {
 			insert(txn, tableLegacy, k)
 		}
 	}
 	for _, t := range all[tombstone](before.txn, tableTombstones, indexID) {
-		if tombstoneOf(txn, *t) == t { // reflected in the snapshot and not replaced since
+		if tombstoneOf(txn, *t) == t { // the new snapshot already reflects this deletion
 			remove(txn, tableTombstones, t)
 		}
 	}
@@ -38,8 +38,8 @@ func (v *View) LegacyKeysInMemory() []*keys.LegacyKey {
 	return all[keys.LegacyKey](v.txn, tableLegacy, indexID)
 }
 
-// Unload evicts from memory the listed imported keys, which the snapshot passed to SwitchFrames contains. It skips keys
-// that have changed since that snapshot or that cannot be looked up on disk.
+// Unload evicts the listed imported keys from memory. They must be in the snapshot that was passed to SwitchFrames. It
+// skips keys that have changed since that snapshot or that cannot be looked up on disk.
 func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	s := diskKeysOf(txn)
 	for _, k := range list {

@@ -12,14 +12,16 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// maxVersions limits the versions of a key over its lifetime.
+// maxVersions is the maximum number of versions that a key can have over its lifetime.
 const maxVersions = 100_000
 
-// quota limits the records of one table. Existing records above the limit can still be used and deleted.
+// quota limits the number of records in one table. If a table is already above the limit, its records can still be used
+// and deleted.
 type quota struct {
 	table, noun           string
 	perCluster, perTenant int
-	// perCreator applies to each user who is not an administrator or owner; 0 means unlimited.
+	// perCreator limits the records that one user can have created; 0 means unlimited. Administrators and owners are
+	// exempt.
 	perCreator int
 }
 
@@ -78,7 +80,8 @@ func recordExists(txn *memdb.Txn, name string, record any) bool {
 	return found != nil
 }
 
-// adjustRecordCounts adds by to every count that includes record.
+// adjustRecordCounts adds the amount by to each quota count that includes record: the cluster's, its tenant's and its
+// creator's.
 func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
 	tenant, creator, counted := ownerOf(record)
 	if !counted {
@@ -91,7 +94,7 @@ func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
 	if creator != "" {
 		counts = append(counts, &recordCount{table: table, tenant: tenant, creator: creator})
 	}
-	for _, t := range counts { // read all first: memdb copies written nodes after each read
+	for _, t := range counts { // read all counts before writing; interleaving makes memdb copy more
 		t.n = countRecords(txn, t.table, t.tenant, t.creator) + by
 	}
 	for _, t := range counts {
@@ -138,7 +141,7 @@ func isTenantAdmin(txn *memdb.Txn, id string) bool {
 	return u != nil && (u.Has(directory.Admin) || u.Has(directory.Owner))
 }
 
-// pendingRecord is a candidate for pickEviction: a pending import or device login, with its creator and creation time.
+// pendingRecord is a pending key import or device login that pickEviction may evict, with its creator and creation time.
 type pendingRecord[R any] struct {
 	record  *R
 	creator string
@@ -148,8 +151,8 @@ type pendingRecord[R any] struct {
 // pickEviction returns the pending record to evict to make room for a new one from creator, or nil if there is room.
 // The parameter each is the limit per creator, and all is the overall limit.
 //
-// A creator who has reached their limit loses their own oldest record. At the overall limit, the creator with the most
-// records loses their oldest, so that no creator can lock others out.
+// If creator has reached the per-creator limit, that creator's oldest record is evicted. At the overall limit, the
+// oldest record of the creator with the most records is evicted, so that no creator can lock others out.
 func pickEviction[R any](waiting []pendingRecord[R], creator string, each, all int) *R {
 	has := map[string]int{}
 	for _, w := range waiting {

@@ -51,7 +51,7 @@ func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
 		if since3(txn) {
 			next.Previous = bytes.Clone(c.Presented[:])
 		}
-	case bytes.Equal(before.Previous, c.Presented[:]): // the newest token was never used; its response may have been lost
+	case bytes.Equal(before.Previous, c.Presented[:]): // a retry: the client may never have received the newest token
 	default:
 		next.Revoked = true
 		put(txn, tableRefresh, &next)
@@ -73,10 +73,10 @@ func revokeFamilies(txn *memdb.Txn, application string) {
 	dropAll(txn, tableRefresh, indexOwner, application)
 }
 
-// revokeFamiliesAt revokes an application's refresh token families when its tokens issued up to the time at are
-// revoked. Most families are simply deleted. But a token issued while the clock was ahead is dated after at, and would
-// become valid later. Its family is therefore kept and marked as revoked, which also invalidates the family's access
-// tokens.
+// revokeFamiliesAt revokes an application's refresh token families, as part of revoking all of its tokens issued up to
+// the given time. Most families are simply deleted. However, a token that was issued while the clock was ahead has a
+// later timestamp, so the revocation time does not cover it. Such a token's family is kept and marked as revoked, which
+// also invalidates the family's access tokens.
 func revokeFamiliesAt(txn *memdb.Txn, application string, at int64) {
 	for _, f := range all[directory.RefreshFamily](txn, tableRefresh, indexOwner, application) {
 		if issued := f.ExpiresAt - directory.RefreshLifetime.Milliseconds(); issued > at && since4(txn) {

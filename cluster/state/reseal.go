@@ -42,8 +42,8 @@ func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	return accepted
 }
 
-// sealedKeyField returns a record's current sealed key and a function that replaces it. Both are nil if the record does
-// not exist.
+// sealedKeyField returns the encrypted key that is currently stored in the record identified by k, and a function that
+// replaces it with k.Sealed. Both are nil if the record does not exist.
 func sealedKeyField(txn *memdb.Txn, k *command.ResealedKey) (now []byte, set func()) {
 	switch k.Of {
 	case command.InVersion:

@@ -16,10 +16,11 @@ type restoreMode uint8
 const (
 	// restoreFromBackup replaces the current records with those of the backup.
 	restoreFromBackup restoreMode = iota + 1
-	// restoreKeepCurrent keeps the current records. It applies to the identity of the cluster and its nodes, stored
-	// outcomes and permanent revocations.
+	// restoreKeepCurrent keeps the current records and ignores those of the backup. It applies to tables such as the
+	// identity of the cluster and its nodes, the stored command outcomes, and permanent revocations.
 	restoreKeepCurrent
-	// restoreClear empties the table. Its records are credentials that may have been revoked since the backup.
+	// restoreClear empties the table. It applies to credentials, because those in the backup may have been revoked
+	// since.
 	restoreClear
 )
 
@@ -31,14 +32,17 @@ const (
 //   - For each safeguard, such as a status, permission, limit, approval rule or policy, the stricter of the two
 //     states applies; see merger.
 //   - Keys created since the backup are kept; see merger.mergeNewer. Other newer records are dropped.
-//   - A key version destroyed in the current state stays destroyed, and the backup's salt or key for it is discarded.
-//   - So does a version whose context or tenant has been deleted; see merger.replayDeletions.
+//   - A key version destroyed in the current state stays destroyed, and its salt or key material in the backup is
+//     discarded.
+//   - A key version whose context or tenant has been deleted also stays destroyed; see merger.replayDeletions.
 //   - Access tokens issued before the restore are rejected, because some may have been revoked since the backup.
 //   - Pending approval requests are dropped, because they may have been decided since.
-//   - The message budgets of format 3 keys are reduced to budgetAfterRestore, because their use since the backup is
-//     unknown. Their contexts rotate on the first message.
+//   - Keys for ciphertext format 3 may encrypt only a limited number of messages, and their use since the backup is
+//     unknown. Their remaining allowance is therefore reduced to budgetAfterRestore, and their contexts rotate on the
+//     first message.
 //
-// Large sets of imported keys are spilled to a Scratch. If newScratch is nil, they stay in memory.
+// If there are many imported keys, they are stored in a temporary file from newScratch. If newScratch is nil, they stay
+// in memory.
 func (b *Backup) MergeInto(current *View, at int64, newScratch func() (Scratch, error)) (*View, error) {
 	db := New()
 	txn := db.Txn(true)
@@ -76,7 +80,7 @@ func (b *Backup) MergeInto(current *View, at int64, newScratch func() (Scratch, 
 	return NewView(db, current.applied), cmp.Or(b.view.DiskKeyError(), current.DiskKeyError())
 }
 
-// records yields the merged records of the restoreFromBackup tables.
+// records yields the restored records of every table whose restore mode is restoreFromBackup.
 func (m *merger) records(yield func(table string, record any)) {
 	for _, t := range tables {
 		if t.restoreMode != restoreFromBackup {
@@ -105,8 +109,8 @@ func (m *merger) records(yield func(table string, record any)) {
 	}
 }
 
-// legacyRecords is like records for imported keys. It merges both states in key order, because there can be too many
-// keys to sort.
+// legacyRecords yields the restored imported keys. It walks the backup and the current state side by side in primary
+// key order, because there can be too many imported keys to sort in memory.
 func (m *merger) legacyRecords(yield func(record any)) {
 	nextBackup, stopBackup := iter.Pull(legacyRecordsFrom(m.backup.txn, ""))
 	defer stopBackup()
@@ -142,8 +146,8 @@ func isPendingApproval(record any) bool {
 	return ok && a.State == directory.ApprovalPending
 }
 
-// PreservedSafeguards describes the current safeguards and keys that a restore would keep because the backup lacks them
-// or is less strict. It returns the first 100 and the total count.
+// PreservedSafeguards describes what a restore would keep from the current state: keys that the backup lacks, and
+// restrictions that are stricter than in the backup. It returns the first 100 descriptions and the total count.
 func (b *Backup) PreservedSafeguards(current *View) (kept []string, count int) {
 	m := newMerger(b, current, 0)
 	m.records(func(string, any) {})
@@ -203,7 +207,8 @@ func encodedRecord(record any) []byte {
 }
 
 const (
-	// countedFormat is the ciphertext format whose keys have a message budget.
+	// countedFormat is the ciphertext format in which a key may encrypt only a limited number of messages, so its use
+	// must be counted.
 	countedFormat = 3
 	// budgetAfterRestore is the number of messages that a restored format 3 key version may still encrypt. It lets
 	// nodes keep encrypting while the context rotates its key. In the worst case, the key had used its whole budget

@@ -13,8 +13,8 @@ import (
 // permissions and limits. Where the two differ, the stricter value wins, so that an operator cannot use a restore to
 // undo a tenant administrator's restrictions.
 //
-// Scheduled destructions are handled differently. If the record still exists, its current schedule applies. If only the
-// backup has the record, its waiting period is extended so that users have time to cancel.
+// Scheduled destructions are handled differently. If the key or tenant still exists, its current schedule applies. If
+// only the backup has it, the waiting period is extended so that users have time to cancel the destruction.
 type merger struct {
 	backup, current *View
 	// sameLineage is set if the current state belongs to the backup's cluster or was restored from this backup. In that
@@ -23,10 +23,12 @@ type merger struct {
 	at          int64
 	// tenantDeleted is set if a tenant in the backup has since been deleted.
 	tenantDeleted bool
-	// preserved describes the first maxPreservedListed preserved safeguards; preservedCount is their total.
+	// preserved describes the current restrictions and keys that the restore keeps, up to maxPreservedListed of them.
+	// preservedCount is their total number.
 	preserved      []string
 	preservedCount int
-	// newMasterNumbers maps imported master keys whose numbers collide with the backup to new numbers.
+	// newMasterNumbers maps the old number of an imported master key to its new number. A current master key is
+	// renumbered if the backup uses its number for a different key.
 	newMasterNumbers map[uint32]uint32
 }
 
@@ -50,8 +52,9 @@ func (m *merger) notePreserved(format string, args ...any) {
 	}
 }
 
-// deletedSinceBackup reports whether a backed-up record that is missing from an existing tenant was deleted
-// deliberately. A record that an earlier restore dropped does not count as deleted.
+// deletedSinceBackup reports whether a record that is in the backup but missing from the current state was deleted
+// deliberately. tenant and created are the record's tenant and creation time. It returns false if the tenant no longer
+// exists or if an earlier restore dropped the record.
 func (m *merger) deletedSinceBackup(tenant string, created int64) bool {
 	return m.sameLineage && m.current.Tenant(tenant).Record() != nil && !m.droppedByRestore(created)
 }
@@ -80,7 +83,8 @@ func (m *merger) destroyedMaster(tenant string, number uint32) *keys.LegacyMaste
 	if now == nil || now.Tenant != tenant || !now.Destroyed() {
 		return nil
 	}
-	// A cluster that was rebuilt from a backup has a new ID but the same keys, so also compare the key check values.
+	// A cluster that was rebuilt from a backup has a new cluster ID but the same imported master keys. Recognize that
+	// case by comparing the key check values.
 	then := first[keys.LegacyMaster](m.backup.txn, tableMasters, indexID, numberKey(number))
 	if m.sameLineage || then != nil && slices.Equal(then.KCV, now.KCV) {
 		return now
@@ -121,7 +125,7 @@ func (m *merger) merge(record any) any {
 		now := legacyKey(m.current.txn, r.Tenant, r.KeyID)
 		if now != nil && len(now.Sealed) > 0 && sameLegacyKey(now, r) {
 			next := *r
-			next.Sealed = now.Sealed // may have been resealed; see mergeVersion
+			next.Sealed = now.Sealed // may have been re-encrypted under a newer master key
 			return &next
 		}
 	case *keys.Usage:
@@ -212,8 +216,8 @@ func (m *merger) mergeUser(r *directory.User) *directory.User {
 	return &next
 }
 
-// essentialUsers returns the current users who must be kept so that every tenant has an owner, and the appliance an
-// operator, after the restore.
+// essentialUsers returns the current users who must be kept so that, after the restore, every tenant has an owner and
+// the appliance has an operator.
 func (m *merger) essentialUsers() []*directory.User {
 	left := map[string]bool{}
 	silent := *m
@@ -251,7 +255,7 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 		}
 		return &next
 	}
-	if now.KeyID != r.KeyID { // the backup's time applies to a replaced key, and a wrong clock may have set it
+	if now.KeyID != r.KeyID { // the key was replaced, so ignore the backup's NotBefore, which may be wrong
 		next.NotBefore = m.at
 	}
 	next.NotBefore = max(next.NotBefore, now.NotBefore)
@@ -312,8 +316,8 @@ func (m *merger) mergeNamedKey(r *keys.Object) *keys.Object {
 	return &next
 }
 
-// mergeVersion merges a key version. Destroyed, suspended and compromised versions keep that state. A version that was
-// merely rotated out becomes active again if it is active in the backup.
+// mergeVersion merges a key version. A version that is currently destroyed, suspended or compromised keeps that state.
+// A version that was only deactivated by a rotation becomes active again if it is active in the backup.
 func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 	next := *r
 	now := first[keys.Version](m.current.txn, tableVersions, indexID, r.ID)
@@ -333,8 +337,8 @@ func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 			next.Reason = now.Reason
 		}
 		weak := r.State == keys.Active || r.State == keys.Deactivated
-		// Keep the current state of a version that is scheduled for destruction if its state in the backup, such as
-		// active, would not allow that destruction.
+		// A version that is now scheduled for destruction may have a state in the backup, such as active, from which it
+		// cannot be destroyed. In that case, keep its current state.
 		pending := now.DestroyAt != 0 && !r.State.MayBecome(keys.Destroyed)
 		compromised := r.State != keys.Compromised && now.State == keys.Compromised
 		if weak && now.State == keys.Suspended || compromised || pending {
@@ -342,7 +346,7 @@ func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 			m.notePreserved("key version %s is %s", r.ID, now.State)
 		}
 		next.Leased = max(r.Leased, now.Leased)
-		next.Sealed, next.Origin = now.Sealed, now.Origin // the same key, possibly resealed since
+		next.Sealed, next.Origin = now.Sealed, now.Origin // may have been re-encrypted under a newer master key
 	}
 	c := m.backup.Tenant(r.Tenant).Context(r.Context)
 	if r.Object == "" && (r.Leased > 0 || c != nil && c.Format == countedFormat) {

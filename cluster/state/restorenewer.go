@@ -15,15 +15,15 @@ import (
 // because data may be encrypted with them:
 //
 //   - In a tenant that the backup has, every newer key version is kept, along with its context or named key.
-//   - If the backup has that context or named key, the newer version is deactivated and the backup's version is
-//     active.
+//   - If the backup also has that context or named key, the newer version is deactivated, and the version that is
+//     active in the backup becomes active again.
 //   - A tenant that the backup lacks is kept if it has keys.
 //
 // Enabled policies are also kept.
 func (m *merger) mergeNewer(record any) any {
 	tenant := tenantOf(record)
 	if master, ok := record.(*keys.LegacyMaster); ok && tenant == "" {
-		return master // its tenant was deleted; the record reserves the number
+		return master // its tenant was deleted; the record only reserves the key's number
 	}
 	if m.backup.Tenant(tenant).Record() == nil {
 		return m.mergeNewerTenant(tenant, record)
@@ -53,10 +53,10 @@ func (m *merger) mergeNewer(record any) any {
 	return nil
 }
 
-// mergeNewerTenant keeps a record of a tenant that the backup lacks.
+// mergeNewerTenant returns the restored form of a record whose tenant is not in the backup, or nil to drop the record.
 func (m *merger) mergeNewerTenant(tenant string, record any) any {
-	// Drop a newer tenant without keys, unless one of the backup's tenants has been deleted. The newer tenant may then
-	// have the only remaining operators.
+	// A tenant that is newer than the backup and has no keys is normally dropped. It is kept if one of the backup's
+	// tenants has since been deleted, because the newer tenant may then contain the only remaining operator accounts.
 	if now := m.current.Tenant(tenant); len(now.Versions()) == 0 && len(now.LegacyMasters()) == 0 && !m.tenantDeleted {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (m *merger) mergeNewerTenant(tenant string, record any) any {
 			return r
 		}
 		next := *r
-		next.NotBefore = m.at // a restore clears the refresh families that record revocations
+		next.NotBefore = m.at // revoke all earlier tokens, since a restore loses revocation records
 		return &next
 	}
 	return m.renumbered(record)
@@ -108,8 +108,8 @@ func (m *merger) mergeNewerVersion(v *keys.Version) *keys.Version {
 	return &next
 }
 
-// renumberLegacyMasters assigns new numbers to current imported master keys whose numbers the backup uses for different
-// keys.
+// renumberLegacyMasters assigns a new number to each current imported master key whose number the backup uses for a
+// different master key.
 func (m *merger) renumberLegacyMasters() {
 	last := uint32(max(m.backup.LegacyMasters(), m.current.LegacyMasters())) //nolint:gosec // the number of imported master keys is small
 	for record := range allRecords(m.current.txn, tableMasters) {
@@ -172,13 +172,14 @@ func findByPrimaryKey(txn *memdb.Txn, t table, record any) any {
 	return found
 }
 
-// tenantOf returns the tenant of a record from a restoreFromBackup table.
+// tenantOf returns the tenant ID of a record. The record must be from a table whose restore mode is restoreFromBackup.
 func tenantOf(record any) string {
 	tenant, _ := describeRecord(record)
 	return tenant
 }
 
-// describeRecord returns the tenant and display name of a record from a restoreFromBackup table.
+// describeRecord returns the tenant ID and display name of a record. The record must be from a table whose restore mode
+// is restoreFromBackup.
 func describeRecord(record any) (tenant, name string) {
 	switch r := record.(type) {
 	case *directory.Tenant:

@@ -37,7 +37,8 @@ func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 	}
 }
 
-// revokeAllPending calls revokePending without a time limit, once protocol version 3 is finalized.
+// revokeAllPending revokes all pending invitations, approvals and approval requests that a user created. It does
+// nothing until protocol version 3 is finalized.
 func revokeAllPending(txn *memdb.Txn, u *directory.User) {
 	if since3(txn) {
 		revokePending(txn, u, 0)
@@ -56,8 +57,8 @@ func revokePendingOfSession(txn *memdb.Txn, g command.Guarded, c command.EndSess
 	revokePending(txn, u, s.CreatedAt)
 }
 
-// isEnabledOperator reports whether the user who invited or approved a node is still an enabled operator. An empty user
-// stands for the appliance.
+// isEnabledOperator reports whether the user who invited or approved a joining node is still an enabled operator. It
+// returns true for an empty user ID, which stands for the appliance itself.
 func isEnabledOperator(txn *memdb.Txn, user string) bool {
 	if !since3(txn) || user == "" || user == applianceActor {
 		return true

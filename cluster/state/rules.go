@@ -22,14 +22,16 @@ type effect uint8
 
 const (
 	noEffects effect = 0
-	// changesPermissions means that a permission, context or key version state may change, which invalidates cached
-	// decisions. New credentials, counters and requests do not have this effect.
+	// changesPermissions means that a permission, a context or the state of a key version may change, which invalidates
+	// cached authorization decisions. Commands that only add credentials, usage counts or requests do not have this
+	// effect.
 	changesPermissions effect = 1 << iota
-	// revokesPermissions means that a permission may be revoked, so the proposer responds only once no node honors it.
+	// revokesPermissions means that a permission may be revoked, so the proposer responds only once no node honors that
+	// permission.
 	//
-	// One-time codes, budgets and pending requests do not need this effect: they are used only by other commands, which
-	// the log orders after the revocation. Key rotation does not need it either, because data encrypted under the
-	// previous version stays valid.
+	// Withdrawing a one-time code, message budget or pending request does not need this effect. Those are used only by
+	// other commands, and the log orders any later use after the withdrawal. Key rotation does not need it either,
+	// because data encrypted under the previous version stays valid.
 	revokesPermissions
 	// removesKeys means that key material is deleted from the state but remains in older log entries and snapshots.
 	removesKeys
@@ -41,7 +43,7 @@ const (
 	changesAndRevokes = changesPermissions | revokesPermissions
 )
 
-// rules has an entry for every command type except Once and Guarded.
+// rules has an entry for every command type except the wrappers command.Once and command.Guarded.
 var rules = map[reflect.Type]rule{}
 
 func init() { // avoids an initialization cycle through decideApproval
@@ -122,7 +124,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(containNode, changesAndRevokes|changesCluster),
 		ruleFor(setCustodians, noEffects),
 		ruleFor(recordCheckpoint, noEffects),
-		ruleFor(setAuditHold, changesAndRevokes), // revokes each node's permission to delete audit records
+		ruleFor(setAuditHold, changesAndRevokes), // no node may delete the held audit records afterward
 		ruleFor(releaseAuditHold, noEffects),
 		ruleFor(beginMasterKey, noEffects),
 		ruleFor(askMasterKey, noEffects),
@@ -139,7 +141,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(addPasskey, changesPermissions),
 		ruleFor(usePasskey, noEffects),
 		ruleFor(removePasskey, changesAndRevokes),
-		ruleFor(resealKeys, changesPermissions|removesKeys), // cached decisions hold the old sealed key
+		ruleFor(resealKeys, changesPermissions|removesKeys), // cached decisions contain the old encrypted key
 	} {
 		rules[r.commandType] = r
 	}

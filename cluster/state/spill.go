@@ -10,11 +10,12 @@ type Scratch interface {
 	Complete() error
 }
 
-// spillBytes is the size of a spilled frame, and so the most that a spillWriter buffers.
+// spillBytes is the size in bytes of each chunk of imported keys that a spillWriter writes to temporary storage. It is
+// also the most that a spillWriter buffers.
 const spillBytes = 64 << 10
 
-// spillWriter loads imported keys, in order, into a state. If they exceed one frame, they are written to a Scratch
-// instead of memory.
+// spillWriter loads imported keys, in order, into a state. If their total size exceeds spillBytes, they are stored in a
+// temporary file (a Scratch) instead of in memory.
 type spillWriter struct {
 	newScratch func() (Scratch, error)
 	scratch    Scratch // nil until the first flush
@@ -46,7 +47,7 @@ func (s *spillWriter) flush() (err error) {
 	return err
 }
 
-// finish loads or flushes any buffered keys and attaches the Scratch to the state.
+// finish stores any buffered imported keys. If a temporary file was used, it gives the state access to that file.
 func (s *spillWriter) finish() error {
 	if len(s.frame) == 0 {
 		return nil

@@ -79,7 +79,7 @@ var tables = []table{
 	}),
 	newTable(3, tableContexts, restoreFromBackup, func(r *directory.Context) []string { return []string{r.Tenant, r.Name} }, nil),
 	newTable(4, tableVersions, restoreFromBackup, func(r *keys.Version) []string { return []string{r.ID} }, secondaryIndexes[keys.Version]{
-		// The object is empty for the context's own key.
+		// r.Object is the name of a named key, or empty for a version of the context's own key.
 		indexContext: {of: func(r *keys.Version) []string { return []string{r.Tenant, r.Context, r.Object, numberKey(r.Number)} }},
 	}),
 	newTable(5, tableApplications, restoreFromBackup, func(r *directory.Application) []string { return []string{r.ID} },
@@ -151,13 +151,13 @@ func tableNamed(name string) table {
 	return tables[slices.IndexFunc(tables, func(t table) bool { return t.name == name })]
 }
 
-// numberKey formats a number as 10 digits, so that keys sort numerically.
+// numberKey formats a number as 10 digits, so that index keys sort numerically.
 func numberKey(number uint32) string { return fmt.Sprintf("%010d", number) }
 
 // secondaryIndexes maps the names of a table's secondary indexes to their definitions.
 type secondaryIndexes[R any] map[string]struct {
 	unique bool
-	// optional excludes records whose first key part is empty.
+	// optional leaves a record out of the index if the first part of its index key is empty.
 	optional bool
 	of       func(*R) []string
 }
@@ -180,15 +180,15 @@ func newTable[R any](number uint8, name string, restored restoreMode, id func(*R
 	}}
 }
 
-// indexer builds an index key from parts, each followed by a zero byte. Only the last part may contain a zero byte
-// (apply rejects IDs and names that do), so keys are unambiguous and none is a prefix of another. Unlike memdb's
-// indexers, it uses no reflection.
+// indexer builds an index key from string parts, each followed by a zero byte. Only the last part may itself contain a
+// zero byte; apply rejects IDs and names that do. Index keys are therefore unambiguous, and none is a prefix of
+// another. Unlike memdb's indexers, it uses no reflection.
 type indexer[R any] struct {
 	parts    func(*R) []string
 	optional bool
 }
 
-// FromObject returns the key of a record.
+// FromObject returns the index key of a record.
 func (x indexer[R]) FromObject(record any) (bool, []byte, error) {
 	r, ok := record.(*R)
 	if !ok {
@@ -205,7 +205,7 @@ func (x indexer[R]) FromObject(record any) (bool, []byte, error) {
 	return true, key, nil
 }
 
-// FromArgs returns the key of the given parts, which are strings.
+// FromArgs returns the index key made of the given parts, which must be strings.
 func (x indexer[R]) FromArgs(args ...any) ([]byte, error) {
 	n := 0
 	for _, a := range args {
@@ -222,7 +222,7 @@ func (x indexer[R]) FromArgs(args ...any) ([]byte, error) {
 	return key, nil
 }
 
-// PrefixFromArgs returns the key prefix shared by all records with the given leading parts.
+// PrefixFromArgs returns the index key prefix shared by all records with the given leading parts.
 func (x indexer[R]) PrefixFromArgs(args ...any) ([]byte, error) { return x.FromArgs(args...) }
 
 // New returns an empty state.
@@ -241,11 +241,11 @@ func New() *memdb.MemDB {
 	if err != nil {
 		panic(fmt.Sprintf("cluster: schema of the state: %v", err)) // the schema is constant and every test loads it
 	}
-	return db.Snapshot() // a snapshot skips change tracking for watchers, which is unused
+	return db.Snapshot() // a memdb snapshot skips watch notifications, which are not needed
 }
 
-// first returns the record with the given key parts, or nil. It panics on a memdb error, which can only be a bug
-// because the schema is fixed.
+// first returns the record whose index key has the given parts, or nil. It panics on a memdb error, which can only be a
+// bug because the schema is fixed.
 func first[R any](txn *memdb.Txn, table, index string, parts ...any) *R {
 	found, err := txn.First(table, index, parts...)
 	if err != nil {
@@ -255,8 +255,8 @@ func first[R any](txn *memdb.Txn, table, index string, parts ...any) *R {
 	return r
 }
 
-// all returns the records with the given key parts, in index order. If the index name ends in "_prefix", parts may be
-// just the leading parts.
+// all returns the records whose index key has the given parts, in index order. If the index name ends in "_prefix",
+// parts may be just the leading parts.
 func all[R any](txn *memdb.Txn, table, index string, parts ...any) []*R {
 	it, err := txn.Get(table, index, parts...)
 	if err != nil {
@@ -280,7 +280,8 @@ func put(txn *memdb.Txn, table string, record any) {
 	insert(txn, table, record)
 }
 
-// insert and remove modify a table without updating the record counts. They panic on error, because the schema is fixed.
+// insert and remove modify a table without updating the record counts used for quotas. They panic on error, which can
+// only be a bug because the schema is fixed.
 func insert(txn *memdb.Txn, table string, record any) {
 	if err := txn.Insert(table, record); err != nil {
 		panic(fmt.Sprintf("cluster: put a record into %s: %v", table, err))
@@ -293,7 +294,8 @@ func remove(txn *memdb.Txn, table string, record any) {
 	}
 }
 
-// replace stores a modified copy of r. Records are never modified in place, because views share them.
+// replace stores a copy of r that the function how has modified. Records are never modified in place, because
+// concurrent readers share them.
 func replace[R any](txn *memdb.Txn, table string, r *R, how func(*R)) command.Outcome {
 	next := *r
 	how(&next)
@@ -306,7 +308,7 @@ func drop(txn *memdb.Txn, table string, record any) {
 	remove(txn, table, record)
 }
 
-// dropWhere deletes the records with the given key parts that satisfy condition.
+// dropWhere deletes the records that match the given index key parts and satisfy condition.
 func dropWhere[R any](txn *memdb.Txn, table string, condition func(*R) bool, index string, parts ...any) {
 	for _, r := range all[R](txn, table, index, parts...) {
 		if condition(r) {
@@ -315,7 +317,7 @@ func dropWhere[R any](txn *memdb.Txn, table string, condition func(*R) bool, ind
 	}
 }
 
-// dropAll deletes the records with the given key parts.
+// dropAll deletes the records that match the given index key parts.
 func dropAll(txn *memdb.Txn, table, index string, parts ...any) {
 	it, err := txn.Get(table, index, parts...)
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// This file has iterators for tenant lists that can grow long. Each seeks directly to the first record of its span.
+// This file has iterators for a tenant's lists that can grow long. Each seeks directly to the first record of the
+// requested range (a directory.Span).
 
 // ContextsIn iterates over the tenant's contexts in order of name.
 func (t *TenantView) ContextsIn(s directory.Span) iter.Seq[*directory.Context] {

@@ -67,7 +67,7 @@ func scheduleTenantDeletion(txn *memdb.Txn, c command.ScheduleTenantDeletion) co
 	return accepted
 }
 
-// deleteTenant deletes a tenant and all its records. The numbers of its imported master keys stay reserved, because
+// deleteTenant deletes a tenant and all its records. The numbers of its imported master keys are never reused, because
 // they appear in HSM object labels.
 func deleteTenant(txn *memdb.Txn, c command.DeleteTenant) command.Outcome {
 	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)

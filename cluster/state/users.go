@@ -113,15 +113,16 @@ func deleteUser(txn *memdb.Txn, c command.DeleteUser) command.Outcome {
 	revokeSessions(txn, u.ID, [32]byte{})
 	withdrawApprovals(txn, u)
 	if t := first[directory.Tenant](txn, tableTenants, indexID, u.Tenant); since3(txn) && t.FirstUser == "" && firstUser(txn, u.Tenant) == u.ID {
-		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID }) // no other user inherits first-user status
+		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID }) // so that the next oldest user does not become the first user
 	}
 	revokeAllPending(txn, u)
 	dropUser(txn, u)
 	return accepted
 }
 
-// revokeSessions revokes a user's sessions except keep. It also revokes the unredeemed device logins that the user
-// approved, because an attacker with one of the sessions could have approved them.
+// revokeSessions revokes all of a user's sessions except the one whose token hash is keep. It also revokes the
+// unredeemed device logins that the user approved, because an attacker with one of the sessions could have approved
+// them.
 func revokeSessions(txn *memdb.Txn, user string, keep [32]byte) {
 	dropDevices(txn, func(d *directory.Device) bool { return d.User == user })
 	dropWhere(txn, tableSessions, func(s *directory.Session) bool { return s.Hash != keep }, indexOwner, user)
@@ -150,7 +151,7 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 		}
 		if c.By != "" {
 			before := directory.Recoveries(u.Controls)
-			if len(u.Passkeys) > 0 { // an earlier controller may have added a passkey, which outlives the password
+			if len(u.Passkeys) > 0 { // a previous holder of the account may have added a passkey
 				before = u.Controls
 			}
 			next.Controls = directory.AddControls(controlBy(txn, c.By, u.ID, false), before)
@@ -241,16 +242,16 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
 	if creator != nil && creator.Tenant != i.Tenant && (!creator.Has(directory.Operator) || hasOwner(txn, i.Tenant)) {
-		// An operator from another tenant may invite only the tenant's first owner.
+		// An operator from another tenant may invite users only while this tenant has no owner.
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
 	u := c.User
 	u.Tenant, u.Roles, u.Status, u.Revision = i.Tenant, i.Roles, directory.Enabled, 0
 	u.Controls, u.Passkeys = nil, nil
 	if u.Issuer == "" && since3(txn) && firstUser(txn, i.Tenant) != "" {
-		// The inviter knew the invitation code and could have created this account for themselves, so record that for
-		// dual control. The exceptions are identity provider accounts and the tenant's first user, who is necessarily
-		// chosen by the tenant's creator.
+		// The inviter knew the invitation code and could have created this account for themselves. Record that, so that
+		// dual control does not count them as two people. There are two exceptions: accounts at an identity provider,
+		// and the tenant's first user, whom the tenant's creator necessarily chooses.
 		u.Controls = controlBy(txn, i.CreatedBy, u.ID, true)
 	}
 	if u.Issuer != "" && since3(txn) {
@@ -290,8 +291,9 @@ func firstUser(txn *memdb.Txn, tenant string) string {
 	return first[directory.Tenant](txn, tableTenants, indexID, tenant).FirstUserID(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant))
 }
 
-// controlBy returns the entries to add to User.Controls when the user with ID by creates or modifies the account with
-// ID of. For made, see directory.ControlBy. Changes to one's own account are not recorded.
+// controlBy returns the entries to add to User.Controls when one user creates or modifies another user's account. The
+// parameter by is the acting user's ID, and of is the account's ID. For made, see directory.ControlBy. Changes to one's
+// own account are not recorded.
 func controlBy(txn *memdb.Txn, by, of string, made bool) []directory.Control {
 	u := first[directory.User](txn, tableUsers, indexID, by)
 	if u == nil || by == of {
@@ -369,7 +371,7 @@ func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {
 		// user is enabled again.
 		return disabledUser
 	case s.Hash == [32]byte{}:
-		// The zero hash means "none" in commands that name a session to keep.
+		// The zero hash is reserved: in commands that name a session to keep, it means no session.
 		return rejection(fault.Malformed, "the session has no hash")
 	case s.ExpiresAt <= s.CreatedAt:
 		return rejection(fault.Malformed, "the session ends before it begins")

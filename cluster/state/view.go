@@ -125,7 +125,7 @@ func (v *View) JoinsIn(s directory.Span) iter.Seq[*directory.Join] {
 // Tenant returns the view restricted to one tenant. It never returns nil; the view of an unknown tenant is empty.
 func (v *View) Tenant(id string) *TenantView {
 	if !validKey(id) {
-		id = "" // an ID with a zero byte could match another tenant's key prefix
+		id = "" // an ID with a zero byte could match another tenant's index keys
 	}
 	return &TenantView{view: v, id: id}
 }

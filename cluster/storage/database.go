@@ -32,8 +32,8 @@ func inUse(dir string) error {
 		dir, ErrInUse)
 }
 
-// openBolt opens the database without a persisted freelist, which would slow every write after log compaction. bbolt
-// rebuilds the list on open.
+// openBolt opens the bbolt database. It does not persist the freelist, because writing that list would slow every write
+// after a log compaction. bbolt rebuilds the list on open.
 func openBolt(path string) (_ *raftboltdb.BoltStore, err error) {
 	defer RecoverDamage(databaseFile, &err)
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
@@ -90,8 +90,8 @@ func fillDatabase(cfg Config, snaps *snapshotStore, path string) (err error) {
 	return cfg.Bootstrap(&logStore{store: bolt, keys: cfg.Keys, mark: m}, stable, snaps)
 }
 
-// checkEmpty prevents creating a new log in a directory that had one, which would look like a cluster that lost all its
-// data.
+// checkEmpty returns an error if dir contains traces of an earlier Raft log. Creating a new log there would make the
+// node look like a cluster that has lost all its data.
 func checkEmpty(dir string, keys *Keys) error {
 	const how = "the file is missing, although other Raft files exist"
 	entries, err := os.ReadDir(filepath.Join(dir, snapshotsDir))
@@ -112,7 +112,7 @@ func checkEmpty(dir string, keys *Keys) error {
 	if err := m.close(); err != nil {
 		return err
 	}
-	if !ok || reach > 1 { // an interrupted first start may leave the mark at 1
+	if !ok || reach > 1 { // an interrupted first start may leave the high-water mark at 1
 		return Damaged(databaseFile, how)
 	}
 	return nil

@@ -32,8 +32,8 @@ type highWaterMark struct {
 	name string
 }
 
-// These two files have the format of highWaterMark but are only hints. A missing or damaged file is treated as index 0,
-// and a power failure may leave an older index in it.
+// These two files each store a log index in the format of highWaterMark, but they are only hints. A missing or damaged
+// file is treated as index 0, and a power failure may leave an older index in it.
 const (
 	// appliedFile holds the last applied index. Entries up to it are committed, so no leader may truncate them.
 	appliedFile = "applied"
@@ -42,13 +42,14 @@ const (
 	externalMarkFile = "raft.mark"
 )
 
-// createMark creates a mark file atomically.
+// createMark atomically creates a file that stores a log index with a MAC; see highWaterMark.
 func createMark(dir, name string, keys *Keys, index uint64) error {
 	path := filepath.Join(dir, name)
 	return atomicfile.Write(path, keys.encodeMark(name, index), atomicfile.Options{TempPath: path + newSuffix})
 }
 
-// openMark opens a mark and returns its index. ok is false if the file is malformed or its MAC is invalid.
+// openMark opens a highWaterMark file and returns the log index stored in it. ok is false if the file is malformed or
+// its MAC is invalid.
 func openMark(dir, name string, keys *Keys) (m *highWaterMark, index uint64, ok bool, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {
@@ -70,7 +71,7 @@ func openMark(dir, name string, keys *Keys) (m *highWaterMark, index uint64, ok 
 	return m, binary.BigEndian.Uint64(data), true, nil
 }
 
-// openOptionalMark opens a mark, treating a missing or damaged one as index 0.
+// openOptionalMark is like openMark, but treats a missing or damaged file as log index 0.
 func openOptionalMark(dir, name string, keys *Keys) (m *highWaterMark, index uint64, err error) {
 	m, index, _, err = openMark(dir, name, keys)
 	if errors.Is(err, os.ErrNotExist) {
@@ -84,7 +85,7 @@ func openOptionalMark(dir, name string, keys *Keys) (m *highWaterMark, index uin
 	return m, index, nil
 }
 
-// encodeMark returns the content of the mark file with this name.
+// encodeMark returns the content of a highWaterMark file that has the given name and stores the given log index.
 func (k *Keys) encodeMark(name string, index uint64) []byte {
 	return append([]byte(markMagic), k.appendMAC(name, binary.BigEndian.AppendUint64(nil, index))...)
 }
@@ -96,7 +97,7 @@ func (m *highWaterMark) set(index uint64) error {
 	return nil
 }
 
-// setSynced sets the mark durably.
+// setSynced stores a log index in the file and syncs it to disk.
 func (m *highWaterMark) setSynced(index uint64) error {
 	if err := m.set(index); err != nil {
 		return err

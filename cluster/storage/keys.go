@@ -72,7 +72,7 @@ func (k *Keys) appendMAC(purpose string, data []byte) []byte {
 	return append(bytes.Clone(data), k.computeMAC(purpose, data)...)
 }
 
-// verifyMAC returns the data of data || MAC, or false if the MAC is invalid.
+// verifyMAC checks b, which has the form data || MAC. It returns the data and whether the MAC is valid.
 func (k *Keys) verifyMAC(purpose string, b []byte) ([]byte, bool) {
 	if len(b) < macBytes {
 		return nil, false

@@ -26,7 +26,7 @@ const (
 
 // SnapshotFile is a local snapshot. Read it as a stream to send it to a peer, or call Load to load it.
 type SnapshotFile struct {
-	*io.SectionReader // content without the outer layer
+	*io.SectionReader // content without the node's outer encryption layer
 	file              *os.File
 	keys              *Keys
 	id                string
@@ -44,7 +44,7 @@ func newSnapshotFile(file *os.File, keys *Keys, meta *raft.SnapshotMeta) (*Snaps
 	return &SnapshotFile{io.NewSectionReader(content, 0, size), file, keys, meta.ID}, err
 }
 
-// Close closes the file, unless Load passed it to a LazyFrames.
+// Close closes the file, unless Load has transferred ownership of it to a LazyFrames.
 func (f *SnapshotFile) Close() error {
 	if f.file == nil {
 		return nil
@@ -83,23 +83,23 @@ func (s *LazyFrames) Frame(i int) ([]byte, error) {
 	return encoded, nil
 }
 
-// frameIndex locates the frames of a LazyFrames. It is cached in an encrypted file next to the snapshot, so that the
-// next start can skip those frames. A missing or unreadable cache is rebuilt.
+// frameIndex holds the file offsets of the snapshot frames that are read on demand. It is cached in an encrypted file
+// next to the snapshot, so that the next start can skip those frames. A missing or unreadable cache is rebuilt.
 type frameIndex struct {
-	First   position `cbor:"1,keyasint"` // start of the first lazy frame
-	Behind  position `cbor:"2,keyasint"` // start of the frame after the last
-	Offsets []byte   `cbor:"3,keyasint"` // uint64 big-endian each
+	First   position `cbor:"1,keyasint"` // start of the first frame that is read on demand
+	Behind  position `cbor:"2,keyasint"` // end of the last such frame
+	Offsets []byte   `cbor:"3,keyasint"` // offset of each such frame, as a big-endian uint64
 	Summary []byte   `cbor:"4,keyasint"` // from RecordLoader.Summary
 }
 
 const (
 	offsetBytes = 8
-	// indexPurpose ends with the format version, which also covers the RecordLoader's summary. An index in another
-	// format fails to decrypt.
+	// indexPurpose is the associated data for encrypting a frameIndex. It ends with a format version, which also
+	// applies to the RecordLoader's summary. An index in another format fails to decrypt.
 	indexPurpose = "cryptoserve/snapshot-shelf/1"
 )
 
-// position is a frame boundary in a snapshot, with the reader's state at that point.
+// position is a boundary between two frames (encrypted chunks) of a snapshot, with the reader's state at that point.
 type position struct {
 	Number uint64 `cbor:"1,keyasint"` // number of the next frame
 	Offset int64  `cbor:"2,keyasint"`
@@ -116,8 +116,9 @@ func (r *recordReader) position() (position, error) {
 	return position{r.frames.Number(), r.frames.Offset(), r.count, digest}, err
 }
 
-// Load passes the snapshot's records to loader, like ReadSnapshot. The LazyFrames is nil if no frames were left on
-// disk. On error, the caller must discard the loaded records.
+// Load passes the snapshot's records to loader, like ReadSnapshot. The returned LazyFrames gives access to the records
+// that loader chose to leave on disk, and is nil if there are none. On error, the caller must discard the loaded
+// records.
 func (f *SnapshotFile) Load(loader RecordLoader) (applied uint64, _ *LazyFrames, err error) {
 	frames, header, err := f.keys.openSnapshot(io.NewSectionReader(f, 0, f.Size()))
 	if err != nil {
@@ -145,8 +146,8 @@ func (f *SnapshotFile) Load(loader RecordLoader) (applied uint64, _ *LazyFrames,
 	return header.Applied, s, nil
 }
 
-// load passes the snapshot's records to loader. If known is a cached index that matches the snapshot, load skips the
-// frames that stay on disk and reports skipped.
+// load passes the snapshot's records to loader. known is the cached frame index, or nil. If it matches the snapshot,
+// load skips the frames that stay on disk and returns skipped = true.
 func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameIndex) (skipped bool, err error) {
 	for {
 		at, err := r.position()
@@ -177,7 +178,7 @@ func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameInde
 	}
 }
 
-// skip advances r past the lazy frames.
+// skip advances r past the frames that are read on demand, using the cached index known instead of reading them.
 func (s *LazyFrames) skip(r *recordReader, loader RecordLoader, known *frameIndex) error {
 	digest := sha256.New()
 	if err := digest.(encoding.BinaryUnmarshaler).UnmarshalBinary(known.Behind.Digest); err != nil {
@@ -193,7 +194,8 @@ func (s *LazyFrames) skip(r *recordReader, loader RecordLoader, known *frameInde
 
 func (s *LazyFrames) size() int { return len(s.index.Offsets) / offsetBytes }
 
-// add records the position of a frame that was read.
+// add updates the index after reading the frame at the given position. leave means that the frame's records stay on
+// disk.
 func (s *LazyFrames) add(at position, leave bool) error {
 	begun, ended := s.size() > 0, s.index.Behind.Number > 0
 	switch {
@@ -215,12 +217,13 @@ func (s *LazyFrames) indexPath() string {
 	return filepath.Join(filepath.Dir(s.file.Name()), frameIndexFile)
 }
 
-// indexAssociatedData binds an index to its snapshot.
+// indexAssociatedData returns the associated data that binds a cached frame index to its snapshot.
 func (k *Keys) indexAssociatedData(s *LazyFrames) []byte {
 	return append(k.associatedData(indexPurpose), s.frames.ID()...)
 }
 
-// writeIndex encrypts and stores the frame index, adding the outer layer if the disk uses one.
+// writeIndex encrypts and stores the frame index. After a master key rotation, it also adds the outer encryption layer
+// (see outerlayer.go).
 func (k *Keys) writeIndex(s *LazyFrames) error {
 	encoded, err := command.Marshal(s.index)
 	if err != nil {

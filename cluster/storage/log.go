@@ -20,8 +20,8 @@ type logStore struct {
 	store raft.LogStore
 	keys  *Keys
 	mark  *highWaterMark
-	// markErr is the last error from raising the mark, or nil. It is not returned to Raft, because the entries
-	// themselves are durable.
+	// markErr is the last error from updating the high-water mark, or nil. It is not returned to Raft, because the log
+	// entries themselves are durable.
 	markErr atomic.Pointer[error]
 	// lastIndex is the index of the last entry, or 0 if unknown.
 	lastIndex    atomic.Uint64
@@ -30,23 +30,23 @@ type logStore struct {
 	writeStartedAt atomic.Int64
 
 	onLogConflict func(error)
-	// startupCache holds the entries read by verify, which Raft reads twice more at startup. It is nil once they are
-	// applied.
+	// startupCache holds the entries that verify read, because Raft reads them twice more at startup. It is nil once
+	// they are applied.
 	startupCache atomic.Pointer[entryRun]
 
 	applied            atomic.Uint64  // last applied index
-	externalMark       *highWaterMark // outside the directory; may be nil
-	externalMarkAtOpen uint64         // its value at Open; appends never lower it
+	externalMark       *highWaterMark // last log index, stored outside the directory; may be nil
+	externalMarkAtOpen uint64         // value of externalMark at Open; appends never lower it
 }
 
 // entryRun is an immutable run of consecutive log entries.
 type entryRun struct {
 	first uint64
 	list  []raft.Log
-	bytes int // total size of their commands
+	bytes int // total size of the entries' commands in bytes
 }
 
-// maxStartupCacheBytes limits the startup cache. Raft reads further entries from disk.
+// maxStartupCacheBytes limits the size of the log entries cached at startup. Raft reads further entries from disk.
 const maxStartupCacheBytes = 16 << 20
 
 func (e *entryRun) get(index uint64) *raft.Log {
@@ -146,8 +146,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 		c := *l
 		c.AppendedAt = c.AppendedAt.Round(0).UTC() // normalize to the stored form, which the MAC covers
 		if c.AppendedAt.IsZero() {
-			// The bootstrap entry has no time. Loss of a zero field would be undetectable, because the decoder skips
-			// unknown names.
+			// Raft's bootstrap entry has no timestamp, so give it one. The decoder skips fields with unknown names, so
+			// a corrupted field name leaves the field zero. That corruption would be undetectable if the field were
+			// zero to begin with.
 			c.AppendedAt = time.Unix(0, 0).UTC()
 		}
 		if err := s.keys.sealOuter(&c); err != nil {
@@ -224,7 +225,8 @@ func (s *logStore) DeleteRange(lowest, highest uint64) (err error) {
 	return s.drop(lowest, highest, last)
 }
 
-// drop deletes entries from a log that ends at last. If they include the last entry, it lowers the marks first.
+// drop deletes the entries from lowest to highest in a log that ends at last. If that includes the last entry, it first
+// lowers the high-water marks, so that the shorter log is not mistaken for data loss.
 func (s *logStore) drop(lowest, highest, last uint64) error {
 	s.startupCache.Store(nil)
 	if highest >= last && lowest > 0 {

@@ -13,21 +13,22 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Commands and snapshots are replicated encrypted under the storage key of the first master key, the only one that a
-// joining node has. After a master key rotation, each node adds an outer layer on its own disk, under the storage key
-// of the new generation.
+// Commands and snapshots are replicated encrypted under the storage key of the first master key, because a joining node
+// has no other master key. After a master key rotation, each node adds an outer layer of encryption on its own disk,
+// under the storage key of the new master key generation.
 //
 // A command with an outer layer is
 //
-//	0xFF || uint32(generation) || blob, sealed with the associated data lp("cryptoserve/log-cover/1") lp(cluster ID)
+//	0xFF || uint32(generation) || ciphertext, with the associated data lp("cryptoserve/log-cover/1") lp(cluster ID)
 //
 // and a snapshot is
 //
 //	magic(8) = "cscover" version(1) || uint32(generation) || frame stream, with "cryptoserve/snapshot-cover/1"
 //
-// where every frame but the last holds outerFrameBytes bytes.
+// Here lp prefixes a string with its length, and a frame stream is a sequence of encrypted chunks (see package seal).
+// Every frame but the last holds outerFrameBytes bytes.
 const (
-	outerMarker      = 0xFF // never the first byte of a sealed blob
+	outerMarker      = 0xFF // never the first byte of a ciphertext from package seal
 	outerMarkerBytes = 1 + 4
 
 	outerMagic       = "cscover\x01"
@@ -72,7 +73,8 @@ func (k *Keys) UseOuterKey(generation uint32) error {
 	return err
 }
 
-// activateOuterKey returns the key of a generation and ensures that no earlier generation is used for writes again.
+// activateOuterKey returns the storage key of a master key generation and ensures that no earlier generation is used
+// for writes again.
 func (k *Keys) activateOuterKey(generation uint32) (*seal.Key, error) {
 	key, err := k.outerKey(generation)
 	if err == nil {
@@ -81,7 +83,7 @@ func (k *Keys) activateOuterKey(generation uint32) (*seal.Key, error) {
 	return key, err
 }
 
-// outerKey returns the key of a generation, or ErrNoOuterKey.
+// outerKey returns the storage key of a master key generation, or ErrNoOuterKey.
 func (k *Keys) outerKey(generation uint32) (*seal.Key, error) {
 	k.outer.mu.RLock()
 	defer k.outer.mu.RUnlock()
@@ -92,7 +94,7 @@ func (k *Keys) outerKey(generation uint32) (*seal.Key, error) {
 	return key, nil
 }
 
-// observeGeneration raises the generation used for writes to at least generation.
+// observeGeneration makes future writes use the given master key generation, unless a later one is already in use.
 func (k *Keys) observeGeneration(generation uint32) {
 	k.outer.mu.RLock()
 	known := k.outer.current >= generation
@@ -105,14 +107,15 @@ func (k *Keys) observeGeneration(generation uint32) {
 	k.outer.current = max(k.outer.current, generation)
 }
 
-// currentOuterKey returns the key used for writes, or nil if the disk has no outer layer.
+// currentOuterKey returns the master key generation and storage key used for writes. The key is nil if the disk has no
+// outer encryption layer.
 func (k *Keys) currentOuterKey() (generation uint32, key *seal.Key) {
 	k.outer.mu.RLock()
 	defer k.outer.mu.RUnlock()
 	return k.outer.current, k.outer.keys[k.outer.current]
 }
 
-// sealOuter adds the outer layer to an entry's command.
+// sealOuter adds the outer encryption layer to a log entry's command, if the disk uses that layer.
 func (k *Keys) sealOuter(l *raft.Log) error {
 	generation, key := k.currentOuterKey()
 	if key == nil || l.Type != raft.LogCommand || len(l.Data) == 0 {
@@ -125,7 +128,8 @@ func (k *Keys) sealOuter(l *raft.Log) error {
 	return err
 }
 
-// openOuter reverses sealOuter. The caller must have verified the entry's MAC.
+// openOuter removes the outer encryption layer from a log entry's command. The caller must have verified the entry's
+// MAC.
 func (k *Keys) openOuter(l *raft.Log) error {
 	generation, sealed := outerGeneration(l)
 	if generation <= 1 {
@@ -150,13 +154,13 @@ func outerGeneration(l *raft.Log) (generation uint32, sealed []byte) {
 	return binary.BigEndian.Uint32(l.Data[1:]), l.Data[outerMarkerBytes:]
 }
 
-// outerWriter adds the outer layer to a snapshot.
+// outerWriter adds the outer encryption layer to a snapshot.
 type outerWriter struct {
 	frames *seal.FrameWriter
 	buffer []byte
 }
 
-// newOuterWriter returns nil if the disk has no outer layer.
+// newOuterWriter returns a writer that adds the outer encryption layer, or nil if the disk does not use that layer.
 func (k *Keys) newOuterWriter(w io.Writer) (*outerWriter, error) {
 	generation, key := k.currentOuterKey()
 	if key == nil {
@@ -187,7 +191,7 @@ func (c *outerWriter) Write(b []byte) (int, error) {
 
 func (c *outerWriter) finish() error { return c.frames.Write(c.buffer, true) }
 
-// openOuterSnapshot returns a snapshot without its outer layer, and the resulting size.
+// openOuterSnapshot returns a snapshot without its outer encryption layer, and the resulting size in bytes.
 func (k *Keys) openOuterSnapshot(r io.ReaderAt, size int64) (io.ReaderAt, int64, error) {
 	head := make([]byte, outerHeaderBytes)
 	if n, _ := r.ReadAt(head, 0); n < outerHeaderBytes || string(head[:len(outerMagic)]) != outerMagic {
@@ -209,7 +213,7 @@ func (k *Keys) openOuterSnapshot(r io.ReaderAt, size int64) (io.ReaderAt, int64,
 	return &outerReader{frames: frames, size: content, onVerified: func() { k.observeGeneration(generation) }}, content, nil
 }
 
-// outerSealedFrameBytes is the encrypted size of every outer frame but the last.
+// outerSealedFrameBytes is the size on disk of every chunk of the outer encryption layer except the last.
 const outerSealedFrameBytes = outerFrameBytes + seal.FrameOverhead
 
 // outerReader decrypts the outer layer of a snapshot. It is safe for concurrent use.

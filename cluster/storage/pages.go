@@ -73,7 +73,7 @@ func damagedPage(id uint64, format string, args ...any) error {
 
 // meta checks both meta pages and returns the root page of the newest transaction.
 func (c *pageCheck) meta() (root uint64, err error) {
-	// The page size comes from the first meta page; if it is wrong, the checksum fails too.
+	// Read the page size from the first meta page. That page's checksum, verified below, covers the size.
 	var head [pageHeaderBytes + metaBytes]byte
 	if _, err := c.file.ReadAt(head[:], 0); err != nil {
 		return 0, damagedPage(0, "read failed: %v", err)
@@ -233,9 +233,11 @@ func (c *pageCheck) page(id uint64) ([]byte, error) {
 	return p, nil
 }
 
-// elements calls visit for each element of a page, which must have the given flags, and returns the element count.
-// bbolt writes keys and values contiguously in element order, so a wrong count is detected when the first key does not
-// start right after the elements. For a branch page, the value is the child page ID.
+// elements calls visit for each element of a page, which must have the given flags, and returns the element count. For
+// a branch page, the value passed to visit is the child page ID.
+//
+// bbolt writes keys and values contiguously, right after the array of element headers. A corrupt element count is
+// therefore detected when the first key does not start where that array ends.
 func (c *pageCheck) elements(id uint64, p []byte, flags uint16, visit visitLeaf) (int, error) {
 	if len(p) < pageHeaderBytes || native.Uint16(p[8:]) != flags {
 		return 0, damagedPage(id, "unexpected page type")

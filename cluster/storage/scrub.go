@@ -10,14 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// scrubPages is the number of pages scrubbed per lock acquisition, usually 1 MiB.
+// scrubPages is the number of database pages examined per lock acquisition. With 4 KiB pages, that is 1 MiB.
 const scrubPages = 256
 
 // scrubber zeroes the free pages of raft.db, in which bbolt leaves old data until it reuses them.
 //
-// All database access goes through its lock, so no transaction runs while pages are scrubbed. The newest meta page then
-// determines which pages are in use; the older one matters only while the newer is being written. A crash during
-// scrubbing is harmless, because only free pages are modified.
+// All database access takes the scrubber's lock, so no transaction runs while pages are zeroed. With no transaction in
+// progress, the newer of bbolt's two meta pages alone determines which pages are in use. A crash during scrubbing is
+// harmless, because only free pages are modified.
 type scrubber struct {
 	path string
 	mu   sync.RWMutex
@@ -41,8 +41,8 @@ func (s *scrubber) scrub(ctx context.Context) (err error) {
 	return f.Sync()
 }
 
-// scrubRange zeroes the free pages among the scrubPages that start at offset from. It returns the next offset and the
-// file size.
+// scrubRange examines scrubPages pages, starting at file offset from, and zeroes those that are free. It returns the
+// next offset and the file size.
 func (s *scrubber) scrubRange(f *os.File, from int64) (next, size int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,14 +16,16 @@ import (
 
 // A snapshot is
 //
-//	magic(8) = "cssnap" 0 version(1) || a frame stream (see package seal)
+//	magic(8) = "cssnap" 0 version(1) || a stream of encrypted chunks, called frames (see package seal)
 //
-// with the associated data lp("cryptoserve/snapshot/1") lp(cluster ID). The first frame is the header and the last is
-// the trailer. The frames in between hold consecutive records, which are never split across frames.
+// The associated data is "cryptoserve/snapshot/1" followed by the cluster ID, each prefixed with its length. The first
+// frame is the header and the last is the trailer. The frames in between hold consecutive records, which are never
+// split across frames.
 const (
 	snapshotMagic   = "cssnap\x00\x01"
 	snapshotPurpose = "cryptoserve/snapshot/1"
-	// frameBytes is the target frame size. A frame exceeds it by at most one record.
+	// frameBytes is the target size in bytes of one encrypted chunk (frame) of a snapshot. A frame exceeds it by at
+	// most one record.
 	frameBytes = 64 << 10
 )
 

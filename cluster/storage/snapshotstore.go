@@ -47,7 +47,7 @@ type Sink struct {
 	raft.SnapshotSink
 	Meta  raft.SnapshotMeta
 	keys  *Keys
-	outer *outerWriter // nil without an outer layer
+	outer *outerWriter // nil without an outer encryption layer
 	local bool         // written by this node, not received
 	ended bool
 	check *streamVerifier
@@ -187,7 +187,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	}
 	for _, e := range entries {
 		if !e.IsDir() || strings.HasSuffix(e.Name(), unfinishedSuffix) {
-			continue // unfinished; the log still has its entries
+			continue // an unfinished snapshot; the log still has its entries
 		}
 		if err := s.checkMeta(e.Name()); err != nil {
 			return nil, err
@@ -235,8 +235,8 @@ const unfinishedSuffix = ".tmp"
 // dropUnfinished removes partial snapshots left by a crash. It must be called before Raft starts.
 func (s *snapshotStore) dropUnfinished() error {
 	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinishedSuffix))
-	// If a frame index was written while its snapshot was being removed, the directory remains with only that file.
-	// Remove such directories too.
+	// If the cached index of imported keys (frameIndexFile) was written while its snapshot was being removed, the
+	// snapshot directory remains with only that file. Remove such directories too.
 	indexes, wrong := filepath.Glob(filepath.Join(s.dir, "*", frameIndexFile))
 	err = errors.Join(err, wrong)
 	for _, path := range indexes {

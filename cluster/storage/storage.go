@@ -140,7 +140,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, onLogConflict: cfg.OnLogConflict}
 	s.stable = &stableStore{store: stable, keys: cfg.Keys, closed: cfg.Closed, retry: stableRetry}
 	err = s.verify(reach, marked)
-	if walErr != nil && !errors.Is(err, ErrWrongKey) { // a wrong key also explains the WAL error
+	if walErr != nil && !errors.Is(err, ErrWrongKey) { // report a wrong storage key instead, since it causes the WAL error
 		return nil, walErr
 	}
 	if err != nil {
@@ -210,7 +210,8 @@ func (s *Store) LastPosition() (rollback.Position, error) {
 	return rollback.Position{Term: l.Term, Index: last}, err
 }
 
-// verify checks everything except the snapshot content, which Raft loads next.
+// verify checks all stored data except the snapshot content, which Raft loads next. reach is the high-water mark, the
+// index that the log must reach, and marked reports whether that mark's MAC was valid.
 //
 // The log may end before the latest snapshot if the node was so far behind that the leader sent a snapshot instead of
 // entries.
@@ -225,7 +226,8 @@ func (s *Store) verify(reach uint64, marked bool) error {
 	}
 	n, err := s.logs.verify(reach, covered)
 	if !marked {
-		// If no entry verifies either, the cause is a wrong key and not corruption.
+		// The high-water mark failed verification. If no log entry verifies either, the cause is a wrong storage key
+		// and not corruption.
 		if n == 0 {
 			return fmt.Errorf("%w: the Raft log and its high-water mark were written under a different storage "+
 				"key or cluster ID; start the node with the HSM that belongs to this data directory", ErrWrongKey)
@@ -295,8 +297,8 @@ func (s *Store) WriteError() error {
 	return nil
 }
 
-// TermOf returns the term of an applied entry. For a compacted entry it returns the term of the latest snapshot, since
-// no entry between the two changed the state.
+// TermOf returns the term of the applied entry at index. If that entry has been compacted, it returns the term of the
+// latest snapshot instead, since no entry between index and the snapshot changed the state.
 func (s *Store) TermOf(index uint64) (uint64, error) {
 	var l raft.Log
 	err := s.logs.GetLog(index, &l)

@@ -16,7 +16,8 @@ import (
 
 const (
 	walFile = "tail"
-	// walBytes is the size of the WAL. The write that fills it waits 5 to 40 ms for the checkpoint.
+	// walBytes is the size of the write-ahead log (WAL) in bytes. The write that fills it waits 5 to 40 ms while the
+	// entries are moved to raft.db.
 	walBytes = 1 << 20
 )
 
@@ -28,8 +29,9 @@ var keyWALID = []byte("Tail")
 // and restarts the WAL under a new ID. That happens when the file is full, the log is truncated or the node is closed.
 // A clean shutdown removes the file.
 //
-// The first write after a checkpoint also syncs the high-water mark to disk. A lost WAL then leaves raft.db behind the
-// mark, which is detected even after a power failure, and even by older versions that ignore the WAL.
+// The first write after a checkpoint also syncs the high-water mark, the file that records the last log index. If the
+// WAL is then lost, raft.db ends before that index. The loss is therefore detected even after a power failure, and even
+// by older versions that ignore the WAL.
 type wal struct {
 	store  raft.LogStore // raft.db
 	stable *stableStore  // also raft.db
@@ -42,7 +44,7 @@ type wal struct {
 	writeMu            sync.Mutex // guards log changes and the fields below
 	file               *os.File   // nil before start
 	id                 []byte
-	offset             int64  // offset of the next group
+	offset             int64  // file offset of the next write
 	unacknowledgedFrom uint64 // first index that a failed write may have left in raft.db, or 0
 }
 
@@ -108,8 +110,8 @@ func (t *wal) clear() error {
 	return t.file.Sync()
 }
 
-// flushAndMark checkpoints the WAL. The next write is then the first in the WAL, so it syncs a high-water mark that
-// covers all existing entries.
+// flushAndMark moves the WAL's entries to raft.db. The next write is then the first in the WAL, and the first write
+// always syncs the high-water mark (the last log index) to disk.
 func (t *wal) flushAndMark() error {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
@@ -155,7 +157,7 @@ func (t *wal) close() error {
 
 // FirstIndex returns the index of the first entry, or 0 if the log is empty.
 func (t *wal) FirstIndex() (uint64, error) {
-	held := t.pending.Load() // load first: a checkpoint may move them to raft.db
+	held := t.pending.Load() // load first: a checkpoint may move these entries to raft.db
 	first, err := t.store.FirstIndex()
 	if first == 0 && held != nil {
 		first = held.first
@@ -209,7 +211,7 @@ func (t *wal) StoreLogs(logs []*raft.Log) (err error) {
 	}
 	if !follow || size > walBytes {
 		if err := t.store.StoreLogs(logs); err != nil {
-			if follow { // otherwise it overwrites earlier entries, which Raft never does
+			if follow { // only appends need cleanup; Raft never overwrites entries
 				t.unacknowledgedFrom = logs[0].Index
 				_ = t.dropUnacknowledged()
 			}

@@ -12,7 +12,7 @@ import (
 )
 
 // The WAL is a sequence of groups, one per StoreLogs call. Each group starts on a block boundary, so no write touches
-// data that is already durable.
+// data that is already durable. Sizes below are in bytes, and lp prefixes a value with its length.
 //
 //	group  length of entries(4) entries MAC(32), zero-padded to the end of the block
 //	entry  index(8) term(8) type(1) lp(time) lp(Extensions) length of data(4) data
@@ -45,7 +45,7 @@ func appendEntry(dst []byte, l *raft.Log) ([]byte, error) {
 
 var errNoEntries = errors.New("a group contains malformed log entries")
 
-// readEntries returns the entries of a group.
+// readEntries decodes the log entries of one WAL group (the entries written by one StoreLogs call).
 func readEntries(b []byte) (list []raft.Log, err error) {
 	// loader returns the next n bytes. If too few remain, it sets err and returns zeros.
 	loader := func(n uint32) []byte {
@@ -86,7 +86,8 @@ func (k *Keys) groupMAC(id []byte, at int64, entries []byte) []byte {
 	return k.computeMAC("tail", append(data, entries...))
 }
 
-// openGroup returns the entries of the group at offset at, or false if no valid group starts there.
+// openGroup verifies the WAL group at file offset at and returns its encoded entries. It returns false if no valid
+// group starts there.
 func (k *Keys) openGroup(id []byte, tail []byte, at int64) ([]byte, bool) {
 	b := tail[at:]
 	if len(b) < 4+macBytes {
@@ -99,9 +100,9 @@ func (k *Keys) openGroup(id []byte, tail []byte, at int64) ([]byte, bool) {
 	return rest[:n], hmac.Equal(rest[n:n+macBytes], k.groupMAC(id, at, rest[:n]))
 }
 
-// readGroups returns the entries in the WAL up to the first group with an invalid MAC. Such a group is normally a write
-// that a power failure interrupted. If a valid group follows it, the file is corrupt and damaged is true, because a
-// group is written only after its predecessor is durable.
+// readGroups returns the entries in the WAL up to the first group (one write) with an invalid MAC. Such a group is
+// normally a write that a power failure interrupted. A group is written only after its predecessor is durable, so if a
+// valid group follows the invalid one, the file is corrupt and damaged is true.
 func (k *Keys) readGroups(id, tail []byte) (list []raft.Log, damaged bool, err error) {
 	at, size := int64(0), int64(len(tail))
 	for at < size {

@@ -117,7 +117,8 @@ func (t *Transport) register(conn *tls.Conn, proto string, inbound bool) (*membe
 	return c, nil
 }
 
-// sendWelcome confirms acceptance to the dialer by sending this node's wall clock.
+// sendWelcome tells the dialer that its connection was accepted. The message is this node's wall clock time, from which
+// the dialer estimates the clock skew.
 func (c *memberConn) sendWelcome(now time.Time) error {
 	if err := c.SetWriteDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err

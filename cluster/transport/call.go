@@ -25,9 +25,10 @@ const (
 // Call sends a request to a node and returns its response. ctx's deadline is passed to the peer. The caller must not
 // modify request afterward, because it may still be queued when ctx is canceled.
 //
-// A *RemoteError is the peer's error response. ErrUnreachable means that the request was not sent, and comes with
-// ErrRefused if either node rejects the other. ErrInterrupted means that it was sent and the outcome is unknown. Both
-// also wrap ctx's error if that was the cause. ErrTooLarge means that the request exceeds MaxMessageBytes.
+// A *RemoteError is the peer's error response. ErrUnreachable means that the request was not sent; the error also wraps
+// ErrRefused if either node rejects the other. ErrInterrupted means that the request was sent and the outcome is
+// unknown. If ctx caused the failure, the error also wraps ctx's error. ErrTooLarge means that the request exceeds
+// MaxMessageBytes.
 func (t *Transport) Call(ctx context.Context, peer Peer, method string, request []byte) ([]byte, error) {
 	switch {
 	case len(request) > MaxMessageBytes:
@@ -74,7 +75,8 @@ func (t *Transport) call(ctx context.Context, peer Peer, method string, request 
 	}
 }
 
-// peerLink manages the connection to one node: at most one, dialed on demand by one goroutine for all waiting callers.
+// peerLink manages the single RPC connection to one peer. The connection is dialed on demand, and all waiting callers
+// share one dial attempt.
 type peerLink struct {
 	t     *Transport
 	peer  Peer
@@ -156,7 +158,8 @@ func (l *peerLink) get(ctx context.Context) (c *clientConn, fresh bool, err erro
 	return l.client, true, nil
 }
 
-// dial connects under the transport's context, because the first caller may give up before the others.
+// dial connects to the peer on behalf of all waiting callers. It uses the transport's context, because the caller that
+// started the dial may give up before the others.
 func (l *peerLink) dial(dialing chan struct{}) {
 	conn, err := l.t.connect(l.t.ctx, l.peer, protoNode)
 	l.mu.Lock()
@@ -244,8 +247,8 @@ func (c *clientConn) call(ctx context.Context, method string, request []byte) ([
 	}
 }
 
-// noResponseError returns ErrUnreachable if the request is still queued, and ensures that it is never sent. Otherwise
-// it returns ErrInterrupted.
+// noResponseError returns the error for a call that ends without a response. If the request is still queued, it ensures
+// that the request is never sent and returns ErrUnreachable. Otherwise it returns ErrInterrupted.
 func (c *clientConn) noResponseError(w *pendingCall, cause error) error {
 	if w.state.CompareAndSwap(stateQueued, stateAbandoned) {
 		return fmt.Errorf("node %s: %w: %w", c.conn.node, ErrUnreachable, cause)

@@ -14,8 +14,8 @@ import (
 const (
 	uriScheme = "cryptoserve"
 
-	// CertificateLifetime is the validity of a node certificate after issuance. CertificateBackdate extends it into the
-	// past, for peers whose clocks are behind.
+	// CertificateLifetime is how long a node certificate is valid after issuance. CertificateBackdate is how long
+	// before issuance its validity starts, to allow for peers whose clocks are behind.
 	CertificateLifetime = 24 * time.Hour
 	CertificateBackdate = 5 * time.Minute
 )

@@ -13,7 +13,7 @@ const (
 	maxHandshakes           = 64 // not authenticated yet
 	maxHandshakesPerAddress = 32
 	maxStreamsPerNode       = 64 // inbound Raft streams per peer
-	maxCallersPerNode       = 4  // normally one; the rest are left over from crashed processes
+	maxCallersPerNode       = 4  // inbound RPC connections per peer; normally one, more after a crash
 )
 
 // memberConn is a connection to an authenticated member. Close skips the TLS close_notify alert: all messages are
@@ -121,8 +121,8 @@ func (r *connRegistry) stop() {
 	r.done = true
 }
 
-// handshakeSet tracks the connections in their TLS handshake, oldest first. A client that holds many open evicts its
-// own connections first.
+// handshakeSet tracks the connections that are in their TLS handshake, oldest first. When a host reaches its own limit,
+// that host's oldest handshake is evicted, so one host cannot crowd out the others.
 type handshakeSet struct {
 	mu   sync.Mutex
 	all  *list.List // of *pendingConn

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// MaxMessageBytes is the size limit for a request or response.
+// MaxMessageBytes is the size limit in bytes for a request or response.
 const MaxMessageBytes = 4 << 20
 
 const (
@@ -79,7 +79,7 @@ func unexpectedEOF(err error) error {
 	return err
 }
 
-// appendHeader appends the header of a frame whose body has extra bytes.
+// appendHeader appends a frame header to b. extra is the length of the frame's body in bytes.
 func appendHeader(b []byte, kind byte, id uint64, extra int) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(frameHeaderBytes-4+extra)) //nolint:gosec // bounded by maxBodyBytes
 	return binary.BigEndian.AppendUint64(append(b, kind), id)
@@ -146,14 +146,14 @@ func parseErrorFrame(body []byte) (*RemoteError, error) {
 
 func truncate(s string, n int) string { return s[:min(len(s), n)] }
 
-// outgoingFrame is a queued frame, split so that a large payload is not copied.
+// outgoingFrame is a queued RPC frame. Its header and payload are kept separate, so that a large payload is not copied.
 type outgoingFrame struct {
 	head, payload []byte
 	// claim, if not nil, is called just before sending. The frame is skipped if it returns false.
 	claim func() bool
 }
 
-// framedConn is an RPC connection with a frame queue that one goroutine writes.
+// framedConn is an RPC connection with a queue of outgoing frames, which a single goroutine writes to the network.
 type framedConn struct {
 	conn      *memberConn
 	queue     chan outgoingFrame

@@ -14,7 +14,7 @@ import (
 const (
 	// maxCallTime caps a handler's timeout, and applies if the caller set none.
 	maxCallTime = time.Minute
-	// rpcIdleTimeout closes an idle connection. A live client pings more often than this.
+	// rpcIdleTimeout is how long the server keeps an idle connection open. A live client pings more often than this.
 	rpcIdleTimeout = time.Minute
 )
 

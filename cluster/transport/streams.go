@@ -15,8 +15,8 @@ type StreamLayer[A ~string] struct {
 	q *streamQueue
 }
 
-// Streams enables Raft streams on the port. They are rejected before this call and after the returned layer is closed.
-// A second call closes the previous layer.
+// Streams enables Raft streams on the cluster port and returns the layer that accepts them. Incoming streams are
+// rejected before this call and after the returned layer is closed. A second call closes the previous layer.
 func Streams[A ~string](t *Transport) *StreamLayer[A] {
 	q := &streamQueue{conns: make(chan net.Conn), done: make(chan struct{})}
 	if old := t.streams.Swap(q); old != nil {

@@ -20,8 +20,8 @@ const (
 // handshakeTimeout bounds the TLS handshake on both sides.
 const handshakeTimeout = 5 * time.Second
 
-// connectTimeout bounds the TCP connect. TCP retransmits after 1, 3 and 7 seconds, so a dial started during a partition
-// would otherwise keep waiting long after it healed.
+// connectTimeout bounds the TCP connect. TCP retransmits after 1, 3 and 7 seconds, so a dial started during a network
+// partition would otherwise keep waiting long after the partition has healed.
 const connectTimeout = time.Second
 
 // serverTLS holds the port's TLS configurations. Session tickets are disabled, so every connection is verified by a
@@ -52,8 +52,9 @@ func (t *Transport) newServerTLS() serverTLS {
 	return s
 }
 
-// forClient selects the TLS configuration by ALPN protocol. The client must offer exactly one, because the join
-// protocol needs no certificate and negotiation must not choose between security levels.
+// forClient selects the TLS configuration by ALPN protocol. The client must offer exactly one protocol. The join
+// protocol requires no client certificate and the others do, so ALPN negotiation must not be able to choose between
+// them.
 func (t *Transport) forClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if len(hello.SupportedProtos) != 1 {
 		return nil, errors.New("the client must offer exactly one ALPN protocol")
@@ -82,7 +83,7 @@ func (t *Transport) clientTLS(proto, node string) *tls.Config {
 	}
 }
 
-// certificate returns this node's certificate, with a key that logs signing failures.
+// certificate returns this node's certificate. Its private key is wrapped so that signing failures are logged.
 func (t *Transport) certificate() (*tls.Certificate, error) {
 	c, err := t.cfg.Certificate()
 	if err == nil && (c == nil || len(c.Certificate) == 0) {

@@ -96,7 +96,7 @@ type Transport struct {
 	streams    atomic.Pointer[streamQueue]
 	skews      sync.Map // node ID -> time.Duration
 	rejectedBy sync.Map // IDs of peers that rejected this node's last dial
-	slots      sync.Map // node ID -> semaphore for its inbound calls
+	slots      sync.Map // node ID -> semaphore that limits calls from that node
 
 	linksMu sync.Mutex
 	links   map[string]*peerLink // by node ID
@@ -107,7 +107,7 @@ type Transport struct {
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	mu     sync.Mutex // guards closed against wg.Go after wg.Wait
+	mu     sync.Mutex // guards closed, so that no goroutine starts after wg.Wait
 	closed bool
 	wg     sync.WaitGroup
 }
@@ -203,8 +203,8 @@ func (t *Transport) Skew(nodeID string) time.Duration {
 	return 0
 }
 
-// recordSkew records a peer's clock skew from its reported time and the round-trip time. It discards samples with a
-// round trip over one second, such as those that span a process pause.
+// recordSkew records a peer's clock skew, computed from the peer's reported time and the round-trip time. It discards
+// samples with a round trip over one second, such as those that span a process pause.
 func (t *Transport) recordSkew(nodeID string, peer time.Time, waited time.Duration) {
 	if waited < 0 || waited > time.Second {
 		return

@@ -16,14 +16,14 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// NewCheckpoint returns a fixed checkpoint of node-1's audit log with size records.
+// NewCheckpoint returns a deterministic checkpoint of node-1's audit log, covering the given number of records.
 func NewCheckpoint(size int64) command.RecordCheckpoint {
 	return SignedCheckpoint(checkpoint.Origin("cls_0123456789abcdef", "node-1"), 1, size, sha256.Sum256(fmt.Append(nil, size)))
 }
 
 var signedCheckpoints sync.Map
 
-// SignedCheckpoint returns a checkpoint of node-1, signed with test keys derived from key.
+// SignedCheckpoint returns an audit log checkpoint of node-1. The byte key is the seed of the test keys that sign it.
 func SignedCheckpoint(origin string, key byte, size int64, root [32]byte) command.RecordCheckpoint {
 	name := fmt.Sprint(origin, key, size, root)
 	if c, ok := signedCheckpoints.Load(name); ok {

@@ -66,7 +66,7 @@ func MembershipCommands() []command.Command {
 		command.CompleteJoin{ID: JoinID(4), At: 40})
 }
 
-// NewCustodians returns a key ceremony that replaces the one with ID replaces.
+// NewCustodians returns a command that records a key ceremony. replaces is the ID of the previous ceremony.
 func NewCustodians(id, replaces string) command.SetCustodians {
 	return command.SetCustodians{Replaces: replaces, Custodians: directory.Custodians{
 		ID: id, MadeAt: 5, Needed: 2, Shares: 3, PublicKey: Fill(550, 1), PrivateKey: Fill(2400, 2),

@@ -28,12 +28,13 @@ func NewContext(tenant, name, key string) command.CreateContext {
 	}
 }
 
-// Rotation rotates Seed's context "apple" in ten-a, whose first version is key 3.
+// Rotation returns a command that rotates the context "apple", which Seed creates in tenant ten-a. The new key version
+// has the given number and the ID KeyID("apple", key). The context's first version is KeyID("apple", 3).
 func Rotation(number uint32, key int) command.RotateContext {
 	return command.RotateContext{Version: NewVersion("ten-a", "apple", number, KeyID("apple", key))}
 }
 
-// LeaseOne draws one message from the budget of key 3 of Seed.
+// LeaseOne reserves one encryption from the message budget of the key version that Seed creates for the context "apple".
 var LeaseOne = command.LeaseUsage{Key: KeyID("apple", 3), Count: 1}
 
 func NewObjectVersion(tenant, context, object string, number uint32, id string) keys.Version {

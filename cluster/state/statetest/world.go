@@ -55,12 +55,12 @@ func User(tenant string, n int, roles ...directory.Role) command.CreateUser {
 func AppID(tenant string) string    { return "app-" + tenant }
 func FamilyID(tenant string) string { return "ref-" + tenant }
 
-// OrchardKey returns the ID of a FullTenant key version: 1 (deactivated) and 2 (active) belong to the context, and 3
-// (active) to the key Press.
+// OrchardKey returns the ID of key version i in the tenant that FullTenant creates with number n. Versions 1
+// (deactivated) and 2 (active) belong to the context Orchard. Version 3 (active) belongs to the named key Press.
 func OrchardKey(n byte, i int) string { return KeyID(Orchard, int(n)<<8|i) }
 
-// CodeHash returns the hash of credential i of tenant n: 1 session, 2 refresh token, 3 invitation, 4 device code, 5
-// session of user 2.
+// CodeHash returns the hash of credential i of tenant number n. The credentials are user 1's session (i = 1), a refresh
+// token (2), an invitation (3), a device code (4) and user 2's session (5).
 func CodeHash(n byte, i byte) [32]byte { return [32]byte(Fill(32, n<<4|i)) }
 
 // FullTenant returns the commands for a tenant with a record in every tenant table. Destroying a key needs two
