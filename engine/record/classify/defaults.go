@@ -14,8 +14,8 @@ const DefaultName = "default"
 // Defaults returns a new slice of the built-in contexts. They specify no region or retention, which depend on the
 // tenant's jurisdiction.
 //
-// The proposer copies these values into its commands, so rewording them affects only tenants created afterward and
-// never the state digest.
+// The node that creates a tenant copies these values into the Raft commands that it proposes. Rewording them therefore
+// affects only tenants created afterward, and cannot make nodes diverge.
 func Defaults() []Default {
 	return []Default{
 		{

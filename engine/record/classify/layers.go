@@ -81,9 +81,9 @@ var (
 	frequencies   = []Frequency{FrequencyHigh, FrequencyMedium, FrequencyLow, FrequencyRare}
 )
 
-// Layers is the user-supplied classification of a context's data. It is part of the replicated state, so field numbers
-// must never be changed or reused, and it has no floating-point fields, which encoders round differently. Values are
-// never modified in place and are safe for concurrent use.
+// Layers is the user-supplied classification of a context's data. It is part of the replicated state, so its CBOR field
+// numbers must never be changed or reused. For the same reason it has no floating-point fields, which encoders round
+// differently. Values are never modified in place and are safe for concurrent use.
 type Layers struct {
 	DataIdentity   DataIdentity   `cbor:"1,keyasint,omitempty"`
 	Regulatory     Regulatory     `cbor:"2,keyasint,omitempty"`

@@ -44,8 +44,8 @@ type Detail struct {
 	Alternatives []Alternative // always three
 }
 
-// Factor is one input and its consequence. Field is the dotted path of the input, or empty if the factor derives from
-// several inputs or an earlier consequence.
+// Factor is one input to the recommendation and its consequence. Field is the dotted path of the input in Layers. It is
+// empty if the factor derives from several inputs or from an earlier consequence.
 type Factor struct {
 	Field, Input, Consequence string
 }
@@ -62,8 +62,8 @@ type Alternative struct {
 // Thresholds used by the rules.
 const (
 	quantumHorizonDays     = 10 * DaysPerYear // longer lifetimes need quantum resistance
-	nationStateHorizonDays = 5 * DaysPerYear  // the same, against a nation state that records ciphertext
-	frameworkDays          = 90               // rotation under PCI-DSS and HIPAA
+	nationStateHorizonDays = 5 * DaysPerYear  // the lower threshold against a nation state
+	frameworkDays          = 90               // maximum key rotation period under PCI-DSS and HIPAA
 	lowLatencyMS           = 10
 	highOperationRate      = 1000
 )
@@ -175,7 +175,8 @@ func (r *resolver) otherAdversaries() []string {
 	return others
 }
 
-// raiseBits raises the minimum strength to 256 bits and returns a verb phrase that reflects whether it changed.
+// raiseBits raises the minimum strength to 256 bits. It returns the verb phrase for the rationale, which depends on
+// whether the minimum was already that high.
 func (r *resolver) raiseBits() string {
 	if r.out.MinimumSecurityBits >= 256 {
 		return "also requires"
@@ -314,7 +315,8 @@ func (r *resolver) hardware(field, input string) {
 	r.addFactor(field, input, "CPUs with AES instructions are recommended")
 }
 
-// handling adds factors for requirements that the application or operator must meet.
+// handling adds rationale for the requirements that the appliance cannot enforce, which the application or operator
+// must meet.
 func (r *resolver) handling() {
 	g, a := &r.l.Regulatory, &r.l.AccessPatterns
 	if a.SearchRequired {

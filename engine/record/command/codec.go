@@ -9,17 +9,19 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// Version is the version of the envelope and of every command body. A released command must not gain fields; add a new
-// command type instead, which older versions recognize as unknown. A record inside a command may gain an optional
-// (omitempty) field, which must stay empty until the cluster is finalized at the protocol version that introduced it.
-// RequiredVersion does not check this; the code that fills the field must.
+// Version is the encoding version of every command. A released command must not gain fields; add a new command type
+// instead, which older releases recognize as unknown.
+//
+// A record inside a command may gain an optional (omitempty) field. That field must stay empty until the cluster is
+// finalized at the protocol version that introduced it. RequiredVersion does not check this; the code that fills the
+// field must.
 const Version = 1
 
 var (
 	// ErrUnknown means that a command has a version or type from a newer release. A node that finds one in the log must
 	// stop, because it cannot apply it.
 	ErrUnknown = errors.New("unknown command")
-	// ErrMalformed means that the encoding is invalid in every version.
+	// ErrMalformed means that a command's encoding is invalid, as opposed to merely coming from a newer release.
 	ErrMalformed = errors.New("malformed command")
 )
 
@@ -44,8 +46,8 @@ func Encode(c Command) ([]byte, error) {
 	return Marshal(envelope{Version: Version, Type: number, Body: body})
 }
 
-// Decode decodes the output of Encode. It returns ErrUnknown for a version or type from a newer release and
-// ErrMalformed for any other input.
+// Decode decodes the output of Encode. It returns ErrUnknown for a version or type from a newer release, and
+// ErrMalformed for any other invalid input.
 func Decode(data []byte) (Command, error) { return decodeNested(nil, data) }
 
 // decodeNested decodes a command wrapped in outer, which is nil at the top level.
@@ -72,8 +74,8 @@ func decodeNested(outer Command, data []byte) (Command, error) {
 	return c, nil
 }
 
-// wrapper is a command that contains another. Decode also decodes the inner command, so that a node stops at the entry
-// that introduces an unknown command and not later, when it is executed.
+// wrapper is a command that contains another command. Decode also decodes the inner command. A node that does not know
+// the inner command therefore stops at this log entry, not at the later entry that would execute it.
 type wrapper interface{ Inner() (Command, error) }
 
 // Inner decodes the command that o wraps.

@@ -59,9 +59,9 @@ type CreateRefresh struct {
 	Family directory.RefreshFamily `cbor:"1,keyasint"`
 }
 
-// RotateRefresh replaces the newest token of a family. Presented must be the newest token or, since protocol version 3,
-// its predecessor. Any other token indicates reuse by a second party, so the family is revoked and the command is
-// rejected with fault.Unauthenticated. A family that expired before At is also rejected.
+// RotateRefresh replaces the newest token of a refresh token family. Presented must be the newest token or, since
+// protocol version 3, its predecessor. Any other token indicates reuse by a second party, so the family is revoked and
+// the command is rejected with fault.Unauthenticated. The command is also rejected if the family expired before At.
 type RotateRefresh struct {
 	Family    string   `cbor:"1,keyasint"`
 	Presented [32]byte `cbor:"2,keyasint"` // SHA-256 of the presented token
@@ -70,9 +70,9 @@ type RotateRefresh struct {
 	ExpiresAt int64    `cbor:"5,keyasint"` // expiry of the next token
 }
 
-// LeaseUsage reserves Count messages from a key version's message budget, which is keys.GCMRandomNonceLimit in total.
-// The outcome reports the number granted, which is lower than Count if the budget runs out, and the total reserved so
-// far. A version that cannot encrypt grants none.
+// LeaseUsage reserves Count encryptions with a key version, which may encrypt at most keys.GCMRandomNonceLimit messages
+// in total. The outcome reports the number granted, which is lower than Count if that limit is reached, and the total
+// reserved so far. Nothing is granted for a version whose state does not allow encryption.
 type LeaseUsage struct {
 	Key   string `cbor:"1,keyasint"`
 	Count uint64 `cbor:"2,keyasint"`
@@ -99,15 +99,16 @@ type SetKeyDisabled struct {
 	Disabled bool   `cbor:"3,keyasint"`
 }
 
-// CreateImport adds a key pair for importing a wrapped key and drops the tenant's imports that expired before its
-// CreatedAt.
+// CreateImport adds a single-use key pair for importing a wrapped key. It also drops the tenant's pending imports that
+// have expired by Import.CreatedAt.
 type CreateImport struct {
 	Import keys.Import `cbor:"1,keyasint"`
 }
 
-// ImportLegacy adds key versions from an upstream deployment. Masters holds the deployment's master key under an unused
-// number, or is empty if that key was imported earlier. Import, if set, is consumed as in CreateKey. An identical
-// existing key version is skipped; a conflicting one rejects the whole command.
+// ImportLegacy adds key versions from a deployment of upstream CryptoServe. Masters holds that deployment's master key,
+// with a number that is not yet in use, or is empty if the master key was imported earlier. Import, if set, is the ID
+// of the pending import that the command consumes. A key version that already exists is skipped if it is identical; if
+// it conflicts, the whole command is rejected.
 type ImportLegacy struct {
 	Tenant  string              `cbor:"1,keyasint"`
 	Import  string              `cbor:"2,keyasint,omitempty"`
@@ -132,9 +133,10 @@ type DestroyLegacy struct {
 	Reason string `cbor:"5,keyasint"`
 }
 
-// Guarded wraps a command that a user issued, so that it cannot take effect after the user has lost access. The inner
-// command is applied only if the user and session are unchanged since the operation was authorized; otherwise it is
-// rejected with fault.Unauthenticated. An approval request or decision inside it must name the same user.
+// Guarded wraps a command that a user issued, so that the command cannot take effect after the user has lost access.
+// The inner command is applied only if the user and session are unchanged since the operation was authorized; otherwise
+// it is rejected with fault.Unauthenticated. If the inner command is an approval request or decision, it must name the
+// same user.
 type Guarded struct {
 	Tenant   string   `cbor:"1,keyasint"`
 	User     string   `cbor:"2,keyasint"`
@@ -142,8 +144,8 @@ type Guarded struct {
 	Session  [32]byte `cbor:"4,keyasint"`           // session token hash
 	At       int64    `cbor:"5,keyasint"`           // time of authorization
 	Command  []byte   `cbor:"6,keyasint"`           // output of Encode; never another Guarded
-	// NoPasskey means that the operation was authorized for a session without a passkey. The command is rejected if the
-	// tenant has since required one.
+	// NoPasskey means that the operation was authorized for a session that did not use a passkey. The command is
+	// rejected if the tenant has since started to require a passkey.
 	NoPasskey bool `cbor:"7,keyasint,omitempty"`
 }
 
@@ -161,6 +163,6 @@ type Outcome struct {
 	// Approval is the state of the request after DecideApproval.
 	Approval directory.ApprovalState `cbor:"8,keyasint,omitempty"`
 	// Fenced is how long the proposer waited until no node honored the revoked permission, or 0 if the command revoked
-	// none. It is local to the proposal and never stored.
+	// nothing. It is set only on the proposing node and is never stored.
 	Fenced time.Duration `cbor:"-"`
 }

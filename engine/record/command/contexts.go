@@ -17,9 +17,10 @@ type DeletePolicy struct {
 	Name   string `cbor:"2,keyasint"`
 }
 
-// ChangeContext replaces a context's configurable fields: description, algorithm, algorithm policy, rotation, layers
-// and self-service. The revision must be one more than the current one, so a concurrent change causes a conflict. A new
-// algorithm or format requires a new Version, which becomes active as in RotateContext.
+// ChangeContext replaces a context's configurable fields: description, algorithm, algorithm policy, rotation, data
+// classification and self-service. Context.Revision must be one more than the current revision, so a concurrent change
+// causes a conflict. A new algorithm or format requires a new key version in Version, which becomes active as in
+// RotateContext.
 type ChangeContext struct {
 	Context directory.Context `cbor:"1,keyasint"`
 	Version *keys.Version     `cbor:"2,keyasint,omitempty"`

@@ -2,7 +2,8 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// SetCustodians replaces the custodians' recovery key, or adds to the keys wrapped for it.
+// SetCustodians replaces the key ceremony record. It either installs a new recovery key for the custodians, or adds
+// master keys wrapped under the existing recovery key.
 type SetCustodians struct {
 	Custodians directory.Custodians `cbor:"1,keyasint"`
 	// Replaces is the ID of the current ceremony, or empty if there is none. A mismatch is rejected with fault.Conflict.

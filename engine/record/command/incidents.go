@@ -2,8 +2,8 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// RevokeAccess revokes one access token and drops the application's revocations that have expired. An application can
-// have 1,000 revocations.
+// RevokeAccess revokes one access token. It also drops the application's revocation records for tokens that have
+// expired. An application can have 1,000 such records.
 type RevokeAccess struct {
 	Token directory.RevokedToken `cbor:"1,keyasint"`
 	At    int64                  `cbor:"2,keyasint"`

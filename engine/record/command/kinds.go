@@ -6,8 +6,8 @@ import "reflect"
 // build.
 var latestVersion uint32 = 4
 
-// LatestVersion returns the newest cluster protocol version that this build supports. A cluster writes commands only up
-// to its finalized version, which every active member supports.
+// LatestVersion returns the newest cluster protocol version that this build supports. A cluster does not use that
+// version until it has been finalized, which requires every active member to support it.
 func LatestVersion() uint32 { return latestVersion }
 
 // kinds lists the command types, indexed by the type number in their encoding, which must never be changed or reused.
@@ -127,7 +127,7 @@ func kindOf[C any](since uint32) kind {
 	}}
 }
 
-// kindNumbers maps each command type to its envelope number.
+// kindNumbers maps each command type to the type number in its encoding.
 var kindNumbers = func() map[reflect.Type]uint64 {
 	m := map[reflect.Type]uint64{}
 	for number, k := range kinds[1:] {
@@ -136,7 +136,7 @@ var kindNumbers = func() map[reflect.Type]uint64 {
 	return m
 }()
 
-// Kinds returns all command types in order of envelope number.
+// Kinds returns all command types in order of their type numbers.
 func Kinds() []reflect.Type {
 	list := make([]reflect.Type, 0, len(kinds)-1)
 	for _, k := range kinds[1:] {

@@ -12,9 +12,9 @@ type SetVersionState struct {
 	Reason string     `cbor:"5,keyasint,omitempty"`
 }
 
-// ScheduleDestruction schedules a key version's destruction for Wait milliseconds after At, or after the last approval
-// if directory.ActionDestroyKey requires approval. The version's state must allow destruction. Cancel cancels a
-// scheduled destruction.
+// ScheduleDestruction schedules a key version's destruction for Wait milliseconds after At. If the tenant requires
+// approval for key destruction, the wait starts at the final approval instead. The version's state must allow
+// destruction. If Cancel is set, the command cancels a scheduled destruction.
 type ScheduleDestruction struct {
 	Tenant string `cbor:"1,keyasint"`
 	Key    string `cbor:"2,keyasint"`
@@ -32,8 +32,8 @@ type DestroyVersion struct {
 	At     int64  `cbor:"3,keyasint"`
 }
 
-// SetMinimumVersion blocks the use of versions below Minimum, for a context's key or, if Object is set, a named key.
-// Minimum cannot exceed the newest version number.
+// SetMinimumVersion blocks the use of key versions below Minimum. It applies to the named key Object or, if Object is
+// empty, to the context's own key. Minimum cannot exceed the newest version number.
 type SetMinimumVersion struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Context string `cbor:"2,keyasint"`

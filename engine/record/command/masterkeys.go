@@ -4,9 +4,9 @@ import "cryptoserve/engine/record/directory"
 
 // BeginMasterKey starts the rotation to the next generation of the master key and wrapping keys.
 //
-// It is rejected while an earlier rotation is pending. The exception is a rotation that cannot finish, because its
-// Maker has left the cluster and no member holds its keys; the command then restarts it with a new Maker. Since
-// protocol version 4, Generation may skip numbers whose HSM labels are taken.
+// It is rejected while an earlier rotation is pending, unless that rotation cannot finish. That is the case if the node
+// chosen to generate the keys has left the cluster and no member holds them. The command then restarts the rotation
+// with the node Maker. Since protocol version 4, Generation may skip numbers whose HSM labels are already in use.
 type BeginMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Maker      string `cbor:"2,keyasint"` // node that generates the keys
@@ -22,7 +22,8 @@ type AskMasterKey struct {
 	Request    directory.MasterRequest `cbor:"3,keyasint"`
 }
 
-// GiveMasterKey delivers the keys to a requesting member, wrapped for the transfer key whose SHA-256 is JoinKey.
+// GiveMasterKey delivers the keys of a master key generation to a member that requested them. They are wrapped under
+// the public key from that member's request, and JoinKey is the SHA-256 of that public key.
 type GiveMasterKey struct {
 	Generation uint32                `cbor:"1,keyasint"`
 	Node       string                `cbor:"2,keyasint"`
@@ -46,23 +47,24 @@ type ActivateMasterKey struct {
 	At         int64  `cbor:"2,keyasint"`
 }
 
-// ResealKeys replaces stored keys with copies sealed under a newer master key. Keys that were changed or destroyed in
-// the meantime are skipped.
+// ResealKeys replaces stored keys with copies that are encrypted under a newer master key. Keys that were changed or
+// destroyed in the meantime are skipped.
 type ResealKeys struct {
 	Keys []ResealedKey `cbor:"1,keyasint"`
 	At   int64         `cbor:"2,keyasint,omitempty"`
 }
 
-// ResealedKey is the new sealed key for the record identified by Of, Tenant and ID.
+// ResealedKey is one stored key, re-encrypted under a newer master key. Of, Tenant and ID identify the record that
+// holds it.
 type ResealedKey struct {
 	Of     SealedIn `cbor:"1,keyasint"`
 	Tenant string   `cbor:"2,keyasint"`
 	ID     string   `cbor:"3,keyasint"`
-	Was    [32]byte `cbor:"4,keyasint"` // SHA-256 of the sealed key it replaces
+	Was    [32]byte `cbor:"4,keyasint"` // SHA-256 of the encrypted key that Sealed replaces
 	Sealed []byte   `cbor:"5,keyasint"`
 }
 
-// SealedIn identifies the type of record that holds a sealed key. The values are persisted.
+// SealedIn identifies the type of record that holds an encrypted (sealed) key. The values are persisted.
 type SealedIn uint8
 
 // Record types that hold sealed keys.
@@ -78,8 +80,9 @@ type RetireMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	By         string `cbor:"2,keyasint"` // the operator
 	At         int64  `cbor:"3,keyasint"`
-	// Abandon retires the generation without deleting any copy of it. If no member's HSM holds the generation, this is
-	// allowed even while records depend on it. It requires protocol version 4.
+	// Abandon retires the master key generation without deleting any copy of its keys. It is meant for lost keys: if no
+	// member's HSM holds the generation, it can be abandoned even while records depend on it. Abandon requires protocol
+	// version 4.
 	Abandon bool `cbor:"4,keyasint,omitempty"`
 }
 
@@ -101,8 +104,8 @@ type DropMasterKey struct {
 	Node       string `cbor:"2,keyasint"`
 }
 
-// CoverDisk records that a member has re-encrypted its Raft log and snapshots under a master key generation. Its disk
-// then needs only that generation and generation 1.
+// CoverDisk records that a member has re-encrypted its Raft log and snapshots under a master key generation. Reading
+// its disk then requires only that generation and generation 1, under which the cluster replicates its data.
 type CoverDisk struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Node       string `cbor:"2,keyasint"`

@@ -2,11 +2,13 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// Tick is the entry that the leader appends periodically to renew the members' leases, which allow them to serve from
-// local state; see package fence. It changes no records. A Tick without Refreshes serves as a barrier.
+// Tick is the log entry that the leader appends periodically to renew the members' leases. A member may serve from its
+// local state only while it holds a lease; see package fence. A Tick changes no records. One without Refreshes serves
+// as a barrier: a node that has applied it has also applied every earlier write.
 type Tick struct {
 	Refreshes []Refresh `cbor:"1,keyasint,omitempty"`
-	// Mark makes every node retain its state at this index for a while, so that digests can be compared.
+	// Mark makes every node retain its state at this log index for a while, so that the nodes' state digests can be
+	// compared.
 	Mark bool `cbor:"2,keyasint,omitempty"`
 }
 
@@ -16,12 +18,13 @@ type Refresh struct {
 	Nonce [16]byte `cbor:"2,keyasint"`
 }
 
-// DedupWindow is the number of log entries for which the outcome of a Once is retained.
+// DedupWindow is the number of log entries for which a command's outcome is retained to detect retries; see Once.
 const DedupWindow = 16384
 
 // Once makes a command idempotent, so that a member can retry a proposal whose result is unknown. A duplicate returns
-// the stored outcome of the first occurrence. A Once that lands more than DedupWindow entries after After is rejected
-// with fault.LedgerUnavailable, because an earlier outcome may already have been dropped.
+// the stored outcome of the first occurrence. If the command's log index exceeds the field After by more than
+// DedupWindow, an earlier outcome may already have been dropped, so the command is rejected with
+// fault.LedgerUnavailable.
 type Once struct {
 	ID      [16]byte `cbor:"1,keyasint"` // random; identifies the proposal
 	Command []byte   `cbor:"2,keyasint"` // output of Encode; never another Once
@@ -59,8 +62,8 @@ type DecideJoin struct {
 	At          int64                  `cbor:"6,keyasint"`
 }
 
-// CompleteJoin makes the node of an approved request an active member once its HSM holds the keys, and deletes the key
-// transfer.
+// CompleteJoin makes a joining node an active member, once its request is approved and its HSM holds the cluster's
+// keys. It also deletes the wrapped keys from the join request.
 type CompleteJoin struct {
 	ID string `cbor:"1,keyasint"`
 	At int64  `cbor:"2,keyasint"`
@@ -92,7 +95,8 @@ type SetBackupSchedule struct {
 	Schedule directory.BackupSchedule `cbor:"1,keyasint"`
 }
 
-// RecordBackup adds a run or completes a pending one. The oldest runs beyond directory.MaxBackupRuns are dropped.
+// RecordBackup adds the record of a backup, rehearsal or restore, or completes a pending record. The oldest records
+// beyond directory.MaxBackupRuns are dropped.
 type RecordBackup struct {
 	Run directory.BackupRun `cbor:"1,keyasint"`
 	// Follows applies when the command starts a scheduled run. It is the ID of the latest scheduled run of the same

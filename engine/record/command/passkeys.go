@@ -25,10 +25,10 @@ type UsePasskey struct {
 }
 
 // RemovePasskey removes one or all of a user's passkeys and revokes the sessions and device logins authenticated with
-// them. The session Keep stays valid, but no longer counts as passkey-authenticated.
+// them. The session whose token hash is Keep stays valid, but no longer counts as passkey-authenticated.
 type RemovePasskey struct {
 	Tenant  string   `cbor:"1,keyasint"`
 	User    string   `cbor:"2,keyasint"`
-	Passkey string   `cbor:"3,keyasint,omitempty"` // empty removes all
+	Passkey string   `cbor:"3,keyasint,omitempty"` // passkey ID; empty removes all of the user's passkeys
 	Keep    [32]byte `cbor:"4,keyasint"`
 }

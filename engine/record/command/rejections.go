@@ -47,7 +47,8 @@ type formattedRejection struct {
 	format  string
 }
 
-// formattedRejections returns a pattern for each rejection text that has verbs. %s matches a single word.
+// formattedRejections returns a regular expression for each rejection text that contains formatting verbs. In these
+// expressions, %d matches a number and %s a single word.
 var formattedRejections = sync.OnceValue(func() (list []formattedRejection) {
 	verbs := strings.NewReplacer("%d", `(\d+)`, "%s", `(\S+)`)
 	for _, r := range rejectionMessages {

@@ -1,10 +1,10 @@
 package command
 
-// rejectionMessages maps each rejection text of cluster/state to the message that callers see.
+// rejectionMessages maps each rejection text of package cluster/state to the message that callers see.
 //
-// The first text of each pair is protocol: outcomes are stored in the replicated state and hashed into its digest, so
-// it must stay byte for byte as released. The second can be reworded freely. Values that match the %d and %s verbs of
-// the first replace the %s verbs of the second, in order.
+// The first text of each pair must stay byte for byte as released, because command outcomes are stored in the
+// replicated state and hashed into its digest. The second text can be reworded freely. The values that match the %d and
+// %s verbs of the first text replace the %s verbs of the second, in order.
 var rejectionMessages = []struct{ frozen, message string }{
 	{
 		"%d records need this master key still: 'cryptoserve cluster master-key' says which",

@@ -8,9 +8,9 @@ type SetTenantStatus struct {
 	Status directory.Status `cbor:"2,keyasint"`
 }
 
-// ScheduleTenantDeletion disables a tenant and schedules its deletion for Wait milliseconds after At, or after the last
-// approval if directory.ActionDeleteTenant requires approval. Cancel cancels the deletion and leaves the tenant
-// disabled.
+// ScheduleTenantDeletion disables a tenant and schedules its deletion for Wait milliseconds after At. If tenant
+// deletion requires approval, the wait starts at the final approval instead. If Cancel is set, the command cancels the
+// deletion and leaves the tenant disabled.
 type ScheduleTenantDeletion struct {
 	Tenant string `cbor:"1,keyasint"`
 	At     int64  `cbor:"2,keyasint"`
@@ -25,8 +25,9 @@ type DeleteTenant struct {
 	At     int64  `cbor:"2,keyasint"`
 }
 
-// ChangeSettings replaces a tenant's settings. The revision must be one more than the current one (0 for the defaults),
-// so a concurrent change causes a conflict. It may require approval; see directory.ActionChangeSettings.
+// ChangeSettings replaces a tenant's settings. Settings.Revision must be one more than the current revision, which is 0
+// for the default settings, so a concurrent change causes a conflict. The command may require approval; see
+// directory.ActionChangeSettings.
 type ChangeSettings struct {
 	Tenant   string             `cbor:"1,keyasint"`
 	Settings directory.Settings `cbor:"2,keyasint"`

@@ -24,15 +24,16 @@ type DeleteUser struct {
 	User   string `cbor:"2,keyasint"`
 }
 
-// SetPassword replaces a user's password hash and revokes all sessions except Keep. If RehashOf is set, it only
-// rehashes the same password: it revokes nothing and is a conflict unless RehashOf equals the stored hash.
+// SetPassword replaces a user's password hash and revokes all of the user's sessions except the one whose token hash is
+// Keep. If RehashOf is set, the command only stores a new hash of the same password. It then revokes nothing, and is
+// rejected as a conflict unless RehashOf equals the stored hash.
 type SetPassword struct {
 	Tenant   string   `cbor:"1,keyasint"`
 	User     string   `cbor:"2,keyasint"`
 	Password string   `cbor:"3,keyasint"` // hash in PHC string format
 	Keep     [32]byte `cbor:"4,keyasint"` // session token hash; zero keeps none
 	RehashOf string   `cbor:"5,keyasint,omitempty"`
-	// By is the user who set the password, or empty if the account's owner did.
+	// By is the ID of the user who set the password, or empty if the user set their own password.
 	By string `cbor:"6,keyasint,omitempty"`
 }
 
@@ -47,15 +48,15 @@ type EndSession struct {
 	Hash [32]byte `cbor:"1,keyasint"`
 }
 
-// EndSessions revokes all of a user's sessions except Keep.
+// EndSessions revokes all of a user's sessions except the one whose token hash is Keep.
 type EndSessions struct {
 	Tenant string   `cbor:"1,keyasint"`
 	User   string   `cbor:"2,keyasint"`
 	Keep   [32]byte `cbor:"3,keyasint"`
 }
 
-// CreateInvitation adds an invitation and drops the tenant's invitations that expired before its CreatedAt. A tenant
-// can have 1,000.
+// CreateInvitation adds an invitation and drops the tenant's invitations that have expired by Invitation.CreatedAt. A
+// tenant can have 1,000 pending invitations.
 type CreateInvitation struct {
 	Invitation directory.Invitation `cbor:"1,keyasint"`
 }
@@ -86,7 +87,7 @@ type DecideDevice struct {
 	User     string `cbor:"3,keyasint"`
 	Approve  bool   `cbor:"4,keyasint"`
 	At       int64  `cbor:"5,keyasint"`
-	Passkey  string `cbor:"6,keyasint,omitempty"` // passkey of the deciding session
+	Passkey  string `cbor:"6,keyasint,omitempty"` // ID of the passkey that the deciding user signed in with
 	// SessionEnds is when the session of the deciding user expires. It is set since cluster protocol version 4.
 	SessionEnds int64 `cbor:"7,keyasint,omitempty"`
 }

@@ -14,7 +14,7 @@ type Grant struct {
 }
 
 // Application is a machine client. It authenticates with a client certificate or with access tokens signed by its own
-// key, which is either stored here in sealed form or held by the application.
+// private key. That key is either stored encrypted in this record or held by the application.
 type Application struct {
 	ID          string  `cbor:"1,keyasint"` // app_<slug>_<16 hex>
 	Tenant      string  `cbor:"2,keyasint"`
@@ -23,14 +23,16 @@ type Application struct {
 	Environment string  `cbor:"5,keyasint,omitempty"`
 	Status      Status  `cbor:"6,keyasint"`
 	Grants      []Grant `cbor:"7,keyasint"`
-	// KeyID is the kid that its access tokens must carry; PublicKey is the Ed25519 key (32 bytes) that verifies them.
+	// KeyID is the key ID (kid) that the application's access tokens must carry. PublicKey is the 32-byte Ed25519
+	// public key that verifies those tokens.
 	KeyID     string `cbor:"8,keyasint"`
 	PublicKey []byte `cbor:"9,keyasint"`
 	// SealedKey is the private key (a 32-byte seed), encrypted under the key that protects stored keys (the key-seal
 	// key). It is empty if the application holds the key.
 	SealedKey []byte `cbor:"10,keyasint,omitempty"`
 	CreatedAt int64  `cbor:"11,keyasint"`
-	// Certificate is the SHA-256 of the SubjectPublicKeyInfo of the client certificate that it may authenticate with.
+	// Certificate is the SHA-256 of the SubjectPublicKeyInfo of the client certificate that the application may
+	// authenticate with.
 	Certificate []byte `cbor:"12,keyasint,omitempty"`
 	// CreatedBy is the ID of the creating user, or empty if the appliance created the application.
 	CreatedBy string `cbor:"13,keyasint,omitempty"`

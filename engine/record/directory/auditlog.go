@@ -5,8 +5,8 @@ package directory
 type AuditLog struct {
 	Node   string `cbor:"1,keyasint"`
 	Origin string `cbor:"2,keyasint"` // the log's name in its checkpoints
-	// Keys verify the node's checkpoints, and Witness verifies its cosignatures on other nodes' checkpoints. All are
-	// C2SP signed-note verifier keys.
+	// Keys are the public keys that verify this node's checkpoints. Witness is the public key that verifies this node's
+	// cosignatures on other nodes' checkpoints. All are in the C2SP signed-note verifier key format.
 	Keys    []string `cbor:"3,keyasint"`
 	Witness string   `cbor:"4,keyasint"`
 	Size    int64    `cbor:"5,keyasint"` // number of records in the Merkle tree

@@ -48,14 +48,15 @@ type Context struct {
 	Allowed     []algs.Name `cbor:"12,keyasint,omitempty"`
 	MinimumBits uint16      `cbor:"13,keyasint,omitempty"`
 	QuantumSafe bool        `cbor:"14,keyasint,omitempty"`
-	// Ciphers and Modes, if set, further restrict the policy to algorithms with these components, such as AES and gcm
-	// (see package algs). If Allowed is empty, they define the allowed set.
+	// Ciphers and Modes, if set, further restrict the algorithm policy to algorithms with these components, such as the
+	// cipher AES and the mode gcm (see package algs). If Allowed is empty, Ciphers and Modes alone define the allowed
+	// algorithms.
 	Ciphers []string `cbor:"15,keyasint,omitempty"`
 	Modes   []string `cbor:"16,keyasint,omitempty"`
-	// MinimumVersion blocks all use of versions with lower numbers.
+	// MinimumVersion blocks all use of key versions with lower numbers.
 	MinimumVersion uint32 `cbor:"17,keyasint,omitempty"`
-	// RotationDays and RotateAfter trigger automatic rotation when the active version reaches that age or has encrypted
-	// approximately that many messages. Zero disables the trigger.
+	// RotationDays and RotateAfter trigger automatic key rotation: when the active version is RotationDays days old, or
+	// has encrypted approximately RotateAfter messages. Zero disables a trigger.
 	RotationDays uint16 `cbor:"18,keyasint,omitempty"`
 	RotateAfter  uint64 `cbor:"19,keyasint,omitempty"`
 	// SelfService lets developers grant the context to their own applications.
@@ -74,13 +75,14 @@ type Context struct {
 // ClientKeySecondsMax is the maximum value of ClientKeySeconds.
 const ClientKeySecondsMax = 3600
 
-// Consistency is the read consistency of authorization for a context. The zero value is Leased.
+// Consistency selects how a node ensures that it has seen all revocations before it authorizes a request in a context.
+// The zero value is Leased.
 type Consistency uint8
 
 // Consistency levels; see engine/DESIGN.md. The values are persisted.
 const (
-	Leased Consistency = 0 // uses the node's lease: no round trip, but assumes bounded clock drift
-	Strict Consistency = 1 // uses a barrier per request: a quorum round trip, but no clock assumption
+	Leased Consistency = 0 // checks the node's local lease: no round trip, but assumes bounded clock drift
+	Strict Consistency = 1 // syncs with the leader per request: a round trip, but no clock assumption
 )
 
 func (c Consistency) String() string {
@@ -141,7 +143,8 @@ func ParseEnforcement(name string) (Enforcement, bool) {
 	}
 }
 
-// Maximum lengths of a context name, in bytes, and of context descriptions and other descriptions, in characters.
+// ContextNameMax is the maximum length of a context name in bytes. ContextDescriptionMax is the maximum length of a
+// context's description in characters, and DescriptionMax is the same limit for other descriptions.
 const (
 	ContextNameMax        = 64
 	ContextDescriptionMax = 512

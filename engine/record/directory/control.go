@@ -3,23 +3,24 @@ package directory
 import "slices"
 
 // Control records that another user could have signed in to an account, so that dual control does not count the two as
-// independent. A user gains control by setting the account's password, creating it or sending its invitation, or by
-// controlling an account that did.
+// independent. A user gains control of an account by setting its password, creating it or sending its invitation.
+// Control is transitive: anyone who controls that user's account also gains control.
 type Control struct {
 	User string `cbor:"1,keyasint"`
 	// Made is set if the other user only created the account or made it an approver, and never knew its password.
 	Made bool `cbor:"2,keyasint,omitempty"`
 }
 
-// anyUser stands for every user. It replaces a list that would be longer than maxControls.
+// anyUser is a Control.User value that stands for every user. It replaces the entries of User.Controls if there would
+// be more than maxControls.
 const anyUser = "*"
 
 // maxControls limits the length of User.Controls.
 const maxControls = 64
 
-// ControlBy returns the controls that an account acquires through an action of the user by. They name by and every user
-// who controls by's account. made is true if by created the account or made it an approver, and false if by set its
-// password.
+// ControlBy returns the entries to add to an account's User.Controls after the user by has acted on that account. The
+// entries name the acting user and every user who controls the acting user's own account. made is true if the action
+// created the account or made it an approver, and false if it set the account's password.
 func ControlBy(by *User, made bool) []Control {
 	list := []Control{{User: by.ID, Made: made}}
 	for _, c := range by.Controls {
@@ -76,7 +77,7 @@ func CommonController(requester, approver *User, first string) string {
 	}
 	for _, c := range requester.Controls {
 		if _, ok := c.isRecovery(); ok {
-			continue // access recovery is handled by time; see Recovered
+			continue // an access recovery is not a user; see User.Recovered
 		}
 		if o, ok := approver.controlOf(c.User); ok && (c.User != first || !c.Made && !o.Made) {
 			return c.User

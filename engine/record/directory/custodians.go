@@ -5,8 +5,9 @@ import (
 	"fmt"
 )
 
-// Custodians records a key ceremony: the recovery key for which the cluster's keys are wrapped, and the commitments
-// that verify its shares. It contains no plaintext secrets, and every backup includes it unencrypted.
+// Custodians records a key ceremony. It holds the recovery key under which the cluster's master keys are wrapped, and
+// the commitments that verify the custodians' shares. It contains no plaintext secrets, and every backup includes it
+// unencrypted.
 type Custodians struct {
 	ID     string `cbor:"1,keyasint"` // ceremony ID: first 8 hex digits of SHA-256(PublicKey)
 	MadeAt int64  `cbor:"2,keyasint"`
@@ -27,8 +28,9 @@ type Custodians struct {
 type CustodianKeys struct {
 	Generation uint32      `cbor:"1,keyasint"`
 	Transfer   KeyTransfer `cbor:"2,keyasint"`
-	// Proof is set for generations after the first. It shows that the keys were wrapped by a holder of the first master
-	// key. That extends the trust in the first master key, which operators verify manually, to this generation.
+	// Proof is set for master key generations after the first. It shows that a holder of the first master key wrapped
+	// this generation. Operators verify only the first master key manually, and the proof extends that trust to this
+	// generation.
 	Proof []byte `cbor:"3,keyasint,omitempty"`
 }
 
@@ -70,7 +72,7 @@ func (c *Custodians) Has(m *MasterKey) bool {
 	return t != nil && t.Check.Equal(&m.Check)
 }
 
-// Wrapped returns the wrapped keys of a generation, or nil.
+// Wrapped returns the keys of a master key generation, wrapped under the custodians' recovery key, or nil.
 func (c *Custodians) Wrapped(generation uint32) *KeyTransfer {
 	for i := range c.Keys {
 		if c.Keys[i].Generation == generation {

@@ -31,8 +31,8 @@ type Cluster struct {
 	ID        string `cbor:"1,keyasint"`
 	CreatedAt int64  `cbor:"2,keyasint"`
 	MasterKCV []byte `cbor:"3,keyasint"` // key check value of the master key, 8 bytes
-	// CACertificate is the DER certificate of the cluster CA. CAKey is its private key, wrapped by the HSM under
-	// cs-wrap-private (AES-KWP, RFC 5649).
+	// CACertificate is the DER certificate of the cluster CA. CAKey is its private key, wrapped with AES-KWP (RFC 5649)
+	// under the HSM's wrapping key cs-wrap-private.
 	CACertificate []byte `cbor:"4,keyasint"`
 	CAKey         []byte `cbor:"5,keyasint"`
 	// CommandVersion is the finalized cluster protocol version; 0 means 1.
@@ -44,7 +44,7 @@ type Cluster struct {
 	Backups *BackupSchedule `cbor:"8,keyasint,omitempty"`
 	// TwoPeople requires dual control for operations that expose every tenant's data. OperatorEnded is the last time
 	// that an operator removed another operator who could have been their second approver. Dual control stays in force
-	// for a day after that.
+	// for a day after such a removal, even if no second approver is left.
 	TwoPeople     bool  `cbor:"9,keyasint,omitempty"`
 	OperatorEnded int64 `cbor:"10,keyasint,omitempty"`
 	// LegacyUsesSince is when usage tracking for imported keys began; 0 means at cluster creation.
@@ -59,9 +59,11 @@ type Cluster struct {
 	// RestoredFrom lists the backups from which this cluster and its predecessors were rebuilt after a site loss,
 	// oldest first. It is recorded since protocol version 4.
 	RestoredFrom []string `cbor:"21,keyasint,omitempty"`
-	// InheritedKeys means that the cluster started with another cluster's master key. Since protocol version 4.
+	// InheritedKeys means that the cluster started with another cluster's master key. It is recorded since protocol
+	// version 4.
 	InheritedKeys bool `cbor:"25,keyasint,omitempty"`
-	// TimesForced counts how often a node has forced a new cluster, which forks the Raft log. Since version 4.
+	// TimesForced counts how often a node has forced a new cluster after quorum loss, which forks the Raft log. It is
+	// recorded since protocol version 4.
 	TimesForced uint32 `cbor:"22,keyasint,omitempty"`
 }
 
@@ -82,6 +84,7 @@ type Tenant struct {
 	DeleteAt int64 `cbor:"5,keyasint,omitempty"`
 	// Settings are controlled by the tenant's owners; nil means the defaults.
 	Settings *Settings `cbor:"6,keyasint,omitempty"`
-	// FirstUser preserves the ID of the tenant's first user after that user is deleted; see CommonController.
+	// FirstUser preserves the ID of the tenant's first user after that user is deleted. Dual control treats the first
+	// user specially; see CommonController.
 	FirstUser string `cbor:"7,keyasint,omitempty"`
 }

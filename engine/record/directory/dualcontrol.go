@@ -5,9 +5,9 @@ import "slices"
 // dualControlGraceMillis is how long dual control stays in force after an operator removes the last second approver.
 const dualControlGraceMillis = 24 * 60 * 60 * 1000
 
-// DualControl evaluates dual control for operations that expose every tenant's data, such as a join, which transfers
-// the keys, or a restore, which can bring back any state. If enabled, it requires two operators whenever two
-// independent ones exist.
+// DualControl evaluates dual control for operations that expose every tenant's data. Examples are a join, which
+// transfers the master key to a new node, and a restore, which can bring back any state. If dual control is enabled,
+// such an operation requires two operators whenever two independent operators exist.
 type DualControl struct {
 	Cluster *Cluster
 	// Operators lists the enabled operators of all tenants. First returns a tenant's first user.
@@ -17,8 +17,8 @@ type DualControl struct {
 	At int64
 }
 
-// independent reports whether b qualifies as a second approver for a. That is not the case if a created b's account or
-// could have signed in to it, even if a is the tenant's first user.
+// independent reports whether user b qualifies as a second approver for user a. User b does not qualify if user a
+// created b's account or could have signed in to it. Here that also applies if a is the tenant's first user.
 func (p DualControl) independent(a, b *User) bool {
 	_, made := b.controlOf(a.ID)
 	return !made && CommonController(a, b, p.First(b.Tenant)) == ""

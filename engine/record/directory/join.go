@@ -83,12 +83,12 @@ func (c *Cluster) ProtocolVersion() uint32 {
 	return c.CommandVersion
 }
 
-// Since3 reports whether cluster protocol version 3 is finalized. Until then, every command must have the same result
-// as in the version 2 release.
+// Since3 reports whether cluster protocol version 3 is finalized. Until then, a member may still run the release that
+// supports only version 2, so every command must have the same result as in that release.
 func (c *Cluster) Since3() bool { return c.ProtocolVersion() >= 3 }
 
-// Since4 reports whether cluster protocol version 4 is finalized. Until then a node of the version 3 release may be a
-// member, so no command may store a new field or produce a result that differs from that release's.
+// Since4 reports whether cluster protocol version 4 is finalized. Until then, a member may still run the release that
+// supports only version 3, so no command may store a new field or have a different result than in that release.
 func (c *Cluster) Since4() bool { return c.ProtocolVersion() >= 4 }
 
 // ParseNodeKey parses a node's public key: an ECDSA P-256 SubjectPublicKeyInfo in DER.
@@ -107,7 +107,8 @@ func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	return key, nil
 }
 
-// joinKeyBits is the RSA modulus size of a join key.
+// joinKeyBits is the RSA modulus size of a join key, the public key under which the cluster's keys are wrapped for a
+// joining node.
 const joinKeyBits = 4096
 
 // CheckJoinKey verifies that spki is an RSA-4096 SubjectPublicKeyInfo in DER. The HSM validates the exponent.
@@ -156,7 +157,7 @@ func JoinCompleteDigest(id string, check *KeyCheckValues) [32]byte {
 	return sha256.Sum256(b)
 }
 
-// Equal reports whether two HSMs hold the same keys. Empty check values never match.
+// Equal reports whether two sets of key check values identify the same keys. Empty check values never match.
 func (k *KeyCheckValues) Equal(o *KeyCheckValues) bool {
 	return len(k.Master) > 0 && len(k.WrapPrivate) > 0 && len(k.WrapSecret) > 0 &&
 		bytes.Equal(k.Master, o.Master) && bytes.Equal(k.WrapPrivate, o.WrapPrivate) && bytes.Equal(k.WrapSecret, o.WrapSecret)

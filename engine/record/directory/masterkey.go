@@ -17,43 +17,45 @@ type MasterKey struct {
 	BeganAt    int64  `cbor:"3,keyasint"`
 	// Check holds the key check values; it is empty until the keys are generated.
 	Check KeyCheckValues `cbor:"4,keyasint"`
-	// ActiveAt is when the generation became the one used for new keys, or 0.
+	// ActiveAt is when this master key generation began to protect new keys, or 0.
 	ActiveAt int64 `cbor:"5,keyasint,omitempty"`
 	// RotateKeys requests a new version of every context's key and every named key once this generation is active.
 	RotateKeys bool `cbor:"6,keyasint,omitempty"`
-	// Holders lists the nodes that hold or have requested the keys, sorted by ID. Removed nodes stay listed, because
-	// their HSMs still hold the keys.
+	// Holders lists the nodes that hold or have requested this master key generation, sorted by ID. Removed nodes stay
+	// listed, because their HSMs still hold the keys.
 	Holders []MasterHolder `cbor:"7,keyasint,omitempty"`
 	// RetiredAt is when the generation was retired, or 0. Nodes delete a retired generation from their HSMs.
 	RetiredAt int64 `cbor:"8,keyasint,omitempty"`
 	// RetireBy and RetireAskedAt record a retirement request that awaits a second approver.
 	RetireBy      string `cbor:"9,keyasint,omitempty"`
 	RetireAskedAt int64  `cbor:"10,keyasint,omitempty"`
-	// Tenant is the tenant that uses the generation exclusively. If empty, the generation serves the cluster and all
-	// tenants without their own.
+	// Tenant is the tenant that uses this master key generation exclusively. If it is empty, the generation serves the
+	// cluster and all tenants that have no master key of their own.
 	Tenant string `cbor:"11,keyasint,omitempty"`
-	// LeftAt is when a stored key was last resealed from this generation to a newer one. Earlier backups may still
-	// depend on this generation.
+	// LeftAt is when a stored key was last re-encrypted from this master key generation to a newer one. Backups created
+	// before that time may still depend on this generation.
 	LeftAt int64 `cbor:"12,keyasint,omitempty"`
-	// Abandon means that the retirement, whether requested or completed, deletes no copy of the keys. It requires
-	// protocol version 4.
+	// Abandon means that retiring this master key generation deletes no copy of its keys. It applies to a requested or
+	// a completed retirement, and requires protocol version 4.
 	Abandon bool `cbor:"13,keyasint,omitempty"`
 }
 
-// Pending reports whether the rotation to this generation is in progress.
+// Pending reports whether the rotation to this master key generation is in progress.
 func (m *MasterKey) Pending() bool { return m.ActiveAt == 0 && m.RetiredAt == 0 }
 
-// Live reports whether the generation was activated and is not retired.
+// Live reports whether the master key generation was activated and is not retired.
 func (m *MasterKey) Live() bool { return m.ActiveAt != 0 && m.RetiredAt == 0 }
 
-// Canceled reports whether the rotation to this generation was canceled, at RetiredAt.
+// Canceled reports whether the rotation to this master key generation was canceled. RetiredAt is then the time of the
+// cancellation.
 func (m *MasterKey) Canceled() bool { return m.ActiveAt == 0 && m.RetiredAt != 0 }
 
-// Abandoned reports whether the generation was retired without deleting its keys.
+// Abandoned reports whether the master key generation was retired without deleting its keys.
 func (m *MasterKey) Abandoned() bool { return m.Abandon && m.RetiredAt != 0 }
 
-// RetireRequester returns the ID of the operator whose request to retire this generation awaits a second approver at
-// the given time. It returns "" if there is no unexpired request with the same abandon setting.
+// RetireRequester returns the ID of the operator whose request to retire this master key generation awaits a second
+// approver at the given time. It returns "" if there is no unexpired request, or if the request's Abandon setting
+// differs from abandon.
 func (m *MasterKey) RetireRequester(at int64, abandon bool) string {
 	if m.RetireAskedAt+RetireRequestLifetime > at && m.Abandon == abandon {
 		return m.RetireBy
@@ -64,20 +66,21 @@ func (m *MasterKey) RetireRequester(at int64, abandon bool) string {
 // RetireRequestLifetime is how long a retirement request waits for a second approver, in milliseconds.
 const RetireRequestLifetime = 24 * 60 * 60 * 1000
 
-// MasterHolder is a node that holds or has requested the keys of a generation.
+// MasterHolder is a node that holds or has requested the keys of a master key generation.
 type MasterHolder struct {
 	Node   string `cbor:"1,keyasint"`
 	HeldAt int64  `cbor:"2,keyasint,omitempty"` // when its HSM received the keys, or 0
-	// Request is the node's request, and Transfer holds the keys wrapped for it. Both are cleared once the node has the
-	// keys.
+	// Request is the node's request for the master key generation, and Transfer holds the keys wrapped for that node.
+	// Both are cleared once the node has the keys.
 	Request  *MasterRequest `cbor:"3,keyasint,omitempty"`
 	Transfer *KeyTransfer   `cbor:"4,keyasint,omitempty"`
-	// Covers means that the node has re-encrypted its Raft log and snapshots under this generation.
+	// Covers means that the node has re-encrypted its Raft log and snapshots under this master key generation.
 	Covers bool `cbor:"5,keyasint,omitempty"`
 }
 
-// MasterRequest is a node's request for the keys of a generation. It contains a transfer key generated in the node's
-// HSM, signed with the node key that was verified when the node joined.
+// MasterRequest is a node's request for the keys of a master key generation. It contains JoinKey, a public key that the
+// node's HSM generated for receiving the wrapped keys. The request is signed with the node key, which was verified when
+// the node joined.
 type MasterRequest struct {
 	NodeKey   []byte `cbor:"1,keyasint"` // both SubjectPublicKeyInfo, DER
 	JoinKey   []byte `cbor:"2,keyasint"`
@@ -95,7 +98,7 @@ func (r *MasterRequest) Digest(cluster, node string, generation uint32) [32]byte
 	return sha256.Sum256(lp.Append(lp.Append(b, string(r.JoinKey)), r.OAEP))
 }
 
-// Generated reports whether the keys exist in at least one HSM.
+// Generated reports whether at least one HSM has had the keys of this master key generation.
 func (m *MasterKey) Generated() bool { return len(m.Check.Master) > 0 }
 
 // Holder returns the entry for a node, or nil.
@@ -106,7 +109,7 @@ func (m *MasterKey) Holder(node string) *MasterHolder {
 	return nil
 }
 
-// Held reports whether a node's HSM holds the keys.
+// Held reports whether a node's HSM holds the keys of this master key generation.
 func (m *MasterKey) Held(node string) bool {
 	h := m.Holder(node)
 	return h != nil && h.HeldAt != 0

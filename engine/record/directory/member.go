@@ -29,8 +29,8 @@ func (s MemberStatus) String() string {
 	}
 }
 
-// Member is a node of the cluster. Records of removed members are kept so that their certificates stay rejected and
-// revocations wait for their leases to expire.
+// Member is a node of the cluster. The record of a removed member is kept for two reasons: its certificate must stay
+// rejected, and a permission revocation must wait until that node can no longer serve requests under its lease.
 type Member struct {
 	ID      string       `cbor:"1,keyasint"`
 	Name    string       `cbor:"2,keyasint"` // unique among active members
@@ -49,7 +49,7 @@ type Member struct {
 // JoinInvitation is a single-use authorization to request a join.
 type JoinInvitation struct {
 	ID        string   `cbor:"1,keyasint"`
-	Hash      [32]byte `cbor:"2,keyasint"` // SHA-256 of the code's secret
+	Hash      [32]byte `cbor:"2,keyasint"` // SHA-256 of the secret in the invitation code
 	CreatedBy string   `cbor:"3,keyasint"`
 	CreatedAt int64    `cbor:"4,keyasint"`
 	ExpiresAt int64    `cbor:"5,keyasint"`
@@ -99,8 +99,8 @@ type KeyCheckValues struct {
 	WrapSecret  []byte `cbor:"3,keyasint"`
 }
 
-// KeyTransfer holds the cluster's keys, wrapped with RSA-OAEP for a join key so that only the recipient's HSM can
-// unwrap them.
+// KeyTransfer holds the cluster's master key and wrapping keys for transfer to another HSM. They are wrapped with
+// RSA-OAEP under the recipient's public key, so that only the recipient's HSM can unwrap them.
 type KeyTransfer struct {
 	Master      []byte         `cbor:"1,keyasint"`
 	WrapPrivate []byte         `cbor:"2,keyasint"`
@@ -120,8 +120,9 @@ type Join struct {
 	Address    string     `cbor:"6,keyasint"`
 	API        string     `cbor:"7,keyasint,omitempty"`
 	Method     JoinMethod `cbor:"8,keyasint"`
-	// NodeKey and JoinKey are SubjectPublicKeyInfo in DER. JoinKey is set only for JoinWrap, and OAEP names the hash to
-	// use with it.
+	// NodeKey is the node's identity key. JoinKey is the RSA key under which the cluster's keys are wrapped for the
+	// node, and OAEP names the hash to use with it. JoinKey is set only for JoinWrap. Both keys are
+	// SubjectPublicKeyInfo in DER.
 	NodeKey []byte `cbor:"9,keyasint"`
 	JoinKey []byte `cbor:"10,keyasint,omitempty"`
 	OAEP    string `cbor:"11,keyasint,omitempty"`
@@ -134,14 +135,16 @@ type Join struct {
 	ExpiresAt      int64          `cbor:"17,keyasint"`
 	DecidedBy      string         `cbor:"18,keyasint,omitempty"`
 	DecidedAt      int64          `cbor:"19,keyasint,omitempty"`
-	// Transfer is set from approval until the node has the keys.
+	// Transfer holds the cluster's keys, wrapped for the joining node. It is set from approval until the node has
+	// imported them.
 	Transfer *KeyTransfer `cbor:"20,keyasint,omitempty"`
 	// InvitedBy is the user who created the invitation.
 	InvitedBy string `cbor:"21,keyasint,omitempty"`
 }
 
-// Fingerprint returns the value that the operator compares with the one that the joining node prints. It is the SHA-256
-// of the label "cryptoserve/join/1", the node ID, the node key and the join key, each prefixed with its length.
+// Fingerprint returns the join request's fingerprint, which the operator compares with the one that the joining node
+// prints. It is the SHA-256 of the label "cryptoserve/join/1", the node ID, the node key and the join key, each
+// prefixed with its length.
 func (j *Join) Fingerprint() [32]byte { return JoinFingerprint(j.Node, j.NodeKey, j.JoinKey) }
 
 // JoinFingerprint computes Join.Fingerprint on the joining node.
@@ -175,13 +178,14 @@ type NodeStatus struct {
 	Applied   uint64 `cbor:"7,keyasint,omitempty"` // last applied log index
 	LastIndex uint64 `cbor:"8,keyasint,omitempty"` // last index in its log
 	Term      uint64 `cbor:"9,keyasint,omitempty"`
-	// Lease is the node's remaining lease in milliseconds, or -1 for the unlimited lease of a single-node cluster.
+	// Lease is how much longer the node may serve from its local state without a renewal, in milliseconds. It is -1 in
+	// a single-node cluster, where the lease is unlimited.
 	Lease   int64  `cbor:"10,keyasint,omitempty"`
 	Skew    int64  `cbor:"11,keyasint,omitempty"` // clock offset from the observing node, in milliseconds
 	Program string `cbor:"12,keyasint,omitempty"`
 	// CommandVersion is the newest cluster protocol version that the node supports.
 	CommandVersion uint32 `cbor:"13,keyasint,omitempty"`
-	// LogWrite is its slowest recent write to the Raft log, in microseconds.
+	// LogWrite is the duration of the node's slowest recent write to the Raft log, in microseconds.
 	LogWrite int64 `cbor:"14,keyasint,omitempty"`
 }
 
@@ -201,7 +205,7 @@ type BackupSchedule struct {
 	Days            uint32 `cbor:"4,keyasint,omitempty"`
 	Weeks           uint32 `cbor:"5,keyasint,omitempty"`
 	Months          uint32 `cbor:"6,keyasint,omitempty"`
-	RehearseMinutes uint32 `cbor:"7,keyasint,omitempty"` // rehearsal interval; 0 disables rehearsals
+	RehearseMinutes uint32 `cbor:"7,keyasint,omitempty"` // minutes between restore rehearsals; 0 disables them
 	Revision        uint32 `cbor:"8,keyasint"`
 }
 
@@ -236,12 +240,12 @@ type BackupRun struct {
 // Succeeded reports whether the run completed without error.
 func (r *BackupRun) Succeeded() bool { return !r.Pending && r.Failed == "" }
 
-// Limits on schedules and runs.
+// Limits on backup schedules and on the records of backup runs.
 const (
 	MaxBackupRuns    = 200
 	MaxTriggeredRuns = 50 // counted within MaxBackupRuns
 	BackupMinutesMax = 366 * 24 * 60
-	BackupKeepMax    = 10000 // per retention rule
+	BackupKeepMax    = 10000 // backups kept per retention rule
 	BackupTextMax    = 500   // bytes in a failure reason
 	BackupNameMax    = 64    // bytes in a target name
 )

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Passkey limits. A credential ID has at most 1023 bytes (WebAuthn Level 3, section 4). passkeyKeyMax leaves room for
-// an RSA-4096 public key, which takes 530 bytes.
+// Passkey limits. A credential ID has at most 1023 bytes (WebAuthn Level 3, section 4). passkeyKeyMax is the maximum
+// size of a public key in bytes; an RSA-4096 public key takes 530 bytes.
 const (
 	PasskeysMax          = 20 // per user
 	PasskeyNameMax       = 64 // bytes

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// RecoveryNoticePeriod is how long administrators are notified of an access recovery, in milliseconds. During this
-// period, recovered accounts do not count toward dual control.
+// RecoveryNoticePeriod is how long administrators are notified of an access recovery, in milliseconds. An access
+// recovery is the emergency procedure, run on a node's host, that creates a new account. During this period, recovered
+// accounts do not count toward dual control.
 const RecoveryNoticePeriod = 7 * 24 * 60 * 60 * 1000
 
 // recoveryPrefix, followed by a timestamp, forms the pseudo user ID in User.Controls that marks an account as coming
@@ -29,8 +30,8 @@ func (c Control) isRecovery() (at int64, ok bool) {
 	return at, err == nil
 }
 
-// Recoveries returns the entry in list that marks the latest access recovery, if any. Unlike other controls, that entry
-// is kept when the account's password is reset.
+// Recoveries returns the entry in list that marks the latest access recovery, if any. Unlike the other entries of
+// User.Controls, that entry is kept when the account's password is reset.
 func Recoveries(list []Control) []Control {
 	var latest []Control
 	last := int64(-1)
@@ -42,8 +43,8 @@ func Recoveries(list []Control) []Control {
 	return latest
 }
 
-// Recovered returns the time of the access recovery that the account derives from, or 0 if there is none within
-// RecoveryNoticePeriod.
+// Recovered returns the time of the access recovery that created this account, or that created an account which then
+// gained control of this one. It returns 0 if there was no such recovery within the last RecoveryNoticePeriod.
 func (u *User) Recovered(now int64) int64 {
 	latest := int64(0)
 	for _, c := range u.Controls {

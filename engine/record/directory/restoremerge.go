@@ -25,7 +25,8 @@ func (r Rate) stricter(o Rate) Rate {
 	return Rate{PerSecond: min(r.PerSecond, o.PerSecond), Burst: StricterBound(r.Burst, o.Burst)}
 }
 
-// Stricter returns the stricter of two budgets, where nil means unlimited. If their windows differ, it returns o.
+// Stricter returns the stricter of two decryption budgets, where nil means unlimited. If their time windows differ, it
+// returns o.
 func (b *Budget) Stricter(o *Budget) *Budget {
 	if b == nil || o == nil || b.Seconds != o.Seconds {
 		return cmp.Or(o, b)
@@ -33,7 +34,8 @@ func (b *Budget) Stricter(o *Budget) *Budget {
 	return &Budget{Records: StricterBound(b.Records, o.Records), Bytes: StricterBound(b.Bytes, o.Bytes), Seconds: b.Seconds}
 }
 
-// Stricter returns settings in which each safeguard is the stricter of the two.
+// Stricter merges two sets of tenant settings. Each limit, waiting period and requirement in the result is the stricter
+// of the two.
 func (s *Settings) Stricter(o *Settings) *Settings {
 	next := &Settings{
 		AddressRate: s.AddressRate.stricter(o.AddressRate), SubjectRate: s.SubjectRate.stricter(o.SubjectRate),
@@ -100,7 +102,8 @@ func WeakerRoles(a, b []Role) []Role {
 	return list
 }
 
-// Stricter returns a copy of c in which each safeguard is the stricter of its values in c and o.
+// Stricter returns a copy of c in which each restriction, such as the status, algorithm policy and rotation period, is
+// the stricter of its values in c and o.
 func (c *Context) Stricter(o *Context) *Context {
 	next := *c
 	if o.Status != Enabled {
@@ -128,8 +131,9 @@ func stricterEnforcement(a, b Enforcement) Enforcement {
 	return a
 }
 
-// intersectAllowed returns the intersection of two lists, where an empty list allows everything. If they are disjoint,
-// it returns b, the list from the current state.
+// intersectAllowed returns the intersection of two allowlists, where an empty list allows everything. If the lists are
+// disjoint, an empty result would allow everything, so it returns b instead. In a restore, b is the list from the
+// current state.
 func intersectAllowed[T algs.Name | string](a, b []T) []T {
 	if len(a) == 0 || len(b) == 0 {
 		return slices.Concat(a, b)

@@ -51,16 +51,18 @@ type Settings struct {
 	Approvals []ApprovalRule `cbor:"5,keyasint,omitempty"`
 	// DestroyWait is the waiting period before a scheduled destruction, in milliseconds; 0 means DefaultDestroyWait.
 	DestroyWait int64 `cbor:"6,keyasint,omitempty"`
-	// Revision counts the changes.
+	// Revision counts the changes to the settings, so that concurrent updates can be detected.
 	Revision uint32 `cbor:"7,keyasint,omitempty"`
-	// PasskeyRoles lists the roles that require a passkey. A session created without one can only register a passkey.
+	// PasskeyRoles lists the roles that require a passkey. If a user with such a role signs in without a passkey, the
+	// session can only register a passkey.
 	PasskeyRoles []Role `cbor:"8,keyasint,omitempty"`
 }
 
 // DefaultDestroyWait is the default destruction waiting period: seven days, in milliseconds.
 const DefaultDestroyWait = 7 * 24 * 60 * 60 * 1000
 
-// Maximum budget window, in seconds, and maximum waiting period, in milliseconds.
+// maxWindow is the longest window of a decryption budget, in seconds. maxDestroyWait is the longest waiting period
+// before a destruction, in milliseconds.
 const (
 	maxWindow      = 366 * 24 * 60 * 60
 	maxDestroyWait = 366 * 24 * 60 * 60 * 1000

@@ -1,7 +1,7 @@
 package directory
 
-// Span selects the part of a sorted list whose keys follow After and start with Prefix. The zero Span selects the whole
-// list.
+// Span selects the part of a sorted list whose sort keys (names or IDs) come after After and start with Prefix. The
+// zero Span selects the whole list.
 type Span struct {
 	After  string
 	Prefix string

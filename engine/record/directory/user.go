@@ -54,11 +54,12 @@ type User struct {
 	DisplayName string `cbor:"11,keyasint,omitempty"`
 	// Revision counts the changes of roles and status.
 	Revision uint32 `cbor:"12,keyasint,omitempty"`
-	// PasswordBy is the other user who set the password. It is cleared when the account's owner sets one.
+	// PasswordBy is the ID of the user who set this account's password, if that was another user. It is cleared when
+	// the user sets their own password.
 	PasswordBy string `cbor:"13,keyasint,omitempty"`
-	// Controls lists the other users who could have signed in to this account. The list is kept when the account
-	// changes its own password, because anyone who knew the old password could have made that change. A password reset
-	// by another user replaces the list.
+	// Controls lists the other users who could have signed in to this account. The list is kept when the user changes
+	// their own password, because anyone who knew the old password could have made that change. A password reset by
+	// another user replaces the list.
 	Controls []Control `cbor:"14,keyasint,omitempty"`
 	// Passkeys can belong to both local and identity provider users.
 	Passkeys []Passkey `cbor:"15,keyasint,omitempty"`
@@ -93,7 +94,8 @@ type Session struct {
 	Provider string `cbor:"7,keyasint,omitempty"`
 	// Source is the client address of the sign-in.
 	Source string `cbor:"8,keyasint,omitempty"`
-	// Passkey is the ID of the passkey that authenticated this session or the session that approved it, or empty.
+	// Passkey is the ID of the passkey that authenticated this session, or empty. For a device login, it is the passkey
+	// of the session that approved the login.
 	Passkey string `cbor:"9,keyasint,omitempty"`
 }
 

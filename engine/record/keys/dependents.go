@@ -2,11 +2,13 @@ package keys
 
 // Kinds of records that depend on a master key generation. The values appear in the API.
 const (
-	// NeedDataKey is a key version derived from the master key. Its data cannot be decrypted without that generation.
+	// NeedDataKey is a key version derived from the master key. Data encrypted with it cannot be decrypted without that
+	// master key generation.
 	NeedDataKey = "data-key"
 	// NeedHSMKey is a non-exportable, HSM-protected key wrapped under the generation's wrapping keys.
 	NeedHSMKey = "token-key"
-	// NeedSealedKey is a stored key that nodes unseal in memory. It is resealed after a master key rotation.
+	// NeedSealedKey is a stored key that nodes decrypt in memory for use. It is re-encrypted after a master key
+	// rotation.
 	NeedSealedKey = "sealed-key"
 	// NeedImport is the key pair of a pending import.
 	NeedImport = "import"
@@ -28,7 +30,7 @@ type Need struct {
 	State State // set only for key versions
 }
 
-// Remedy describes when this kind of record stops depending on the generation.
+// Remedy describes when this kind of record stops depending on its master key generation.
 func (n Need) Remedy() string {
 	switch n.What {
 	case NeedDataKey:

@@ -3,9 +3,9 @@ package keys
 import "encoding/binary"
 
 // A key that is sealed (encrypted in software) or wrapped (by the HSM) under master key generation 2 or later starts
-// with the mark 0xFF || uint32(generation), big-endian. Generation 1 blobs have no mark, and cannot be mistaken for
-// marked ones: a sealed blob never starts with 0xFF (see package seal), and a wrapped blob is a multiple of 8 bytes
-// long (RFC 5649).
+// with the prefix 0xFF || uint32(generation), big-endian. Keys under generation 1 have no prefix. The two forms cannot
+// be confused: an unprefixed sealed key never starts with 0xFF (see package seal), and an unprefixed wrapped key is a
+// multiple of 8 bytes long (RFC 5649).
 const (
 	markFirst = 0xFF
 	markBytes = 1 + 4
@@ -20,7 +20,8 @@ func Mark(generation uint32) []byte {
 	return binary.BigEndian.AppendUint32([]byte{markFirst}, generation)
 }
 
-// SealedUnder returns the master key generation of a sealed blob, and the blob without its mark.
+// SealedUnder returns the master key generation under which a key was sealed (encrypted in software), and the sealed
+// key without its generation prefix.
 func SealedUnder(blob []byte) (generation uint32, rest []byte) {
 	if len(blob) < markBytes || blob[0] != markFirst {
 		return 1, blob
@@ -28,7 +29,7 @@ func SealedUnder(blob []byte) (generation uint32, rest []byte) {
 	return binary.BigEndian.Uint32(blob[1:]), blob[markBytes:]
 }
 
-// WrappedUnder is SealedUnder for a wrapped blob.
+// WrappedUnder is like SealedUnder for a key that the HSM wrapped.
 func WrappedUnder(blob []byte) (generation uint32, rest []byte) {
 	if len(blob)%wrapBlock != markBytes {
 		return 1, blob
@@ -36,10 +37,10 @@ func WrappedUnder(blob []byte) (generation uint32, rest []byte) {
 	return SealedUnder(blob)
 }
 
-// AuthorityUnder is like SealedUnder for a CA key, which may be wrapped or sealed.
+// AuthorityUnder returns the master key generation that protects a CA's private key, which may be wrapped or sealed.
 func AuthorityUnder(blob []byte) (generation uint32) {
 	if len(blob)%wrapBlock == 0 {
-		return 1 // wrapped, without a mark
+		return 1 // a wrapped key without a generation prefix
 	}
 	generation, _ = SealedUnder(blob)
 	return generation
@@ -58,7 +59,7 @@ func (v *Version) MasterKey() (generation uint32) {
 	return max(1, generation)
 }
 
-// Creator tells which cluster created the HSM objects of a master key generation. If the objects have different
+// Creator identifies the cluster that created the HSM objects of a master key generation. If the objects have different
 // creators, the highest of the values below applies.
 type Creator uint8
 
@@ -67,9 +68,9 @@ const (
 	NoObjects Creator = iota
 	// ThisCluster means that the objects carry this cluster's ID.
 	ThisCluster
-	// UnknownCreator means that they carry no cluster ID: they come from a vendor utility, from a cluster before
-	// protocol version 4, or from an HSM without CKA_ID.
+	// UnknownCreator means that the HSM objects carry no cluster ID. They come from a vendor utility, from a cluster
+	// before protocol version 4, or from an HSM that does not support CKA_ID.
 	UnknownCreator
-	// OtherCluster means that they carry another cluster's ID.
+	// OtherCluster means that the HSM objects carry another cluster's ID.
 	OtherCluster
 )

@@ -15,8 +15,8 @@ type Import struct {
 	Tenant     string     `cbor:"2,keyasint"`
 	Protection Protection `cbor:"3,keyasint"`           // protection of the key to import
 	Public     []byte     `cbor:"4,keyasint"`           // SubjectPublicKeyInfo in DER
-	Sealed     []byte     `cbor:"5,keyasint,omitempty"` // private key as PKCS#1 under the key-seal key, or
-	Wrapped    []byte     `cbor:"6,keyasint,omitempty"` // private key wrapped by the HSM
+	Sealed     []byte     `cbor:"5,keyasint,omitempty"` // for Host protection: the encrypted PKCS#1 private key
+	Wrapped    []byte     `cbor:"6,keyasint,omitempty"` // for HSM protection: the private key wrapped by the HSM
 	Hash       algs.Name  `cbor:"7,keyasint"`           // OAEP hash, determined by the HSM
 	CreatedAt  int64      `cbor:"8,keyasint"`
 	ExpiresAt  int64      `cbor:"9,keyasint"`
@@ -44,13 +44,13 @@ func (i *Import) Validate() error {
 }
 
 // LegacyMaster is the master key of an imported upstream CryptoServe deployment: the HKDF-Extract of its master secret
-// and salt, stored as an HSM object. It belongs to the importing tenant. After destruction, the record remains without
-// Wrapped to reserve its number.
+// and salt, stored as an HSM object. It belongs to the importing tenant. When the master key is destroyed, Wrapped is
+// cleared but the record remains, so that its number is not reused.
 type LegacyMaster struct {
 	Number    uint32 `cbor:"1,keyasint"` // n in the HSM label cs-legacy-<n>, from 1
 	Tenant    string `cbor:"2,keyasint"` // empty after the tenant is deleted
 	KCV       []byte `cbor:"3,keyasint"` // key check value, 8 bytes
-	Wrapped   []byte `cbor:"4,keyasint"` // for HSMs that lack the object
+	Wrapped   []byte `cbor:"4,keyasint"` // wrapped copy, for loading the key into other HSMs
 	CreatedAt int64  `cbor:"5,keyasint"`
 	// DestroyAt is the scheduled destruction time, or 0. Scheduling requires cluster protocol version 4.
 	DestroyAt int64 `cbor:"6,keyasint,omitempty"`
@@ -60,17 +60,17 @@ type LegacyMaster struct {
 // used during the waiting period.
 func (m *LegacyMaster) Scheduled() bool { return m != nil && m.DestroyAt != 0 }
 
-// Destroyed reports whether only the record of the master key is left.
+// Destroyed reports whether the master key's key material has been erased.
 func (m *LegacyMaster) Destroyed() bool { return len(m.Wrapped) == 0 }
 
-// LegacyUse returns the Usage.Key for an imported master key in one context.
+// LegacyUse returns the ID (Usage.Key) of the usage record for an imported master key in one context.
 func LegacyUse(master uint32, context string) string {
 	return fmt.Sprintf("%s%d/%s", legacyUse, master, context)
 }
 
 const legacyUse = "cs-legacy-"
 
-// ParseLegacyUse returns the master key number in a key from LegacyUse.
+// ParseLegacyUse returns the imported master key's number from a usage record ID that LegacyUse built.
 func ParseLegacyUse(key string) (master uint32, ok bool) {
 	rest, ok := strings.CutPrefix(key, legacyUse)
 	if !ok {
@@ -81,37 +81,39 @@ func ParseLegacyUse(key string) (master uint32, ok bool) {
 	return uint32(n), err == nil
 }
 
-// LegacyKey is a decrypt-only key version from an imported deployment. The record binds its ciphertexts to a tenant and
-// context.
+// LegacyKey is a decrypt-only key version from an imported upstream CryptoServe deployment. The record assigns the
+// key's ciphertexts to a tenant and context.
 type LegacyKey struct {
 	Tenant  string `cbor:"1,keyasint"`
 	KeyID   string `cbor:"2,keyasint"` // as in the ciphertexts; unique only within the tenant
 	Context string `cbor:"3,keyasint"`
 	Master  uint32 `cbor:"4,keyasint"`
-	// OriginalTenant and Number are the inputs of upstream's key derivation: "{context}:{tenant}:v{number}:sz{bytes}".
+	// OriginalTenant and Number are the tenant and version number in upstream CryptoServe's key derivation input,
+	// "{context}:{tenant}:v{number}:sz{bytes}".
 	OriginalTenant string `cbor:"5,keyasint"`
 	Number         uint32 `cbor:"6,keyasint"`
 	State          State  `cbor:"7,keyasint"`
 	CreatedAt      int64  `cbor:"8,keyasint"`
-	// Algorithm and Sealed are set for the key pair of a hybrid ciphertext. Sealed is the private key, in the expanded
-	// form of FIPS 203, under the tenant's key-seal key.
+	// Algorithm and Sealed are set only if the imported key is the key pair of a hybrid ciphertext. Sealed is the
+	// private key in the expanded form of FIPS 203, encrypted under the key that protects the tenant's stored keys.
 	Algorithm algs.Name `cbor:"9,keyasint,omitempty"`
 	Sealed    []byte    `cbor:"10,keyasint,omitempty"`
 }
 
-// LegacyCount is the number of imported keys that have the same tenant, context, imported master key, algorithm and
-// sealing generation.
+// LegacyCount is the number of imported keys in one group. The keys in a group have the same tenant, context, imported
+// master key and algorithm, and are encrypted under the same master key generation.
 type LegacyCount struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Context string `cbor:"2,keyasint"`
 	Master  uint32 `cbor:"3,keyasint"`
-	// Algorithm and SealedUnder, the sealing master key generation, are set only for key pairs.
+	// Algorithm and SealedUnder are set only for key pairs. SealedUnder is the master key generation under which their
+	// private keys are encrypted.
 	Algorithm   algs.Name `cbor:"4,keyasint,omitempty"`
 	SealedUnder uint32    `cbor:"5,keyasint,omitempty"`
 	Keys        int       `cbor:"6,keyasint"`
 }
 
-// Kind returns the LegacyCount that k is counted in, with Keys set to 0.
+// Kind returns the group in which k is counted, as a LegacyCount with Keys set to 0.
 func (k *LegacyKey) Kind() LegacyCount {
 	c := LegacyCount{Tenant: k.Tenant, Context: k.Context, Master: k.Master, Algorithm: k.Algorithm}
 	if len(k.Sealed) > 0 {

@@ -8,7 +8,7 @@ type Inventory map[string]InventoryEntry
 // InventoryEntry is one key, or a group of imported keys.
 type InventoryEntry struct {
 	Count      int
-	Generation uint32 // master key generation it needs; 0 or 1 is the first, which is never retired
+	Generation uint32 // master key generation that it needs; 0 and 1 both mean the first
 }
 
 // MasterKeyName is the name of a master key generation in an Inventory.
@@ -16,8 +16,8 @@ func MasterKeyName(generation uint32) string {
 	return "master/" + strconv.FormatUint(uint64(generation), 10)
 }
 
-// MissingFrom counts the current keys that a restore of the backup could not bring back. Either the backup lacks them,
-// or it holds them under a master key that has since been retired.
+// MissingFrom counts the current keys that a restore of the backup could not bring back. A key is missing if the backup
+// lacks it, or holds it under a master key that has since been retired.
 func (current Inventory) MissingFrom(backup Inventory) (missing int) {
 	for name, want := range current {
 		have := backup[name]

@@ -8,7 +8,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Purpose is the single use of a named key (SP 800-57 part 1, section 5.2). The zero value is unknown.
+// Purpose is the one kind of operation that a named key may be used for (SP 800-57 part 1, section 5.2). The zero value
+// is unknown.
 type Purpose uint8
 
 // Purposes. The values are persisted and must never be changed or reused.
@@ -47,7 +48,7 @@ var purposeOf = map[algs.Class]Purpose{
 	algs.ClassKEM:              PurposeKEM,
 	algs.ClassAgreement:        PurposeAgree,
 	algs.ClassPublicEncryption: PurposeEncrypt,
-	// Data is normally encrypted in a context; a symmetric named key encrypts inside the HSM.
+	// Data is normally encrypted with a context's own key. A symmetric named key is for encrypting inside the HSM.
 	algs.ClassAEAD: PurposeEncrypt,
 }
 
@@ -59,13 +60,13 @@ func PurposeOf(row algs.Row) Purpose {
 	return purposeOf[row.Class]
 }
 
-// Protection specifies where a key is used. The zero value is unknown.
+// Protection specifies whether a key is used in the node's memory or only inside the HSM. The zero value is unknown.
 type Protection uint8
 
 // Protection levels; see appliance/docs/security/keys.md. The values are persisted.
 const (
 	ProtectionUnknown Protection = 0
-	Host              Protection = 1 // sealed at rest, unsealed in the node's memory for use
+	Host              Protection = 1 // encrypted at rest, decrypted in the node's memory for use
 	HSM               Protection = 2 // generated and used in the HSM, never in plaintext outside it
 )
 

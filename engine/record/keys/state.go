@@ -35,7 +35,8 @@ const (
 	Process            // decrypt, verify, unwrap
 )
 
-// allowed lists the permitted classes for each state. Version.Allows adds an exception for compromised versions.
+// allowed lists the classes of key use that each state permits. Version.Allows adds an exception for compromised
+// versions.
 var allowed = map[State]map[Class]bool{
 	Active:      {Protect: true, Process: true},
 	Deactivated: {Process: true},

@@ -1,11 +1,11 @@
 package keys
 
 // Usage holds the operation counts of a key version. Nodes report periodically, so the counts lag by about a minute and
-// a crashed node's unreported counts are lost. In a command, the counts are increments.
+// a crashed node's unreported counts are lost. In a MergeUsage command, the counts are increments to add, not totals.
 type Usage struct {
 	Key         string `cbor:"1,keyasint"`
 	Tenant      string `cbor:"2,keyasint"`
-	Protected   uint64 `cbor:"3,keyasint,omitempty"` // operations
+	Protected   uint64 `cbor:"3,keyasint,omitempty"` // number of encrypt, sign and wrap operations
 	Processed   uint64 `cbor:"4,keyasint,omitempty"`
 	LastProtect int64  `cbor:"5,keyasint,omitempty"` // Unix milliseconds; 0 if never used
 	LastProcess int64  `cbor:"6,keyasint,omitempty"`

@@ -10,7 +10,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// DEKBits is the size of a format 4 data key, from which each message key is derived.
+// DEKBits is the size of a data key in ciphertext format 4, which derives a separate key for each message from the data
+// key.
 const DEKBits = 256
 
 // SaltBytes is the size of the salt for deriving a version's data key.
@@ -19,7 +20,8 @@ const SaltBytes = 32
 // GCMRandomNonceLimit is how many messages one key may encrypt with random 96-bit nonces: SP 800-38D section 8.3.
 const GCMRandomNonceLimit uint64 = 1 << 32
 
-// RotateAt is the value of Version.Leased at which a format 3 key is rotated automatically: 80% of GCMRandomNonceLimit.
+// RotateAt is the number of reserved encryptions (Version.Leased) at which a key for ciphertext format 3 is rotated
+// automatically. It is 80% of GCMRandomNonceLimit.
 const RotateAt = GCMRandomNonceLimit / 10 * 8
 
 // Version is the record of one key version. Records are never modified in place and are safe for concurrent use.
@@ -31,8 +33,9 @@ type Version struct {
 	State     State     `cbor:"5,keyasint"`
 	Algorithm algs.Name `cbor:"6,keyasint"`
 	Bits      uint16    `cbor:"7,keyasint"`
-	// Salt is SaltBytes random bytes. It is empty with deterministic derivation, where the master key alone reproduces
-	// the key and destroying the version does not shred it.
+	// Salt is the random input, SaltBytes long, for deriving the version's key from the master key. It is empty with
+	// deterministic derivation. In that case the master key alone reproduces the key, so destroying the version does
+	// not make its data unrecoverable.
 	Salt          []byte `cbor:"8,keyasint,omitempty"`
 	CreatedAt     int64  `cbor:"9,keyasint"` // Unix milliseconds, as all times in records
 	DeactivatedAt int64  `cbor:"10,keyasint,omitempty"`
@@ -42,27 +45,27 @@ type Version struct {
 	// Object is the named key that the version belongs to, or empty for a context's own key.
 	Object string `cbor:"12,keyasint,omitempty"`
 	// Public is the public key in its algorithm's encoding (see packages signature and kem). The private or secret key
-	// is in exactly one of Sealed, where it is encrypted under the tenant's key-seal key, and Wrapped, where it is
-	// wrapped by the HSM. All three fields are empty if the key is derived from the master key.
+	// is in either Sealed or Wrapped. Sealed is encrypted in software, under the key that protects the tenant's stored
+	// keys. Wrapped is wrapped by the HSM. All three fields are empty if the key is derived from the master key.
 	Public  []byte `cbor:"13,keyasint,omitempty"`
 	Sealed  []byte `cbor:"14,keyasint,omitempty"`
 	Wrapped []byte `cbor:"15,keyasint,omitempty"`
 	// Imported means that the key was generated outside the appliance.
 	Imported bool `cbor:"16,keyasint,omitempty"`
-	// DestroyAt is the scheduled destruction time, or 0. A version that is scheduled for destruction cannot be used, so
-	// that applications that still need it fail while the destruction can be canceled. DestroyedAt is when the secret
-	// material was erased from the record.
+	// DestroyAt is the scheduled destruction time, or 0. A version that is scheduled for destruction cannot be used.
+	// Applications that still need it therefore start failing while there is still time to cancel the destruction.
+	// DestroyedAt is when the secret material was erased from the record.
 	DestroyAt   int64 `cbor:"17,keyasint,omitempty"`
 	DestroyedAt int64 `cbor:"18,keyasint,omitempty"`
 	// Reason is the user-supplied reason for the current state.
 	Reason string `cbor:"19,keyasint,omitempty"`
 	// Hash, if set, is the only hash function that the key may sign with. An imported key can carry this restriction.
 	Hash algs.Name `cbor:"20,keyasint,omitempty"`
-	// Generation is the master key generation of a derived key; 0 means 1. Sealed and wrapped keys carry their
-	// generation in the blob.
+	// Generation is the master key generation from which the key is derived; 0 means 1. For a stored key, the
+	// generation is instead a prefix of Sealed or Wrapped.
 	Generation uint32 `cbor:"21,keyasint,omitempty"`
-	// Origin is the generation of the master key that a stored key was first sealed under. It is set when the key is
-	// resealed, since cluster protocol version 4.
+	// Origin is the master key generation under which a stored key was first encrypted. It is set when the key is
+	// re-encrypted under a newer master key, since cluster protocol version 4.
 	Origin uint32 `cbor:"22,keyasint,omitempty"`
 }
 
@@ -112,8 +115,8 @@ func (v *Version) Validate() error {
 	return v.validateContext(row)
 }
 
-// Allows reports whether the version may be used for a class of operations. compromised is whether the subject has the
-// key:process-compromised permission.
+// Allows reports whether the version may be used for a class of operations. compromised is true if the caller has the
+// key:process-compromised permission, which allows decrypting and verifying with a compromised version.
 func (v *Version) Allows(c Class, compromised bool) bool {
 	if v.DestroyAt != 0 {
 		return false

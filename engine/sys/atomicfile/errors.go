@@ -30,7 +30,7 @@ func (e *readOnlyError) Error() string {
 }
 
 // Explain adds advice to an error caused by a read-only file system and returns every other error unchanged. The usual
-// cause is the service's sandbox, in which everything outside the state directory is read-only.
+// cause is the systemd service's sandbox, in which everything outside the state directory is read-only.
 func Explain(err error) error {
 	if _, explained := errors.AsType[*readOnlyError](err); explained || !errors.Is(err, syscall.EROFS) {
 		return err

@@ -13,21 +13,23 @@ import (
 // TempPrefix starts the name of a temporary file, unless Options.TempPath is set.
 const TempPrefix = ".new-"
 
-// Options select how a File is staged and published. The zero value stages it under a random name next to the
-// destination, gives it mode 0600, replaces an existing file, and syncs the file and its directory.
+// Options select how a File is written. With the zero value, the content goes to a randomly named temporary file of
+// mode 0600 next to the destination. That file then replaces any existing file, and both the file and its directory are
+// synced.
 type Options struct {
 	// Exclusive makes Commit fail with fs.ErrExist instead of replacing a file.
 	Exclusive bool
 	// Inherit gives the new file the mode, and on Linux the owner, of the file that it replaces. If that is not
 	// permitted, Commit overwrites the old file in place, which is not atomic.
 	Inherit bool
-	// Unnamed stages an anonymous file (O_TMPFILE) where the file system supports it, so that a killed process
+	// Unnamed uses an anonymous temporary file (O_TMPFILE) where the file system supports it, so that a killed process
 	// leaves nothing behind.
 	Unnamed bool
-	// TempPath stages the file at a fixed path, so that the next attempt reuses what a killed process left behind.
-	// The caller must be the only writer.
+	// TempPath is a fixed path for the temporary file, so that the next attempt overwrites any file left by a killed
+	// process. The caller must be the only writer.
 	TempPath string
-	// NoSync skips both syncs. Readers still see the old or the new content, but a power failure may truncate it.
+	// NoSync skips syncing the file and its directory. Readers still see either the old or the new content, but a power
+	// failure may truncate the file.
 	NoSync bool
 	// Root confines the destination and TempPath, which are then relative to it. It cannot be combined with Unnamed.
 	Root *os.Root
@@ -39,7 +41,7 @@ type File struct {
 	opts     Options
 	fs       fileSystem
 	temp     *os.File
-	tempPath string // empty while temp has no name, and once it was renamed or removed
+	tempPath string // empty if temp is anonymous, or has been renamed or removed
 }
 
 // New starts a file that Commit publishes at path. The caller should defer Discard.

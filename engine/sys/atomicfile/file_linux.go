@@ -20,7 +20,7 @@ const (
 // createUnnamed creates a file in dir that is deleted when its last descriptor is closed.
 func createUnnamed(dir string) (*os.File, error) {
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
-		return nil, err // linkUnnamed needs it
+		return nil, err // linkUnnamed needs /proc
 	}
 	return os.OpenFile(dir, os.O_RDWR|oTmpfile, 0o600)
 }

@@ -13,7 +13,7 @@ import (
 func SyncDir(dir string) error {
 	d, err := os.Open(dir) // #nosec G304 -- the caller's directory
 	if errors.Is(err, fs.ErrPermission) {
-		return nil // a directory that may be written or searched but not listed cannot be opened for fsync
+		return nil // fsync needs read permission on the directory, so skip it
 	}
 	if err != nil {
 		return err

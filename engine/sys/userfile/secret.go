@@ -39,8 +39,8 @@ func CheckNoSurroundingSpace(secret []byte) error {
 	return nil
 }
 
-// PIN returns a single-line secret. It rejects surrounding whitespace or quotes and invisible characters, because an
-// HSM locks after too many wrong PINs.
+// PIN returns a single-line secret. It rejects surrounding whitespace, surrounding quotes and invisible characters.
+// Passing on a PIN with such a mistake would waste a login attempt, and an HSM locks after too many wrong PINs.
 func PIN(data []byte) ([]byte, error) {
 	line, err := Password(data)
 	if err != nil {

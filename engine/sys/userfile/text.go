@@ -34,7 +34,8 @@ var (
 const sniffBytes = 4
 
 // detectEncoding returns the encoding of a text (nil for UTF-8) and the length of its byte-order mark. Without a mark,
-// it detects UTF-16 by the zero byte in a first character below U+0100, as in RFC 4627 section 3.
+// it recognizes UTF-16 by a zero byte in the first character, as in RFC 4627 section 3. That works if the first
+// character is below U+0100.
 func detectEncoding(head []byte) (of encoding.Encoding, mark int) {
 	for _, e := range encodings {
 		if bytes.HasPrefix(head, []byte(e.mark)) {
