@@ -113,7 +113,7 @@ func deleteUser(txn *memdb.Txn, c command.DeleteUser) command.Outcome {
 	revokeSessions(txn, u.ID, [32]byte{})
 	withdrawApprovals(txn, u)
 	if t := first[directory.Tenant](txn, tableTenants, indexID, u.Tenant); since3(txn) && t.FirstUser == "" && firstUser(txn, u.Tenant) == u.ID {
-		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID }) // so that the next oldest user does not become the first user
+		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID }) // or the next user would count as the first
 	}
 	revokeAllPending(txn, u)
 	dropUser(txn, u)
