@@ -75,7 +75,7 @@ func (n *Node) awaitFence(ctx context.Context, index uint64, outcome command.Out
 	if err != nil {
 		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose, fmt.Sprintf("the write was committed, but "+
 			"not every node has confirmed it, and a partitioned node may use the old state for up to %v; it is "+
-			"safe to retry, and the retry returns after that period", fenceLease), err)
+			"safe to retry, and a retry waits until that period has passed", fenceLease), err)
 	}
 	outcome.Fenced = max(waited, 1)
 	return outcome, nil

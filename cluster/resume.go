@@ -166,7 +166,7 @@ func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) 
 	case blockage.RolledBack && !acceptLoss:
 		return nil, fault.New(fault.Conflict, opResume, n.withNames(fmt.Sprintf(
 			"a node was rolled back to an older copy, so writes that only %s has would be lost: "+
-				"start it, or add --accept-data-loss", strings.Join(absent, " or "))))
+				"start that node, or add --accept-data-loss", strings.Join(absent, " or "))))
 	}
 	if err := begin(); err != nil {
 		return nil, err

@@ -78,7 +78,7 @@ func (t *wal) replay() error {
 		last = list[len(list)-1].Index
 	}
 	if damaged {
-		return Damaged(fmt.Sprintf("log entry %d", last+1), "its MAC in file "+walFile+" is invalid")
+		return Damaged(fmt.Sprintf("log entry %d", last+1), "its MAC in the write-ahead log (file "+walFile+") is invalid")
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func summary(l *Layers, d *Derived) string {
 
 // Reasons for not recommending an algorithm. Each applies whichever algorithm is recommended instead.
 const (
-	reasonNoQuantumNeed = "quantum resistance is not required, and it would add 1120 bytes to each message"
+	reasonNoQuantumNeed = "quantum resistance is not required, and this algorithm would add 1120 bytes to each message"
 	reasonNoSIVNeed     = "needs two passes over each message to tolerate nonce reuse, which only the in_use " +
 		"usage requires"
 	reasonNotApproved = "not FIPS-approved, and slower on CPUs with AES instructions"
@@ -46,7 +46,7 @@ func alternatives(l *Layers, d *Derived) []Alternative {
 	switch d.Algorithm {
 	case algs.AES128GCM:
 		return []Alternative{
-			{algs.AES256GCM, fmt.Sprintf("%d bits are sufficient; choose it if the sensitivity may increase", d.MinimumSecurityBits)},
+			{algs.AES256GCM, fmt.Sprintf("%d bits are sufficient; choose this algorithm if the sensitivity may increase", d.MinimumSecurityBits)},
 			{algs.AES256GCMSIV, reasonNoSIVNeed},
 			{algs.X25519MLKEM768AES256GCM, reasonNoQuantumNeed},
 		}

@@ -421,7 +421,7 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{"a context is granted twice", "a context appears in more than one grant; list each context once"},
 	{
 		"a key is not sealed under a later master key that every node has and that is for its tenant",
-		"a resealed key must use a newer, active master key of the cluster or of its tenant",
+		"a re-encrypted key must use a newer, active master key of the cluster or of its tenant",
 	},
 	{"a key of the audit log is none", "the audit log has an invalid verification key"},
 	{"a node that may not join gets no keys", "a denied join request must not include a key transfer"},
@@ -465,12 +465,12 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{"the description of the ceremony is not whole", "the key ceremony record is incomplete"},
 	{"the family of refresh tokens has no valid id", "the refresh token family ID is invalid"},
 	{"the family of refresh tokens is not new", "a new refresh token family must not be rotated or revoked"},
-	{"the guarded command is not valid", "the guarded command is invalid"},
+	{"the guarded command is not valid", "the user's command cannot be decoded"},
 	{"the hold is not valid", "the legal hold is invalid"},
 	{"the import is not valid", "the import is invalid"},
 	{
 		"the import names no tenant, more than one master key, or one without its pair",
-		"an import requires a tenant and at most one master key, which requires an import ID",
+		"an import must name a tenant and contain at most one master key; a master key also requires an import ID",
 	},
 	{"the invitation is not valid", "the invitation is invalid"},
 	{
@@ -517,7 +517,7 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"a context's key version cannot be imported; import a named key instead",
 	},
 	{"the keys for the custodians are not whole", "the keys wrapped for the custodians are incomplete"},
-	{"the keys were sealed anew at no time", "the request to reseal keys has no timestamp"},
+	{"the keys were sealed anew at no time", "the request to re-encrypt keys has no timestamp"},
 	{"the master key has no time", "the master key has no timestamp"},
 	{"the master key has no time or no check values", "the master key has no timestamp or no key check values"},
 	{"the master key is not valid", "the imported master key is invalid"},

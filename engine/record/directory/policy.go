@@ -50,7 +50,7 @@ func (p *Policy) Validate() error {
 	case p.Enforcement > EnforceWarn:
 		return fmt.Errorf("policy %s has an unknown enforcement; use enforce, warn or none", p.Name)
 	case len(p.Contexts) > policyScopeMax || len(p.Operations) > policyScopeMax:
-		return fmt.Errorf("policy %s must list at most %d contexts and as many operations", p.Name, policyScopeMax)
+		return fmt.Errorf("policy %s lists too many contexts or operations; the limit is %d of each", p.Name, policyScopeMax)
 	case p.Status != Enabled && p.Status != Disabled:
 		return fmt.Errorf("policy %s has an unknown status", p.Name)
 	}

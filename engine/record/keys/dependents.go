@@ -38,7 +38,7 @@ func (n Need) Remedy() string {
 	case NeedHSMKey:
 		return "when the key version is destroyed, because the HSM cannot export the key"
 	case NeedSealedKey:
-		return "automatically within minutes, when the key is resealed under the newest master key"
+		return "automatically within minutes, when the key is re-encrypted under the newest master key"
 	case NeedDisk:
 		return "automatically within minutes, when the node re-encrypts its disk under the newest master key"
 	case NeedImport:
@@ -46,6 +46,6 @@ func (n Need) Remedy() string {
 	case NeedAuthority:
 		return "when clients trust a new CA; run 'cryptoserve cluster rotate-ca'"
 	default:
-		return "never: this always uses the first master key"
+		return "never, because these records always use the first master key"
 	}
 }
