@@ -37,8 +37,9 @@ func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target stri
 	return p, nil
 }
 
-// CheckPlan returns an *impact.PlanChangedError if the digest of the operation's current plan differs from seen, the
-// digest that the caller confirmed. All other checks are left to the use case.
+// CheckPlan verifies that a destructive operation still has the effects that the user confirmed. seen is the digest of
+// the plan that PlanAct returned. If the plan now has a different digest, CheckPlan returns an
+// *impact.PlanChangedError. The operation itself performs all other checks.
 func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Action, seen string) error {
 	act, target, err := impact.ParseDigest(seen)
 	if err != nil {
@@ -54,8 +55,8 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Act
 	return err
 }
 
-// authorizePlan returns the calling user if they may perform both action and the planned operation on target.
-// Developers may perform some operations only on their own applications.
+// authorizePlan checks that the caller may perform action and may also perform the previewed operation act on target.
+// It returns the caller's user record. Developers may perform some operations only on applications that they created.
 func (e *Engine) authorizePlan(
 	c *usecase.Call, action rbac.Action, act *impact.Operation, target string,
 ) (*directory.User, error) {
@@ -75,9 +76,9 @@ func (e *Engine) authorizePlan(
 	return user, nil
 }
 
-// computePlan authorizes the caller and computes the effects of an operation. If callers is true, the plan also lists
-// the applications that recently used the key. That requires an audit search, so set it only if the plan will be
-// displayed.
+// computePlan authorizes the caller and computes the effects that an operation would have on target. If callers is
+// true, the result also lists the applications that recently used the affected key. Finding them requires an audit
+// search, so set callers only if the plan will be displayed.
 func (e *Engine) computePlan(
 	ctx context.Context, c *usecase.Call, action rbac.Action, act *impact.Operation, target string, callers bool,
 ) (*impact.Plan, error) {
@@ -102,7 +103,7 @@ func (e *Engine) computePlan(
 		f.Callers = func(keyID string) []impact.Caller { return e.recentCallers(ctx, user, tenant, keyID) }
 	}
 	p, err := act.Plan(f, target)
-	if err == nil { // querying peers and audit logs may have outlasted the lease
+	if err == nil { // the read lease may have expired during the peer and audit queries
 		_, err = e.authorizePlan(c, action, act, target)
 	}
 	if err != nil {
@@ -112,7 +113,8 @@ func (e *Engine) computePlan(
 }
 
 const (
-	// callerSearchTimeout bounds the audit search for a key's callers, because a user is waiting for the plan.
+	// callerSearchTimeout limits the time spent searching the audit logs for applications that used a key. It is short
+	// because a user is waiting for the result.
 	callerSearchTimeout = time.Second
 	// callerSearchLimit is the maximum number of audit records examined, newest first.
 	callerSearchLimit  = auditquery.MaxLimit

@@ -15,8 +15,9 @@ import (
 // maxPlans is the maximum number of cached authorization decisions (see plan).
 const maxPlans = 10_000
 
-// plan is a cached authorization decision that allows one subject one action in one context. It is valid until the
-// store's epoch changes, which happens whenever a write may have affected a permission, a context or a key state.
+// plan is a cached authorization decision that allows one subject to perform one action in one context. It is valid
+// until the store's epoch changes. The epoch is a counter that changes whenever a write may have affected a permission,
+// a context or a key state.
 type plan struct {
 	key     planKey
 	epoch   uint64
@@ -29,16 +30,17 @@ type plan struct {
 	defaultSuite    suite
 	defaultSuiteErr error
 	namedKey        *keys.Object // nil if the action uses the context key
-	// minVersion blocks versions with lower numbers. allowCompromised lets the subject use compromised versions to
-	// process existing data.
+	// Key versions numbered below minVersion cannot be used. If allowCompromised is set, the subject may use
+	// compromised versions to decrypt or verify existing data.
 	minVersion       uint32
 	allowCompromised bool
 	budget           limit.Allowance // the subject's decryption budget
-	// protectPolicies and processPolicies are the policies that apply to the action, or nil if there are none.
+	// protectPolicies apply when the action protects new data (encrypts or signs), and processPolicies when it
+	// processes existing data (decrypts or verifies). Each is nil if no policy applies.
 	protectPolicies, processPolicies *policySet
-	// dek points to the cached data key of the active version, to save a cache lookup. The plan does not hold a
-	// reference count on the key, so acquire fails once the key has been evicted and zeroized. If dek is nil, the key
-	// is looked up in the cache.
+	// dek points to the cached data key of the active version, to save a cache lookup. This pointer does not count as a
+	// reference to the key, so the key can be evicted and zeroized, after which its acquire method fails. If dek is
+	// nil, the key is looked up in the cache.
 	dek atomic.Pointer[cachedKey[secret.Bytes]]
 }
 
@@ -46,7 +48,7 @@ type plan struct {
 // instead of relying on the node's read lease.
 func (p *plan) strict() bool { return p != nil && p.context.Consistency == directory.Strict }
 
-// planKey identifies a plan. Exactly one of context and keyName is set.
+// planKey is the cache key of an authorization decision (plan). Exactly one of context and keyName is set.
 type planKey struct {
 	subject *rbac.Subject
 	action  rbac.Action
@@ -66,7 +68,7 @@ func (e *Engine) authorize(c *usecase.Call, action rbac.Action, context string) 
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
-	lease := e.store.Lease() // must be read before the records
+	lease := e.store.Lease() // the lease covers only state that is read after it
 	p, err := e.planFor(c, action, context)
 	return p, e.base.CheckLease(c, lease, p.strict(), err)
 }
@@ -86,7 +88,8 @@ func (e *Engine) planFor(c *usecase.Call, action rbac.Action, context string) (*
 	return p, nil
 }
 
-// cachedPlan returns the cached authorization decision for k, or nil if there is none for the given state epoch.
+// cachedPlan returns the cached authorization decision for k. It returns nil if there is none, or if the decision was
+// made in a different epoch and so may be out of date.
 func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 	if p := e.hotPlans.get(k, epoch); p != nil {
 		return p
@@ -102,7 +105,7 @@ func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 }
 
 // compilePlan authorizes an action from the replicated state and returns the decision as a plan. The caller must read
-// epoch first, so that the plan is never based on state older than the epoch it is labeled with.
+// the store's epoch before the call. Otherwise a decision based on old state could be cached as current.
 func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, epoch uint64) (*plan, error) {
 	if !directory.ValidContextName(name) {
 		return nil, errContextName
@@ -149,7 +152,7 @@ func (e *Engine) authorizeKey(c *usecase.Call, action rbac.Action, name string) 
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
-	lease := e.store.Lease() // must be read before the records
+	lease := e.store.Lease() // the lease covers only state that is read after it
 	p, err := e.keyPlanFor(c, action, name)
 	return p, e.base.CheckLease(c, lease, p.strict(), err)
 }
@@ -208,7 +211,8 @@ func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string
 	return p, nil
 }
 
-// deniedInContext returns the error both for a context that the subject may not use and for one that does not exist.
+// deniedInContext returns the permission error for a context. The error is the same whether the subject may not use the
+// context or the context does not exist.
 func deniedInContext(s *rbac.Subject, action rbac.Action, name string) error {
 	return usecase.PermissionDenied(s, action, `in context "`+name+`"`)
 }

@@ -141,9 +141,9 @@ func (e *Engine) batch(
 	return out, nil
 }
 
-// retryItems handles item failures that stale state could have caused. It waits for this node to catch up with the Raft
-// log and, if the state has changed, reruns the batch. It reruns every item, because the successful ones were also
-// evaluated against the old state.
+// retryItems handles items that may have failed only because this node's copy of the replicated state was out of date.
+// It waits for this node to catch up with the Raft log and, if the state has changed, reruns the batch. It reruns every
+// item, because the successful items were also evaluated against the old state.
 func (e *Engine) retryItems(
 	ctx context.Context, c *usecase.Call, in *BatchRequest, out *BatchResult, r *audit.Record, operate batchFunc,
 ) error {
@@ -151,7 +151,7 @@ func (e *Engine) retryItems(
 	if refused < 0 {
 		return nil
 	}
-	if err := e.base.ConfirmLease(c); err != nil { // the barrier will replace the lease covering the other items
+	if err := e.base.ConfirmLease(c); err != nil { // check the successful items' lease before catching up replaces it
 		return err
 	}
 	denial := out.Items[refused].Err
@@ -198,7 +198,8 @@ func recordItems(r *audit.Record, in *BatchRequest, out *BatchResult) {
 	if algorithm, ok := out.algorithm(); ok {
 		r.Algorithm = algorithm
 	}
-	// In the audit log, an item without a key ID inherits the record's, so set the record's only if every item has one.
+	// In the audit log, an item without a key ID inherits the key ID of the batch's record. The record therefore gets a
+	// key ID only if every item has one.
 	if r.KeyID = out.Items[0].KeyID; slices.ContainsFunc(out.Items, func(o BatchItemResult) bool { return o.KeyID == "" }) {
 		r.KeyID = ""
 	}
@@ -257,7 +258,8 @@ func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 	return BatchResult{}, errKeyChanging
 }
 
-// recheckItems runs recheckProtect for each item of a batch. If a new policy denies an item, only that item fails.
+// recheckItems confirms that each encryption in a batch is still allowed (see recheckProtect). If a new policy denies
+// an item, only that item fails.
 func (e *Engine) recheckItems(
 	c *usecase.Call, p *plan, row algs.Row, in *BatchRequest, out *BatchResult, r *audit.Record,
 ) (again bool, err error) {
@@ -317,7 +319,8 @@ func (e *Engine) encryptItems(
 	return out, nil
 }
 
-// split points each item's Data at its part of dst. It runs last because dst may be reallocated while it grows.
+// split points each item's Data at its part of dst; ends holds the end offset of each item. Call it only after all
+// items have been appended, because appending may reallocate dst.
 func (b *BatchResult) split(dst []byte, ends []int) {
 	b.Dst = dst
 	start := 0
@@ -347,7 +350,7 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 	ends := make([]int, len(in.Items))
 	for i := range in.Items {
 		item := &in.Items[i]
-		// Grow first, so that append does not leave plaintext in the old array.
+		// Grow the buffer explicitly, because a reallocation by append would leave plaintext in the old array.
 		out.Dst = growZeroizing(out.Dst, len(item.Data))
 		one := DecryptRequest{Context: in.Context, Ciphertext: item.Data, AssociatedData: item.AssociatedData, Dst: out.Dst[len(out.Dst):]}
 		o, err := e.openFrame(ctx, c, rbac.DecryptBatch, p, &one, r)
@@ -355,7 +358,7 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 			out.zeroize()
 			return BatchResult{}, err
 		}
-		out.Dst = append(out.Dst, o.plaintext...) // already in place
+		out.Dst = append(out.Dst, o.plaintext...) // no copy: the plaintext was decrypted into this space
 		ends[i] = len(out.Dst)
 		out.Items[i] = BatchItemResult{
 			Algorithm: string(o.row.Name), KeyID: o.keyID, Format: o.frame.Format,

@@ -53,7 +53,7 @@ func (e *Engine) DeriveKey(ctx context.Context, c *usecase.Call, algorithm strin
 	}, algs.ClassKDF, algs.ClassPassword)
 }
 
-// compute authorizes, runs and records an operation that uses no key.
+// compute authorizes, runs and audits an operation that uses no stored key.
 func (e *Engine) compute(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, algorithm string, work func(algs.Row) ([]byte, error), classes ...algs.Class,
 ) (ComputeResult, error) {

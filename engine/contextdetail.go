@@ -18,9 +18,10 @@ import (
 type ContextDetail struct {
 	ContextInfo
 
-	Derived  *classify.Derived // nil if the context has no layers
+	Derived  *classify.Derived // nil if the context has no classification layers
 	Versions []*keys.Version
-	// Grants is the number of applications with a grant, or -1 if the caller is an application.
+	// Grants is the number of applications that have a grant for this context. It is -1 if the caller is an application
+	// rather than a user.
 	Grants   int
 	Warnings []string
 }
@@ -100,8 +101,8 @@ func ContextAdvice(c *directory.Context) []string {
 // ContextChange holds the new values of a context.
 type ContextChange struct {
 	// ContextSpec replaces the context's current values, except for the name and derivation, which cannot change. If
-	// the algorithm or format is empty, the context keeps its current one, even if the classification layers suggest
-	// another.
+	// Algorithm or Format is empty, that setting stays as it is, even if the classification layers suggest a different
+	// value.
 	ContextSpec
 
 	Revision uint32 // the revision that the update is based on
@@ -204,13 +205,15 @@ func (e *Engine) DeleteContext(ctx context.Context, c *usecase.Call, name string
 	})
 }
 
-// Explanation is the result of resolving classification layers on this node.
+// Explanation holds the requirements and the algorithm that this node derives from a data classification
+// (classify.Layers).
 type Explanation struct {
 	Derived   classify.Derived
 	Algorithm algs.Name // adjusted for the FIPS mode
 }
 
-// ExplainContext resolves classification layers without creating a context.
+// ExplainContext returns the requirements and the algorithm that a context with the given classification layers would
+// have. It does not create a context.
 func (e *Engine) ExplainContext(_ context.Context, c *usecase.Call, layers *classify.Layers) (Explanation, error) {
 	r := c.Begin(rbac.ExplainContext)
 	var out Explanation

@@ -64,7 +64,7 @@ func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Con
 	}), nil
 }
 
-// RotateResult names the new active version and the previous one, which can still decrypt.
+// RotateResult holds the new active key version and the ID of the previous version, which can still decrypt.
 type RotateResult struct {
 	Context  string
 	Version  *keys.Version
@@ -109,7 +109,8 @@ func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from 
 	return out, nil
 }
 
-// newVersion builds a key version and tests its key, so that an unusable version never becomes active.
+// newVersion builds the record of a new key version for a context. It derives or generates the key first, so that an
+// unusable version never becomes active.
 func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number uint32) (*keys.Version, error) {
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
@@ -135,7 +136,7 @@ func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number ui
 		}
 		v.Salt = salt
 	}
-	if generation := e.hsm.Generation(c.Tenant); generation > 1 { // generation 1 is omitted, as in older records
+	if generation := e.hsm.Generation(c.Tenant); generation > 1 { // an unset field means master key generation 1
 		v.Generation = generation
 	}
 	key, err := derive.DEK(ctx, e.hsm, v)

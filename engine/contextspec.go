@@ -20,7 +20,7 @@ type ContextSpec struct {
 	// Algorithm defaults to the algorithm selected by the classification layers. Without layers it defaults to
 	// AES-256-GCM, or to a hybrid algorithm if QuantumSafe is set.
 	Algorithm  algs.Name
-	Format     uint8                // 0 means 4
+	Format     uint8                // ciphertext format; 0 means format 4
 	Derivation directory.Derivation // defaults to salted
 	// The following fields form the algorithm policy. If MinimumBits or QuantumSafe is unset, it is taken from the
 	// classification layers, provided that the context's algorithm meets that requirement.
@@ -36,15 +36,16 @@ type ContextSpec struct {
 	SelfService  bool
 	Layers       *classify.Layers
 	Consistency  directory.Consistency
-	// ClientKeySeconds is how long applications may use a message key locally; 0 disables message keys.
+	// ClientKeySeconds is how long an application may use a message key, which the node issues for client-side
+	// encryption. If it is 0, the node issues no message keys for this context.
 	ClientKeySeconds uint16
 }
 
 // MaxRotationDays is the maximum rotation interval of a context or named key.
 const MaxRotationDays = 3650
 
-// DefaultContexts returns the suggested contexts for a new tenant. Those not meant for sensitive data are self-service:
-// developers can grant their own applications access.
+// DefaultContexts returns the suggested contexts for a new tenant. The contexts that are not meant for sensitive data
+// are self-service, which means that developers can grant their own applications access to them.
 func DefaultContexts() []ContextSpec {
 	var list []ContextSpec
 	for _, d := range classify.Defaults() {
@@ -88,8 +89,8 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 	})
 }
 
-// applyContextSpec copies spec into record and fills in defaults from the layers. The record keeps its algorithm and
-// format if spec omits them.
+// applyContextSpec copies spec into record and fills in defaults from the classification layers. If spec omits the
+// algorithm or format, record keeps its current value.
 func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) error {
 	if err := e.base.CheckDescription("description", spec.Description, record.Description, directory.ContextDescriptionMax); err != nil {
 		return err
@@ -144,9 +145,11 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 	return nil
 }
 
-// applyLayerMinimums adds the strength that the classification layers require to the context's algorithm policy. It
-// skips a minimum that spec sets itself, and one that the context's own algorithm would violate. A hybrid algorithm can
-// violate it because the layers specify cipher strength, and the algorithm's KEM is weaker than its cipher.
+// applyLayerMinimums copies two requirements of the classification layers into the context's algorithm policy: minimum
+// strength and quantum resistance. A minimum strength that spec sets itself is kept.
+//
+// A requirement that the context's own algorithm would violate is skipped. This can happen with a hybrid algorithm: the
+// layers specify the strength of the cipher, but the algorithm's KEM is weaker than its cipher.
 func applyLayerMinimums(record *directory.Context, spec *ContextSpec, resolved *classify.Derived) {
 	own, _ := algs.Lookup(record.Algorithm)
 	if spec.MinimumBits == 0 && own.SecurityBits >= resolved.MinimumSecurityBits {
@@ -188,8 +191,8 @@ func checkLayers(l *classify.Layers) error {
 	return err
 }
 
-// checkContext rejects a context that is invalid, whose default algorithm violates its own policy, or whose default or
-// allowed algorithms are not permitted in the FIPS mode.
+// checkContext validates a context record. It also checks that the default algorithm satisfies the context's algorithm
+// policy, and that the FIPS mode permits the default algorithm and every allowed algorithm.
 func (e *Engine) checkContext(record *directory.Context) error {
 	if err := record.Validate(); err != nil {
 		return fault.New(fault.Malformed, "engine.context", err.Error())

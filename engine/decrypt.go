@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// DecryptRequest describes a ciphertext frame to decrypt in a context of the subject's tenant.
+// DecryptRequest describes a ciphertext to decrypt in a context of the subject's tenant.
 type DecryptRequest struct {
 	Context        string
 	Ciphertext     []byte
@@ -47,7 +47,8 @@ func decryptFailed(cause fault.Cause) error {
 	return fault.Wrap(fault.DecryptFailed, "engine.decrypt", "decryption failed", cause)
 }
 
-// errInvalidFrame is preallocated because every item of a batch may fail with it.
+// errInvalidFrame is the error for a ciphertext that cannot be parsed. It is preallocated because every item of a batch
+// may fail with it.
 var errInvalidFrame = decryptFailed(causeFrame)
 
 // Decrypt decrypts a ciphertext. Every failure that depends on the ciphertext or its key is fault.DecryptFailed, with
@@ -70,7 +71,7 @@ func (e *Engine) Decrypt(ctx context.Context, c *usecase.Call, in *DecryptReques
 	return out, nil
 }
 
-// decrypt decrypts one frame for an action and fills in the audit record.
+// decrypt decrypts one ciphertext for an action and fills in the audit record.
 func (e *Engine) decrypt(
 	ctx context.Context, c *usecase.Call, action rbac.Action, in *DecryptRequest, r *audit.Record,
 ) (DecryptResult, error) {
@@ -117,18 +118,20 @@ type decryptedFrame struct {
 	frame     envelope.Frame
 	keyID     string // empty until a usable key is found
 	row       algs.Row
-	version   *keys.Version // nil for legacy keys and until a usable key is found
-	legacy    bool          // the key is a legacy key, held in imported
+	version   *keys.Version // nil for a legacy key, or until a usable key is found
+	legacy    bool          // the key came from upstream CryptoServe; see imported
 	imported  *keys.LegacyKey
 	plaintext []byte
 }
 
-// needsRewrap reports whether the frame is not encrypted with the context's current key version or format.
+// needsRewrap reports whether the ciphertext should be re-encrypted because it does not use the context's current key
+// version or format.
 func (o *decryptedFrame) needsRewrap(p *plan) bool {
 	return o.legacy || o.keyID != p.active.ID || o.frame.Format != int(p.context.Format)
 }
 
-// openFrame decrypts a frame in the plan's context and adds policy violations to the audit record.
+// openFrame parses and decrypts a ciphertext in the context that p authorizes. It adds any policy violations to the
+// audit record.
 func (e *Engine) openFrame(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, in *DecryptRequest, r *audit.Record,
 ) (o decryptedFrame, err error) {
@@ -165,8 +168,8 @@ func (e *Engine) openFrame(
 	return o, nil
 }
 
-// checkDecryptPolicies evaluates the plan's policies for a frame. It uses the algorithm in the header and runs before
-// any key lookup, so a denial reveals nothing about keys.
+// checkDecryptPolicies evaluates the policies that apply to decrypting f. It uses the algorithm in the ciphertext
+// header and runs before any key lookup, so a denial reveals nothing about keys.
 func (e *Engine) checkDecryptPolicies(p *plan, f *envelope.Frame, size int, r *audit.Record) error {
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
@@ -181,7 +184,7 @@ func contextMismatch(got, want string) error {
 		"context mismatch: the ciphertext belongs to context "+got+", not "+want, causeContext)
 }
 
-// frameKey is the key that decrypts one frame. Exactly one field is set.
+// frameKey is the key that decrypts one ciphertext. Exactly one field is set.
 type frameKey struct {
 	cached *cachedKey[secret.Bytes] // a cached data key
 	shared []byte                   // the KEM shared secret of this message
@@ -205,7 +208,7 @@ func (k *frameKey) release() {
 // keyForFrame returns a cause for the audit record, and the caller must fail exactly as it would with a wrong key.
 func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (frameKey, fault.Cause, error) {
 	f := &o.frame
-	if f.OriginalHybrid { // always a legacy key; the header has no context, so lookup timing must not reveal other keys
+	if f.OriginalHybrid { // the header has no context, so timing must not reveal keys of other contexts
 		return e.legacyKey(ctx, p, p.tenant.LegacyKeyUniformTime(f.KeyID), o)
 	}
 	v := p.version(f.KeyID)
@@ -269,12 +272,12 @@ func (e *Engine) recheckDecrypt(
 	return nil
 }
 
-// mayProcess reports whether the plan's subject may use v to process existing data, for example to decrypt or verify.
+// mayProcess reports whether the subject that p authorizes may use v on existing data, for example to decrypt or verify.
 func (p *plan) mayProcess(v *keys.Version) bool {
 	return v.Allows(keys.Process, p.allowCompromised) && v.Number >= p.minVersion
 }
 
-// version returns the record of a key version in the plan's tenant, or nil.
+// version returns the key version with the given ID in the subject's tenant, or nil if there is none.
 func (p *plan) version(id string) *keys.Version {
 	if id == p.active.ID {
 		return p.active
@@ -282,8 +285,8 @@ func (p *plan) version(id string) *keys.Version {
 	return p.tenant.Version(id)
 }
 
-// unusableCause returns the reason why v cannot decrypt a frame in the plan's context, or "" if it can. The header is
-// untrusted and is checked against the stored version.
+// unusableCause returns the reason why key version v cannot decrypt ciphertext f in p's context, or "" if it can. The
+// ciphertext header is untrusted, so it is checked against the stored version.
 func unusableCause(v *keys.Version, p *plan, f *envelope.Frame) fault.Cause {
 	switch {
 	case v == nil || v.Context != p.context.Name || v.Object != "":
@@ -297,7 +300,7 @@ func unusableCause(v *keys.Version, p *plan, f *envelope.Frame) fault.Cause {
 	}
 }
 
-// canDecrypt reports whether v could have produced a frame with this format and algorithm.
+// canDecrypt reports whether key version v could have produced a ciphertext with f's format and algorithm.
 func canDecrypt(v *keys.Version, f *envelope.Frame) bool {
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	switch {

@@ -22,10 +22,10 @@ type EncryptRequest struct {
 	AssociatedData []byte
 	Algorithm      string // empty for the context's default algorithm
 	Usage          string // empty, or one of Usages
-	Dst            []byte // the frame is appended to Dst[:0]; may be nil
+	Dst            []byte // the ciphertext is appended to Dst[:0]; may be nil
 }
 
-// EncryptResult holds a complete ciphertext frame, as defined by package envelope.
+// EncryptResult holds a complete ciphertext, including its header, in the format defined by package envelope.
 type EncryptResult struct {
 	Ciphertext []byte
 	Algorithm  string
@@ -34,7 +34,8 @@ type EncryptResult struct {
 	Warnings   []string
 }
 
-// maxRestarts bounds the number of attempts when the active key version changes during an operation.
+// maxRestarts is the maximum number of attempts at an operation that has to start over because its key was rotated
+// while it ran.
 const maxRestarts = 3
 
 // Encrypt encrypts a plaintext with the active key version of a context.
@@ -144,9 +145,9 @@ func requireProtect(v *keys.Version) error {
 	return fault.New(fault.KeyState, "engine.encrypt", "the key version cannot protect new data because its state is "+v.State.String())
 }
 
-// recheckProtect confirms after an encryption or signature that the subject is still allowed to perform it, and reports
-// whether the operation must restart because its key version is no longer active. It does nothing if the store's epoch
-// shows that no relevant write has been applied since p was compiled. Call RenewLease first.
+// recheckProtect confirms after an encryption or signature that the subject is still allowed to perform it. It reports
+// whether the operation must restart because its key version is no longer active. If no write has changed permissions
+// or keys since p was created (the store's epoch is unchanged), it does nothing. Call RenewLease first.
 func (e *Engine) recheckProtect(
 	c *usecase.Call, action rbac.Action, p *plan, row algs.Row, size int, r *audit.Record,
 ) (bool, error) {
@@ -192,8 +193,9 @@ func (e *Engine) newEncrypter(ctx context.Context, p *plan, row algs.Row) (encry
 	return m, err
 }
 
-// shareMessageKey makes subsequent messages share one message key, if the algorithm uses message keys. The messages
-// must belong to one request, because an observer can link their ciphertexts.
+// shareMessageKey makes subsequent messages share one message key, instead of deriving a key for each message. It does
+// nothing if the algorithm does not use message keys. The messages must belong to one request, because an observer can
+// tell that their ciphertexts share a key.
 func (m *encrypter) shareMessageKey() (err error) {
 	if m.dek != nil && m.params.Format == 4 && envelope.HasMessageKeys(m.row.Name) {
 		m.shared, err = envelope.NewMessages(m.params, m.dek.key.Reveal())
@@ -207,7 +209,8 @@ func (m *encrypter) release() {
 	}
 }
 
-// encrypt appends the frame of a message to dst. It returns errSuperseded if the key version is no longer active.
+// encrypt encrypts a message and appends the ciphertext to dst. It returns errSuperseded if the key version is no
+// longer active.
 func (m *encrypter) encrypt(ctx context.Context, dst, plaintext, associated []byte) ([]byte, error) {
 	if err := checkPlaintextSize(m.row, uint64(len(plaintext))); err != nil {
 		return nil, err

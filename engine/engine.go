@@ -27,14 +27,15 @@ import (
 
 // Vault is the engine's interface to the HSM. Its methods return fault.HSMUnavailable while the HSM is unavailable.
 type Vault interface {
-	// ExpandWith returns n bytes (1 to 8160) of HKDF-Expand-SHA256 (RFC 5869 section 2.3), computed in the HSM with the
-	// given master key generation as the PRK.
+	// ExpandWith returns n bytes (1 to 8160) of HKDF-Expand-SHA256 output (RFC 5869 section 2.3), computed in the HSM.
+	// The PRK is the master key with the given generation number.
 	//
-	// Generation returns the master key generation that protects a tenant's new keys, or the cluster's if tenant is
-	// empty. Methods that take a tenant wrap their results under that generation.
+	// Generation returns the generation number of the master key that protects a tenant's new keys. If tenant is empty,
+	// it returns the number of the cluster's master key. Methods that take a tenant wrap their results under that
+	// master key.
 	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
 	Generation(tenant string) uint32
-	Held() []uint32 // generations in the HSM, newest first
+	Held() []uint32 // master key generations in the HSM, newest first
 	// Random returns n bytes from the HSM's random number generator.
 	Random(ctx context.Context, n int) ([]byte, error)
 	// Supports returns an error if the HSM cannot generate and use keys for an algorithm.
@@ -47,7 +48,7 @@ type Vault interface {
 	// Agree returns the raw shared secret for a peer's public key, given as an uncompressed point.
 	Agree(ctx context.Context, name algs.Name, blob, peer []byte) (secret.Bytes, error)
 	DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertext, label []byte) ([]byte, error)
-	// EncryptGCM returns nonce (12) || ciphertext || tag (16).
+	// EncryptGCM returns nonce (12 bytes) || ciphertext || tag (16 bytes).
 	EncryptGCM(ctx context.Context, blob, plaintext, associated []byte) ([]byte, error)
 	DecryptGCM(ctx context.Context, blob, sealed, associated []byte) ([]byte, error)
 	MAC(ctx context.Context, name algs.Name, blob, message []byte) ([]byte, error)
@@ -58,7 +59,8 @@ type Vault interface {
 	ImportWrapped(ctx context.Context, tenant string, pair []byte, name algs.Name, wrapped, public []byte) (spki, blob []byte, err error)
 	// These methods handle master secrets imported from upstream CryptoServe. UnwrapLegacy converts a wrapped secret
 	// into a key blob without leaving an object in the HSM. KeepLegacy stores the secret as the PKCS#11 token object
-	// cs-legacy-<number>. LegacyExpand is like ExpandWith, but derives from that object or from the blob.
+	// cs-legacy-<number>. LegacyExpand is like ExpandWith, but its PRK is the imported secret, taken from the token
+	// object or from the blob.
 	UnwrapLegacy(ctx context.Context, tenant string, pair, wrapped []byte) (blob, kcv []byte, err error)
 	KeepLegacy(ctx context.Context, number uint32, kcv, pair, wrapped []byte) error
 	LegacyExpand(ctx context.Context, number uint32, blob, kcv, info []byte, n int) (secret.Bytes, error)
@@ -78,7 +80,8 @@ type Config struct {
 	NodeID string
 	Nodes  fleet.Nodes
 	Keys   fleet.KeyExporter
-	// Standalone returns the member record of a node without a cluster port. It is nil on any other node.
+	// Standalone returns this node's member record if the node runs without a cluster port. On any other node, the
+	// field is nil.
 	Standalone func() directory.Member
 	// Masters is required for master key rotation.
 	Masters fleet.MasterKeyStore
@@ -86,15 +89,16 @@ type Config struct {
 	Archive fleet.Archive
 	Targets []fleet.BackupTarget
 	Program string
-	// Seal, Shutdown, Upgrade and Authority are passed to fleet.Config. Facts and Elsewhere become its NodeInfo and
-	// RemoteTargets.
+	// Seal, Shutdown, Upgrade and Authority are passed to the fleet.Config fields of the same names. Facts is passed as
+	// fleet.Config.NodeInfo, and Elsewhere as fleet.Config.RemoteTargets.
 	Seal      func(ctx context.Context, ids []string, by string) []error
 	Shutdown  func(ctx context.Context, ids []string, by string) []error
 	Upgrade   func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
 	Facts     func(ctx context.Context) []fleet.NodeInfo
 	Elsewhere func(ctx context.Context) []fleet.BackupTarget
 	Authority func() []byte
-	// Trails, Work, Extents and Lines are passed to auditquery.Config as Search, Usage, Extents and Lines.
+	// These functions query the nodes' audit logs and are passed to auditquery.Config: Trails as Search, Work as Usage,
+	// and Extents and Lines under their own names.
 	Trails  func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult
 	Work    func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage
 	Extents func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent
@@ -148,8 +152,8 @@ type Engine struct {
 	hotPlans hotPlanCache
 	budgets  messageBudgets
 	counters usageCounters
-	// coarseNow is the timestamp recorded for key usage, in Unix milliseconds. updateCoarseNow sets it about once per
-	// second.
+	// coarseNow is the current time in Unix milliseconds, used to record when a key was last used. updateCoarseNow sets
+	// it about once per second.
 	coarseNow   atomic.Int64
 	tasks       taskState
 	sweepWindow sweepWindow
@@ -185,7 +189,7 @@ func New(c Config) (*Engine, error) {
 	}
 	plans, err := otter.New(&otter.Options[planKey, *plan]{
 		MaximumSize: maxPlans,
-		// Expire unused authorization plans, because each one keeps a snapshot of the state in memory.
+		// Expire unused authorization decisions, because each one keeps a snapshot of the replicated state in memory.
 		ExpiryCalculator: otter.ExpiryAccessing[planKey, *plan](defaultCacheIdle),
 	})
 	if err != nil {

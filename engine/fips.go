@@ -46,7 +46,7 @@ type AlgorithmInfo struct {
 	Row       algs.Row
 	Protect   bool // allowed for protecting new data
 	Process   bool
-	Validated bool // implemented by a frozen module version running in FIPS mode
+	Validated bool // runs in FIPS mode in a Go module version frozen for validation
 	// Token reports whether the HSM can generate and use keys for the algorithm.
 	Token bool
 }
@@ -73,8 +73,8 @@ func (e *Engine) Algorithms(ctx context.Context, c *usecase.Call) ([]AlgorithmIn
 // approved algorithm may run outside a validated module, and vice versa.
 type FIPSStatus struct {
 	Mode algs.Mode
-	// Module is the version of the Go Cryptographic Module in this binary. "latest" means the toolchain's own source,
-	// which is not validated.
+	// Module is the version of the Go Cryptographic Module in this binary. "latest" means the module source that ships
+	// with the Go toolchain, which is not validated.
 	Module string
 	// ModuleEnabled reports whether the module runs in FIPS mode, in which it has passed its self-tests and uses the
 	// approved random number generator.
@@ -84,8 +84,8 @@ type FIPSStatus struct {
 	// Validated reports whether the module is a version frozen for validation and runs in FIPS mode. Check the CMVP
 	// list for the current status of its certificate.
 	Validated bool
-	// Approved and Total are algorithm counts. Outside lists the approved algorithms that are implemented outside the
-	// module.
+	// Approved is the number of FIPS-approved algorithms, and Total is the number of all algorithms. Outside lists the
+	// approved algorithms that are implemented outside the Go Cryptographic Module.
 	Approved, Total int
 	Outside         []algs.Name
 }

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// queueTimeout is how long a call waits in the queue for the HSM or for CPU-intensive work.
+// queueTimeout is the maximum time that a call waits in the queue for the HSM or for CPU-intensive work.
 const queueTimeout = 10 * time.Second
 
 // acquireSlot waits for a queue slot on behalf of the caller in ctx (see quota.WithCaller) and returns a function that
@@ -33,8 +33,8 @@ func acquireSlot(ctx context.Context, q *quota.Queue) (end func(), err error) {
 // operations cannot be interrupted.
 func isSlowAlgorithm(name algs.Name) bool { return strings.HasPrefix(string(name), "SLH-DSA-") }
 
-// queuedHSM limits concurrent HSM calls on behalf of clients and schedules them fairly. The remaining sessions are
-// reserved for the node's TLS handshakes and for deriving uncached data keys.
+// queuedHSM limits the number of concurrent HSM calls on behalf of clients and schedules them fairly. The limit leaves
+// some HSM sessions free for the node's TLS handshakes and for deriving uncached data keys.
 type queuedHSM struct {
 	Vault
 

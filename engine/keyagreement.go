@@ -75,10 +75,10 @@ type AgreeRequest struct {
 	PeerPEM string // alternatively, a PEM SubjectPublicKeyInfo
 	Salt    []byte
 	Info    []byte
-	Bytes   int // 0 means 32
+	Bytes   int // length of the derived key; 0 means 32
 }
 
-// maxAgreedKeyBytes is the maximum length of an agreed key, and of the salt and info parameters.
+// maxAgreedKeyBytes is the maximum length in bytes of a key derived by Agree, and of the salt and info parameters.
 const maxAgreedKeyBytes = 1024
 
 // Agree performs key agreement between a named key and a peer, and derives a key from the shared secret with

@@ -32,7 +32,7 @@ type cachedKey[K destroyer] struct {
 // keyOwner identifies the record that a cached key belongs to.
 type keyOwner struct {
 	tenant, keyID string
-	legacy        uint32 // legacy master key number, or 0
+	legacy        uint32 // number of the upstream CryptoServe master key, or 0
 }
 
 func newCachedKey[K destroyer](key K, of keyOwner) *cachedKey[K] {
@@ -89,7 +89,7 @@ func newKeyCache[K destroyer](c Config) (*keyCache[K], error) {
 
 var errHSMUnavailable = fault.New(fault.HSMUnavailable, "engine.keys", "the HSM is not responding; retry later")
 
-// cached returns a cached key, which the caller must release, or nil.
+// cached returns the cached key with the given ID, or nil if it is not cached. The caller must release the key.
 func (c *keyCache[K]) cached(id string) (*cachedKey[K], error) {
 	if !c.usable() {
 		return nil, errHSMUnavailable
@@ -132,15 +132,15 @@ func (c *keyCache[K]) get(
 		if err != nil {
 			return nil, err
 		}
-		// An entry can be evicted between being found and being acquired.
+		// The key may have been evicted and zeroized since the lookup. If so, the loop loads it again.
 		if h.acquire() {
 			return h, nil
 		}
 	}
 }
 
-// usable reports whether cached keys may be used. Once the HSM grace period has expired, it evicts them all and returns
-// false.
+// usable reports whether cached keys may be used. If the HSM has been unavailable for longer than the grace period, it
+// evicts all keys and returns false.
 func (c *keyCache[K]) usable() bool {
 	since, down := c.hsm.DownSince()
 	if !down || c.now().Sub(since) < c.grace {
@@ -165,7 +165,7 @@ func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
 
 // Tend performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached keys whose
 // version is no longer usable, or all keys if the HSM has been down for longer than the grace period. It also writes
-// summary audit records for rate limit denials that were only counted.
+// summary audit records for rate limit denials that were not audited individually.
 func (e *Engine) Tend() {
 	e.updateCoarseNow()
 	e.hotPlans.reset()
@@ -183,19 +183,20 @@ func (e *Engine) evictKey(keyID string) {
 	e.decryptionKeys.evict(keyID)
 }
 
-// sweepDuration is how long the key caches keep being checked for unusable keys after a write changes the store's
-// epoch. An operation authorized before the write may still add a key to a cache, so sweepDuration must exceed the
-// duration of any operation.
+// sweepDuration is how long Tend keeps checking the key caches for unusable keys after a write that may have changed
+// key states. One check is not enough, because an operation authorized before the write may add a key to a cache later.
+// sweepDuration must therefore exceed the duration of any operation.
 const sweepDuration = 2 * time.Minute
 
-// sweepWindow tracks the period during which the caches must be swept.
+// sweepWindow tracks the period during which the key caches must be checked for keys that are no longer usable.
 type sweepWindow struct {
 	mu    sync.Mutex
 	epoch uint64
 	until time.Time
 }
 
-// due reports whether the caches need a sweep, which they do for sweepDuration after each change of the store's epoch.
+// due reports whether the key caches must be checked for unusable keys. It returns true for sweepDuration after each
+// change of the store's epoch.
 func (s *sweepWindow) due(epoch uint64, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -225,8 +226,8 @@ func (e *Engine) sweepKeyCaches() {
 	e.decryptionKeys.sweep(ended)
 }
 
-// mayCache reports whether a version's key may be cached. The key of a compromised version is loaded for each use
-// instead.
+// mayCache reports whether a version's state allows its key to be cached. The key of a compromised version is never
+// cached; it is loaded for each use.
 func mayCache(v *keys.Version) bool {
 	return v.Allows(keys.Protect, false) || v.Allows(keys.Process, false)
 }

@@ -16,7 +16,7 @@ import (
 type KeyEncryptRequest struct {
 	Key            string
 	Plaintext      []byte
-	Info           []byte // HPKE and ECIES
+	Info           []byte // used only by HPKE and ECIES
 	AssociatedData []byte // not supported for HSM-protected RSA-OAEP keys
 }
 

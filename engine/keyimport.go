@@ -24,11 +24,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// importLifetime is the lifetime of an import's key pair.
+// importLifetime is how long the wrapping key pair of a pending key import stays valid.
 const importLifetime = time.Hour
 
-// CreateImport generates a single-use key pair for importing a key, which must be wrapped with the public key using
-// PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP. For an HSM-protected import, the private key never leaves the HSM in plaintext.
+// CreateImport starts a key import by generating a single-use RSA wrapping key pair. The caller must wrap the key to be
+// imported with the returned public key, using PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP. For an HSM-protected import, the
+// pair's private key never leaves the HSM in plaintext.
 func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection keys.Protection) (*keys.Import, error) {
 	now := e.now()
 	i := &keys.Import{
@@ -97,12 +98,13 @@ func (e *Engine) pendingImport(tenant usecase.TenantView, id string) (*keys.Impo
 type ImportRequest struct {
 	Import  string
 	Wrapped []byte
-	// Public is the PEM SubjectPublicKeyInfo of the key. HSM-protected elliptic curve keys require it, because the HSM
-	// cannot compute it.
+	// Public is the public key (PEM SubjectPublicKeyInfo) of the key being imported. It is required for HSM-protected
+	// elliptic curve keys, because the HSM cannot compute the public key from the private key.
 	Public string
 }
 
-// ImportKey creates a named key from a wrapped key, or adds a version to an existing named key that matches spec.
+// ImportKey imports a wrapped key. If a named key that matches spec already exists, the imported key becomes its new
+// version. Otherwise ImportKey creates a named key.
 func (e *Engine) ImportKey(ctx context.Context, c *usecase.Call, spec KeySpec, in ImportRequest) (KeyInfo, error) {
 	fill := func(o *keys.Object, v *keys.Version) (string, error) {
 		return in.Import, e.importMaterial(ctx, o, v, in)
@@ -191,10 +193,11 @@ func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version
 	return e.sealKeyPair(ctx, v, public, private)
 }
 
-// importPairBits is the RSA key size for imports with host protection.
+// importPairBits is the size of the RSA wrapping key for importing a host-protected key.
 const importPairBits = 3072
 
-// generateImportPair generates the key pair for an import with host protection and seals its private key.
+// generateImportPair generates the wrapping key pair for importing a host-protected key, and encrypts the pair's
+// private key for storage.
 func (e *Engine) generateImportPair(ctx context.Context, i *keys.Import) error {
 	private, err := rsa.GenerateKey(rand.Reader, importPairBits)
 	if err != nil {
@@ -211,13 +214,13 @@ func (e *Engine) generateImportPair(ctx context.Context, i *keys.Import) error {
 	return err
 }
 
-// importAlgorithm is the algorithm name in the associated data (derive.Owner) with which an import's private key is
-// encrypted.
+// importAlgorithm is the algorithm name of an import's wrapping key pair. It is part of the associated data
+// (derive.Owner) used to encrypt the pair's private key.
 const importAlgorithm = "RSA"
 
 const maxWrappedKeyBytes = 16 << 10
 
-// unwrapImported unwraps a key in memory, for an import with host protection.
+// unwrapImported unwraps an imported host-protected key in memory, outside the HSM.
 func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped []byte) (secret.Bytes, error) {
 	der, err := derive.Unseal(ctx, e.hsm,
 		derive.Owner{Tenant: pair.Tenant, KeyID: pair.ID, Version: 1, Algorithm: importAlgorithm}, pair.Sealed)
@@ -236,7 +239,8 @@ func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped 
 	return secret.New(key), nil
 }
 
-// importIntoHSM unwraps a key inside the HSM and stores the resulting blob in v.
+// importIntoHSM unwraps an imported key inside the HSM, and stores it in v as a key blob that only this cluster's HSMs
+// can unwrap.
 func (e *Engine) importIntoHSM(
 	ctx context.Context, row algs.Row, v *keys.Version, pair *keys.Import, in ImportRequest,
 ) error {

@@ -11,7 +11,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// dek returns a version's data key, deriving or unsealing it if it is not cached. The caller must release it.
+// dek returns a version's data key. If the key is not cached, dek derives it or decrypts the stored copy. The caller
+// must release the key.
 func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[secret.Bytes], error) {
 	return loadKey(ctx, e.deks, v, func(ctx context.Context) (secret.Bytes, error) {
 		if v.Derived() {
@@ -21,8 +22,8 @@ func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[secret.By
 	})
 }
 
-// dekFor is like dek, but if v is the active version it also stores the key in p, so that later calls with the same
-// plan skip the cache lookup.
+// dekFor is like dek, but if v is the active version it also remembers the key in the cached authorization decision p.
+// Later calls that use p then skip the key cache lookup.
 func (e *Engine) dekFor(ctx context.Context, p *plan, v *keys.Version) (*cachedKey[secret.Bytes], error) {
 	if v != p.active {
 		return e.dek(ctx, v)
@@ -52,7 +53,8 @@ func (e *Engine) decryptionKey(ctx context.Context, v *keys.Version) (*cachedKey
 	})
 }
 
-// loadKey returns a version's key from a cache, or loads it, and caches it only if the version's state allows that.
+// loadKey returns a version's key from cache c, or calls load if the key is not cached. The loaded key is cached only
+// if the version's state allows caching (see mayCache).
 func loadKey[K destroyer](
 	ctx context.Context, c *keyCache[K], v *keys.Version, load func(context.Context) (K, error),
 ) (*cachedKey[K], error) {

@@ -31,8 +31,8 @@ type LegacyPair = upstream.KeyPair
 
 // LegacyRequest imports key versions from an upstream CryptoServe deployment.
 type LegacyRequest struct {
-	// Import is the ID of the pending import whose public key wrapped the master key in Wrapped. Both fields are empty
-	// if the master key is already imported.
+	// Wrapped is the upstream master key, wrapped with the public key of the pending import whose ID is Import. Both
+	// fields are empty if the master key is already imported.
 	Import   string
 	Wrapped  []byte
 	Master   uint32 // number of an already imported master key, or 0
@@ -67,7 +67,7 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 				State: keys.Deactivated, CreatedAt: e.now().UnixMilli(),
 			})
 		}
-		// Validate the rows before creating anything in the HSM.
+		// Validate the key versions before creating anything in the HSM.
 		if err := checkLegacyKeys(tenant, cmd.Keys); err != nil {
 			return nil, err
 		}
@@ -105,7 +105,8 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 	return out, nil
 }
 
-// legacyMaster returns the master key for a request, and adds it to cmd if it is new.
+// legacyMaster returns the upstream master key that an import request refers to. If the master key has not been
+// imported before, legacyMaster also adds it to cmd.
 func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in *LegacyRequest, cmd *command.ImportLegacy) (*keys.LegacyMaster, error) {
 	if in.Import == "" {
 		m := tenant.LegacyMaster(in.Master)
@@ -139,8 +140,9 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	return &m, nil
 }
 
-// storeLegacyInHSM stores a newly imported master key in this node's HSM. It runs after the commit, so that a failed
-// import leaves no object behind. If the object is missing, the key is unwrapped from its record instead.
+// storeLegacyInHSM stores a newly imported master key as an object in this node's HSM. It runs after the import is
+// committed, so that a failed import leaves no object behind. A failure is only logged, because a node without the
+// object uses the wrapped copy in the replicated state.
 func (e *Engine) storeLegacyInHSM(ctx context.Context, m *keys.LegacyMaster, pair, wrapped []byte) {
 	if err := e.hsm.KeepLegacy(ctx, m.Number, m.KCV, pair, wrapped); err != nil {
 		e.log.Warn("failed to store imported master key in HSM; using its wrapped copy", "number", m.Number, "error", err)
@@ -152,7 +154,7 @@ func (e *Engine) storeLegacyInHSM(ctx context.Context, m *keys.LegacyMaster, pai
 func (e *Engine) legacyPairs(
 	ctx context.Context, tenant usecase.TenantView, tenantID string, m *keys.LegacyMaster, list []LegacyPair,
 ) (added []keys.LegacyKey, known int, err error) {
-	wrapping := map[string]secret.Bytes{} // by HKDF info; pairs in one context share a key
+	wrapping := map[string]secret.Bytes{} // wrapping keys by HKDF info, one per context
 	defer func() {
 		for _, key := range wrapping {
 			key.Destroy()
@@ -192,19 +194,20 @@ func (e *Engine) legacyPairs(
 	return added, known, nil
 }
 
-// legacyPairOwner returns the derive.Owner of an imported private key.
+// legacyPairOwner returns the associated data with which an imported private key is encrypted for storage.
 func legacyPairOwner(k *keys.LegacyKey) derive.Owner {
 	return derive.Owner{Tenant: k.Tenant, KeyID: k.KeyID, Version: k.Number, Algorithm: string(k.Algorithm)}
 }
 
-// legacyPairVersion is the version number of an imported pair, which has only one version.
+// legacyPairVersion is the version number of a key pair imported from upstream CryptoServe. Such pairs have only one
+// version.
 const legacyPairVersion = 1
 
 func invalidPairError(p *LegacyPair, detail string) error {
 	return fault.BadField("hybrid_keys", "key pair "+p.KeyID+" "+detail)
 }
 
-// resealLegacyPair decrypts a private key stored by upstream CryptoServe and seals it for this cluster.
+// resealLegacyPair decrypts a private key stored by upstream CryptoServe and re-encrypts it for storage in this cluster.
 func (e *Engine) resealLegacyPair(
 	ctx context.Context, tenant string, name algs.Name, wrapping []byte, p *LegacyPair,
 ) ([]byte, error) {
@@ -223,10 +226,11 @@ func (e *Engine) resealLegacyPair(
 		derive.Owner{Tenant: tenant, KeyID: p.KeyID, Version: legacyPairVersion, Algorithm: string(name)}, private)
 }
 
-// legacyCommandBytes bounds the key data in one command, well below the command size limit.
+// legacyCommandBytes is the approximate maximum size of the imported key records in one Raft command. It is well below
+// the size limit for commands.
 const legacyCommandBytes = 160 << 10
 
-// legacyCommands splits an import into idempotent commands. The first one carries the master key.
+// legacyCommands splits a large import into several idempotent Raft commands. The first command carries the master key.
 func legacyCommands(cmd command.ImportLegacy) []command.Command {
 	const around = 64 // per-record overhead for numbers and timestamps
 	var list []command.Command

@@ -13,7 +13,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// unusableLegacyCause is unusableCause for an imported key version.
+// unusableLegacyCause returns the reason why a key imported from upstream CryptoServe cannot decrypt in p's context, or
+// "" if it can.
 func unusableLegacyCause(k *keys.LegacyKey, p *plan) fault.Cause {
 	switch {
 	case k == nil || k.Context != p.context.Name:
@@ -25,7 +26,7 @@ func unusableLegacyCause(k *keys.LegacyKey, p *plan) fault.Cause {
 	}
 }
 
-// legacyKey returns the imported key that decrypts a frame.
+// legacyKey is like keyForFrame for a ciphertext whose key k was imported from upstream CryptoServe.
 func (e *Engine) legacyKey(
 	ctx context.Context, p *plan, k *keys.LegacyKey, o *decryptedFrame,
 ) (frameKey, fault.Cause, error) {
@@ -34,8 +35,8 @@ func (e *Engine) legacyKey(
 		return frameKey{}, cause, e.base.RequireReadable()
 	}
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
-	// A key pair decrypts only hybrid frames of its own algorithm. A derived key decrypts all other frames up to format
-	// 3.
+	// An imported key pair decrypts only upstream hybrid ciphertexts that use the pair's algorithm. An imported
+	// symmetric key decrypts all other ciphertexts in formats 1 to 3.
 	if !ok || f.Format > 3 || f.OriginalHybrid != (k.Algorithm != "") || f.OriginalHybrid &&
 		k.Algorithm != f.Algorithm {
 		return frameKey{}, causeAlgorithm, nil
@@ -62,7 +63,7 @@ func (e *Engine) legacyKey(
 	return frameKey{cached: d}, "", err
 }
 
-// legacySharedSecret decapsulates the shared secret of an upstream CryptoServe hybrid frame.
+// legacySharedSecret decapsulates the shared secret of a hybrid ciphertext created by upstream CryptoServe.
 func (e *Engine) legacySharedSecret(
 	ctx context.Context, k *keys.LegacyKey, o *decryptedFrame,
 ) (frameKey, fault.Cause, error) {

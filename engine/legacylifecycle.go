@@ -13,14 +13,15 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// LegacyInfo is an imported master key with the state of its keys in each context.
+// LegacyInfo describes a master key imported from upstream CryptoServe, with the number and usage of its keys in each
+// context.
 type LegacyInfo struct {
 	Master   *keys.LegacyMaster
 	Contexts []LegacyContext // sorted by name
 }
 
-// LegacyContext holds the number and usage of imported keys in a context. Continued use means that some data has not
-// been rewrapped.
+// LegacyContext holds the number and usage of a context's keys that were imported from upstream CryptoServe. If these
+// keys are still being used, some data has not yet been re-encrypted under the context's own key.
 type LegacyContext struct {
 	Name       string
 	Keys       int // derived data keys
@@ -68,8 +69,9 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 }
 
 // DestroyLegacy schedules an imported master key and all its key versions for destruction after the tenant's waiting
-// period. The keys cannot be used while they wait. It fails if any of them was used recently, that is, less than one
-// waiting period ago. A reason is required. If the operation needs approval, DestroyLegacy returns the approval request.
+// period. The keys cannot be used during that period. DestroyLegacy fails if any of the keys was last used less than
+// one waiting period ago. A reason is required. If the operation needs approval, DestroyLegacy returns the approval
+// request.
 func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = legacyLabel(number)
@@ -78,7 +80,8 @@ func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint
 		if reason == "" {
 			return nil, errNoReason
 		}
-		// Include this node's latest uses. Other nodes flush theirs once a minute.
+		// Commit this node's usage counts, so that the check for recent use sees them. Other nodes commit their counts
+		// once a minute.
 		if err := e.FlushUsage(ctx); err != nil {
 			return nil, err
 		}
@@ -124,7 +127,8 @@ func (e *Engine) shredLegacy(ctx context.Context, m *keys.LegacyMaster, now int6
 	})
 }
 
-// dropLegacyObjects deletes the objects of destroyed legacy master keys from this node's HSM.
+// dropLegacyObjects deletes imported master keys from this node's HSM once they have been destroyed in the replicated
+// state.
 func (e *Engine) dropLegacyObjects(ctx context.Context) error {
 	var errs []error
 	for _, m := range e.store.View().DestroyedLegacyMasters() {

@@ -20,7 +20,8 @@ type VersionInfo struct {
 	Active bool
 	// Shreddable reports whether destroying the version makes its key unrecoverable, even with the master key.
 	Shreddable bool
-	// Usage is the usage that all nodes have committed, plus the usage that this node has not committed yet.
+	// Usage is the sum of the counts that all nodes have committed to the replicated state and the counts that this
+	// node has not committed yet.
 	Usage keys.Usage
 }
 
@@ -39,7 +40,8 @@ func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) Version
 	return info
 }
 
-// usage returns a version's committed usage plus this node's unflushed usage.
+// usage returns a key version's usage counts from the replicated state, plus the counts that this node has not
+// committed yet.
 func (e *Engine) usage(tenant usecase.TenantView, keyID string) keys.Usage {
 	var committed keys.Usage
 	if u := tenant.Usage(keyID); u != nil {
@@ -75,7 +77,8 @@ func (e *Engine) changeVersion(
 	return e.reloadVersion(c.Subject.Tenant, keyID)
 }
 
-// reloadVersion returns a version after an update, and evicts its key if it may no longer be cached.
+// reloadVersion returns a key version after an update. If the new state does not allow caching, it also evicts the key
+// from this node's caches.
 func (e *Engine) reloadVersion(tenantID, keyID string) (VersionInfo, error) {
 	tenant := e.store.View().Tenant(tenantID)
 	v := tenant.Version(keyID)
@@ -119,14 +122,16 @@ func (e *Engine) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reas
 	})
 }
 
-// DeactivateVersion stops a version from protecting new data; it can still process existing data. If it is the active
-// version, its context or named key cannot protect data until it is rotated.
+// DeactivateVersion stops a key version from protecting new data, such as by encrypting or signing. The version can
+// still decrypt and verify. If it was the active version, its context or named key must be rotated before it can
+// protect new data again.
 func (e *Engine) DeactivateVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.DeactivateVersion, keyID, reason, e.setState(keys.Deactivated, reason))
 }
 
-// CompromiseVersion permanently marks a version as compromised. It can no longer protect new data, and processes
-// existing data only for applications whose grant allows compromised versions. A reason is required.
+// CompromiseVersion permanently marks a key version as compromised. The version can no longer protect new data. It
+// decrypts or verifies existing data only for applications whose grant allows compromised versions. A reason is
+// required.
 func (e *Engine) CompromiseVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.CompromiseVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
 		if reason == "" {
@@ -143,7 +148,7 @@ type Destruction struct {
 	Approval *directory.Approval // set if approval is pending and nothing has changed yet
 }
 
-// maxWaitDays is the maximum waiting period, the same as in tenant settings.
+// maxWaitDays is the maximum waiting period before a key version is destroyed. Tenant settings have the same limit.
 const maxWaitDays = 366
 
 // warnNotShreddable warns that a destroyed version's key can still be derived from the master key.
@@ -212,7 +217,8 @@ func (e *Engine) waitStart(wait int64) int64 {
 	return e.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli()
 }
 
-// destroyWait returns the waiting period of a destruction in milliseconds.
+// destroyWait returns the waiting period before a key is destroyed, in milliseconds. days is the period that the caller
+// requested, or nil for the default.
 func (e *Engine) destroyWait(s *directory.Settings, days *int) (int64, error) {
 	if days == nil {
 		return max(s.DestructionDelay(), e.minDestroyWait), nil

@@ -12,23 +12,25 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// budgetBlock is the number of messages that a node reserves at a time from a key version's limit of 2^32 messages.
-// Reserved messages that are unused when a node stops count as used.
+// budgetBlock is the number of messages that a node reserves at a time. A key version used with random nonces may
+// encrypt at most 2^32 messages across the cluster, and nodes reserve parts of that limit before they encrypt. Reserved
+// messages that are unused when a node stops count as used.
 const budgetBlock = 1 << 20
 
-// rotateByCountTimeout bounds a rotation triggered by the message count.
+// rotateByCountTimeout is the timeout for rotating a key that is near its message limit.
 const rotateByCountTimeout = 10 * time.Second
 
-// messageBudget tracks the unused part of this node's reservation for one key version.
+// messageBudget tracks how many more messages this node may encrypt with one key version before it must reserve another
+// block.
 type messageBudget struct {
 	version   *keys.Version
 	remaining atomic.Int64
 	refill    sync.Mutex // held while reserving the next block
 }
 
-// messageBudgets holds this node's reservation for each active key version that has a message limit. After a rotation,
-// the unused part of the older version's reservation is discarded and counts as used, so the map holds about one entry
-// per key.
+// messageBudgets holds this node's messageBudget for each active key version that has a message limit. After a
+// rotation, the older version's budget is discarded and its remaining messages count as used. The map therefore holds
+// about one entry per context or named key.
 type messageBudgets struct{ byKey sync.Map } // key version ID -> *messageBudget
 
 func (m *messageBudgets) forVersion(v *keys.Version) *messageBudget {
@@ -42,7 +44,7 @@ func (m *messageBudgets) forVersion(v *keys.Version) *messageBudget {
 	return found.(*messageBudget)
 }
 
-// dropBefore discards the budgets of older versions of v's key.
+// dropBefore discards the message budgets of versions older than v that belong to the same context key or named key.
 func (m *messageBudgets) dropBefore(v *keys.Version) {
 	m.byKey.Range(func(id, found any) bool {
 		if old := found.(*messageBudget).version; old.Tenant == v.Tenant && old.Context == v.Context &&
@@ -59,9 +61,10 @@ var errSuperseded = errors.New("engine: the key version is no longer active")
 var errMessageLimit = fault.New(fault.KeyState, "engine.usage",
 	"the key version has reached its message limit; rotate the context or named key")
 
-// spendMessage counts one message against the version's message limit (keys.GCMRandomNonceLimit). If this node has used
-// up its reservation, it first reserves another block through the Raft log. Once all nodes together have reserved
-// keys.RotateAt messages, it rotates the key. It returns errSuperseded if the version is no longer active.
+// spendMessage counts one message against the version's cluster-wide message limit (keys.GCMRandomNonceLimit). Nodes
+// reserve messages in blocks through the Raft log, and spendMessage reserves a new block if this node has none left.
+// Once all nodes together have reserved keys.RotateAt messages, it rotates the key. It returns errSuperseded if the
+// version is no longer active.
 func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	m := e.budgets.forVersion(v)
 	if m.remaining.Add(-1) >= 0 {

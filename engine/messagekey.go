@@ -14,14 +14,16 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Maximum and default number of messages per message key. With random nonces a key could encrypt 2^32 messages (SP
-// 800-38D section 8.3), but lower limits give a more detailed audit trail.
+// Maximum and default number of messages that a client may encrypt with one message key. With random nonces a key could
+// encrypt 2^32 messages (SP 800-38D section 8.3). The limits are lower so that clients request keys more often, which
+// gives a more detailed audit trail.
 const (
 	MaxKeyMessages     = 1 << 20
 	defaultKeyMessages = 1000
 )
 
-// MessageKeyRequest describes a message key to issue; see package envelope.
+// MessageKeyRequest describes a request for a message key, with which a client encrypts or decrypts locally. See
+// package envelope.
 type MessageKeyRequest struct {
 	Context  string
 	Head     []byte // for decryption: the ciphertext up to its nonce
@@ -30,7 +32,7 @@ type MessageKeyRequest struct {
 
 // MessageKeyResult is a key that the caller may use locally for up to Messages messages within Seconds seconds.
 type MessageKeyResult struct {
-	Head      []byte // prefix of the frames encrypted with a new key
+	Head      []byte // header that starts each ciphertext encrypted with a new key
 	Key       []byte
 	Algorithm string
 	KeyID     string
@@ -46,14 +48,14 @@ func (e *Engine) MessageKey(ctx context.Context, c *usecase.Call, in *MessageKey
 	return e.issueMessageKey(ctx, c, rbac.MessageKey, in, e.newMessageKey)
 }
 
-// OpenMessageKey returns the key that encrypted a message, and fails in the same ways as Decrypt. The key can also
-// encrypt, so the caller needs both permissions.
+// OpenMessageKey returns the message key of an existing ciphertext, for client-side decryption. It fails in the same
+// ways as Decrypt. The returned key can also encrypt, so the caller needs permission to both decrypt and encrypt.
 func (e *Engine) OpenMessageKey(ctx context.Context, c *usecase.Call, in *MessageKeyRequest) (MessageKeyResult, error) {
 	return e.issueMessageKey(ctx, c, rbac.OpenMessageKey, in, e.recoverMessageKey)
 }
 
-// messageKeyActions maps each action that issues a key to all the actions that must be authorized for it, starting with
-// the action itself.
+// messageKeyActions lists, for each action that issues a message key, every action for which the caller must be
+// authorized. Each list starts with the issuing action itself.
 var messageKeyActions = map[rbac.Action][]rbac.Action{
 	rbac.MessageKey:     {rbac.MessageKey, rbac.Encrypt},
 	rbac.OpenMessageKey: {rbac.OpenMessageKey, rbac.Decrypt, rbac.Encrypt},
@@ -73,8 +75,8 @@ type actionPlan struct {
 	action rbac.Action
 }
 
-// keyIssuer produces a message key. plans[0] authorizes the requested action; the others authorize the actions that the
-// key enables.
+// keyIssuer produces a message key. plans[0] is the authorization decision for the requested action. The other entries
+// are the decisions for what the client can then do with the key: encrypt or decrypt.
 type keyIssuer func(ctx context.Context, c *usecase.Call, plans []actionPlan, in *MessageKeyRequest,
 	r *audit.Record) (issuedKey, error)
 
@@ -139,8 +141,8 @@ func messageKeysDenied(cause string) error {
 	return fault.New(fault.Forbidden, "engine.messagekey", "message keys are not available in this context: "+cause)
 }
 
-// authorizeMessageKey checks that the context allows message keys and that the subject may perform every action that
-// the key enables.
+// authorizeMessageKey checks that the context allows message keys for client-side encryption, and that the subject may
+// perform every action that such a key makes possible (see messageKeyActions).
 func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, context string) ([]actionPlan, error) {
 	var plans []actionPlan
 	for _, as := range messageKeyActions[action] {
@@ -163,8 +165,9 @@ func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, contex
 	return plans, nil
 }
 
-// checkMessageKeyPolicies evaluates the policies for every action that the key enables. A policy that depends on
-// message size or time counts as violated, because the node never sees the messages.
+// checkMessageKeyPolicies evaluates the policies for every action that a client could perform with a message key. A
+// policy that depends on message size or time counts as violated, because the client encrypts and decrypts locally and
+// the node never sees the messages.
 func (e *Engine) checkMessageKeyPolicies(
 	plans []actionPlan, row algs.Row, r *audit.Record,
 ) (warnings []string, err error) {

@@ -39,8 +39,8 @@ func (e *Engine) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (
 	})
 }
 
-// addKey creates a named key. fill sets the key material of its first version and returns the ID of the import it
-// consumed, if any.
+// addKey creates a named key. fill must set the key material of the first version. If fill takes the material from a
+// pending key import, it returns the ID of that import.
 func (e *Engine) addKey(
 	ctx context.Context, c *usecase.Call, action rbac.Action, spec KeySpec, fill func(*keys.Object, *keys.Version) (string, error),
 ) (KeyInfo, error) {

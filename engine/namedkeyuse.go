@@ -80,7 +80,8 @@ func (e *Engine) keyPlan(
 	return p, row, e.checkFIPS(row, use)
 }
 
-// maxCandidateVersions bounds the number of versions tried if the request does not specify one.
+// maxCandidateVersions is the maximum number of key versions that a decryption or verification tries if the request
+// does not specify a version.
 const maxCandidateVersions = 16
 
 // processWithKey runs an operation that decrypts or verifies existing data with a named key. If keyID is set, it calls
@@ -151,12 +152,13 @@ func (e *Engine) processWithKey(
 	return e.base.Finish(c, r, err)
 }
 
-// errNoVersionMatched means that no key version could decrypt or verify the data. Its kind is NotFound because
-// RetryIfChanged retries that kind: this node may not yet have applied the write that created the right version.
+// errNoVersionMatched means that no key version could decrypt or verify the data. This node may not yet have applied
+// the write that created the right version. The error therefore has kind NotFound, which makes RetryIfChanged catch up
+// with the Raft log and retry.
 var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no key version matched")
 
-// candidates returns the usable versions of the plan's named key, newest first. If keyID is set, only that version is
-// considered.
+// candidates returns the usable versions of the named key that p authorizes, newest first. If keyID is set, only that
+// version is considered.
 func (p *plan) candidates(keyID string) ([]*keys.Version, error) {
 	if keyID == "" && p.namedKey.Versions == 1 {
 		return p.processable([]*keys.Version{p.active})
@@ -233,11 +235,13 @@ func (e *Engine) processWithVersion(
 	r.Resource = use.Key
 	keyID := use.KeyID
 	if keyID == "" {
-		// Catch up first: using a different version than the peer would silently yield a different secret.
+		// Catch up with the Raft log before choosing the active version. If this node missed a rotation, it would use a
+		// different version than the peer and silently return a different secret.
 		if err := e.base.BarrierOnce(ctx, c); err != nil {
 			return SecretResult{}, e.base.Finish(c, r, err)
 		}
-		// processWithKey authorizes again, and keeps this version even if the key is rotated in between.
+		// This authorization only finds the active version. processWithKey authorizes again, and uses that version even
+		// if the key is rotated in between.
 		if p, err := e.authorizeKey(c, action, use.Key); err == nil {
 			keyID = p.active.ID
 		}

@@ -13,8 +13,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// KeyUsage lists key versions that have processed data since they were replaced, grouped by context and named key,
-// newest first. An empty name selects all contexts.
+// KeyUsage lists old key versions that are still in use: those that have decrypted or verified data since a rotation
+// replaced them. Versions are grouped by context and named key, newest first. name selects one context, or all contexts
+// if it is empty.
 func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.KeyUsage)
 	r.Context = name
@@ -60,7 +61,8 @@ func (e *Engine) listOldVersionsInUse(
 	}, nil
 }
 
-// oldVersionsInUse iterates over the versions of one key that have processed data since they were replaced.
+// oldVersionsInUse iterates over the versions of one key that have decrypted or verified data since a rotation replaced
+// them.
 func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) iter.Seq[VersionInfo] {
 	return func(yield func(VersionInfo) bool) {
 		var newer *keys.Version
@@ -68,7 +70,7 @@ func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) ite
 			info := e.versionInfo(tenant, v)
 			since := v.DeactivatedAt
 			if since == 0 && newer != nil {
-				since = newer.CreatedAt // suspended or compromised at the time of replacement
+				since = newer.CreatedAt // v was not deactivated: it was suspended or compromised
 			}
 			newer = v
 			if !info.Active && info.Usage.LastProcess > since && !yield(info) {
@@ -112,7 +114,8 @@ func parseUsageCursor(cursor string) (p usageCursor, err error) {
 	return p, usecase.ErrCursor
 }
 
-// before reports whether p's key sorts before q's.
+// before reports whether the context key or named key of cursor p sorts before that of cursor q. It ignores version
+// numbers.
 func (p usageCursor) before(q usageCursor) bool {
 	if (p.object == "") != (q.object == "") {
 		return p.object == ""
@@ -123,12 +126,13 @@ func (p usageCursor) before(q usageCursor) bool {
 	return p.context < q.context
 }
 
-// sameKey reports whether p and q refer to the same key.
+// sameKey reports whether cursors p and q refer to the same context key or named key.
 func (p usageCursor) sameKey(q usageCursor) bool {
 	return p.object == q.object && (p.object != "" || p.context == q.context)
 }
 
-// keyCursors iterates over the keys of a context, or of all contexts when the name is empty.
+// keyCursors yields a cursor for a context's own key and for each of its named keys. If name is empty, it covers all
+// contexts.
 func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
 	return func(yield func(usageCursor) bool) {
 		for c := range tenant.ContextsIn(usecase.Range{Prefix: name}) {

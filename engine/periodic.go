@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	// maxTasksPerRound bounds the number of tasks in one round. The rest run in later rounds.
+	// maxTasksPerRound is the maximum number of tasks that one call of RunDuties runs. The rest run in later calls.
 	maxTasksPerRound = 100
-	// taskRetryDelay is the backoff after a failed task, so that it neither fills the audit log nor delays other tasks.
+	// taskRetryDelay is how long to wait before retrying a failed task, so that repeated failures neither fill the
+	// audit log nor delay other tasks.
 	taskRetryDelay = 10 * time.Minute
 	dayMillis      = int64(24 * time.Hour / time.Millisecond)
 )
@@ -30,9 +31,11 @@ const (
 type taskState struct {
 	mu      sync.Mutex // held for the duration of a round
 	retryAt map[string]time.Time
-	// droppedLegacy is the set of destroyed legacy master keys already deleted from this node's HSM.
+	// droppedLegacy holds the numbers of the destroyed upstream CryptoServe master keys that this node has already
+	// deleted from its HSM.
 	droppedLegacy map[uint32]bool
-	// lastResealFailure is the last stored key that failed to re-encrypt. The next round starts after it.
+	// lastResealFailure is the last stored key that could not be re-encrypted under a new master key. The next round of
+	// re-encryption starts with the key after it.
 	lastResealFailure storedKeyID
 }
 
@@ -81,7 +84,8 @@ type taskRound struct {
 	errs      []error
 }
 
-// pruneRetries discards long-expired backoff entries, since some tasks are never retried.
+// pruneRetries discards retry times that passed long ago. Otherwise the entries of failed tasks that never run again
+// would stay forever.
 func (r *taskRound) pruneRetries() {
 	rest := r.engine.tasks.retryAt
 	for what, until := range rest {
@@ -109,7 +113,8 @@ func (r *taskRound) run(what string, act func() error) {
 	}
 }
 
-// destroyDue destroys the versions and imported master keys of a tenant whose waiting period is over.
+// destroyDue destroys those of a tenant's key versions and imported master keys whose destruction waiting period is
+// over.
 func (r *taskRound) destroyDue(ctx context.Context, tenant string) {
 	e, now := r.engine, r.clock.Earliest().UnixMilli()
 	for _, v := range e.store.View().Tenant(tenant).Versions() {
@@ -136,9 +141,11 @@ func (e *Engine) shred(ctx context.Context, v *keys.Version, now int64) error {
 	return err
 }
 
-// rotateDue rotates a tenant's contexts and named keys that are due. Disabled contexts and keys are not rotated by age
-// or usage. They are still rotated after a master key rotation, so that they are safe to enable again. A key whose
-// active version is suspended is not rotated until it is resumed, because a new version would defeat the suspension.
+// rotateDue rotates those of a tenant's contexts and named keys that are due for rotation.
+//
+// Disabled contexts and named keys are not rotated by age or usage. They are still rotated after a master key rotation,
+// so that they are safe to enable again. A key whose active version is suspended is not rotated until that version is
+// resumed, because a new version would defeat the suspension.
 func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 	e, tenantID := r.engine, t.ID
 	tenant := e.store.View().Tenant(tenantID)
@@ -169,19 +176,20 @@ func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 	}
 }
 
-// dueByAge reports whether a version is at least days old; 0 days disables the check. A version dated in the future has
-// an unknown age and is treated as due.
+// dueByAge reports whether a key version is at least the given number of days old. If days is 0, it returns false. A
+// version dated in the future has an unknown age and is treated as due.
 func (r *taskRound) dueByAge(active *keys.Version, days uint16) bool {
 	return days > 0 && active != nil && active.Allows(keys.Protect, false) &&
 		(r.now.UnixMilli()-active.CreatedAt >= int64(days)*dayMillis || r.clock.Future(time.UnixMilli(active.CreatedAt)))
 }
 
-// replacedMasterKeys returns a predicate that reports whether an active key version must be rotated because the master
-// key it was created under has been replaced, with the RotateKeys option set.
+// replacedMasterKeys returns a predicate that reports whether an active key version must be rotated because of a master
+// key rotation. That is the case if the master key under which the version was created has been replaced, and the
+// rotation had the RotateKeys option set.
 //
 // A new cluster master key replaces only earlier cluster master keys. A new tenant master key replaces all master keys
-// that the tenant used before. Imported versions are never rotated for this reason, because other systems use the same
-// key.
+// that the tenant used before. The predicate is false for imported versions, because other systems use the same key
+// material.
 func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active *keys.Version) bool {
 	list, current := view.MasterKeys(), view.Generation(tenant)
 	return func(active *keys.Version) bool {
@@ -199,16 +207,18 @@ func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active
 	}
 }
 
-// createdUnder returns the generation of the master key under which a version was created. Re-encrypting the stored key
-// under a newer master key does not change the result, because an attacker who had the earlier master key may already
-// have decrypted it.
+// createdUnder returns the generation of the master key under which a key version was created. Re-encrypting the stored
+// key under a newer master key does not change the result, because an attacker who had the earlier master key may
+// already have decrypted the stored key.
 func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) uint32 {
 	if len(v.Sealed) == 0 {
 		return v.MasterKey()
 	}
-	// A key that was re-encrypted before cluster protocol version 4 does not record its original generation in Origin,
-	// so also infer the generation from the key's creation time. A master key with an activation time in the future
-	// counts as already active. Otherwise every new version would appear to predate it.
+	// A key that was re-encrypted before cluster protocol version 4 does not record its original master key generation
+	// in Origin. Therefore also look up which master key was active at the key's creation time.
+	//
+	// A master key whose activation time is in the future is treated as having been active at that time. Otherwise
+	// every new key version would appear to predate that master key.
 	byTime, own := uint32(1), false
 	for _, m := range masters {
 		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)
@@ -219,8 +229,8 @@ func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) ui
 	return min(byTime, cmp.Or(v.Origin, v.MasterKey()))
 }
 
-// dueByCount reports whether a version has protected at least after messages; 0 disables the check. The count is
-// approximate, because other nodes report with a delay.
+// dueByCount reports whether the number of messages that a key version has protected has reached the threshold after.
+// If after is 0, it returns false. The count is approximate, because other nodes report their usage with a delay.
 func (e *Engine) dueByCount(tenant usecase.TenantView, active *keys.Version, after uint64) bool {
 	if after == 0 || active == nil || !active.Allows(keys.Protect, false) {
 		return false

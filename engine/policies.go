@@ -22,7 +22,7 @@ type PolicySpec struct {
 	Message     string
 	Enforcement directory.Enforcement
 	Contexts    []string // empty means all
-	Operations  []string // key actions, "protect" or "process"; empty means all
+	Operations  []string // action names, or "protect" or "process"; empty means all
 	Disabled    bool
 }
 
@@ -46,8 +46,8 @@ func DefaultPolicies() []PolicySpec {
 	return list
 }
 
-// DefaultPolicies returns the suggested policies to a subject that may list policies. They have no effect until they
-// are created.
+// DefaultPolicies returns the suggested policies. The caller must have permission to list policies. A suggested policy
+// has no effect until it is created with CreatePolicy.
 func (e *Engine) DefaultPolicies(_ context.Context, c *usecase.Call) ([]PolicySpec, error) {
 	r := c.Begin(rbac.ListPolicies)
 	r.Resource = "defaults"
@@ -165,7 +165,7 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 	if err := compileRule(spec.Expression); err != nil {
 		return nil, err
 	}
-	// Streams return the message in an HTTP header.
+	// The message must be printable on one line, because streaming responses return it in an HTTP header.
 	if !isPrintableLine(spec.Message) {
 		return nil, fault.BadField("message", "must be a single line of printable text")
 	}
@@ -217,7 +217,8 @@ func PolicyOperations() []string {
 	return list
 }
 
-// compileRule validates a policy expression and reports a compile error against the expression field.
+// compileRule checks that a policy expression compiles. It reports a compile error as a validation error of the
+// "expression" field.
 func compileRule(text string) error {
 	_, err := rules.Compile(text)
 	var f *fault.Error

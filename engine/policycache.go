@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Cache sizes for compiled expressions and for policies across all tenants.
+// Maximum numbers of cached compiled expressions and of cached policies, across all tenants.
 const (
 	maxCompiledRules  = 10_000
 	maxCachedPolicies = 20_000
@@ -28,12 +28,13 @@ type compiledPolicy struct {
 	rule *rules.Rule
 	// compileErr is set if the rule does not compile on this node, which can happen if a newer release accepted it.
 	compileErr error
-	// operations lists the values of the "operation" variable for which the rule is evaluated. If it is nil, the
-	// input's value is used. See scoped.
+	// operations lists values of the rule's "operation" variable. The rule is evaluated once for each value and must
+	// hold for all of them. If operations is nil, the rule is evaluated once with the input unchanged. The scoped
+	// method sets this field.
 	operations []string
 }
 
-// dynamic reports whether the rule depends on the size or time of a call.
+// dynamic reports whether the rule depends on a call's data size or on the current time.
 func (s *compiledPolicy) dynamic() bool { return s.rule != nil && s.rule.Dynamic() }
 
 // evaluate reports whether an operation satisfies the policy. An evaluation error counts as a violation.
@@ -73,8 +74,8 @@ func strictness(e directory.Enforcement) int {
 	}
 }
 
-// tenantPolicies holds a tenant's enabled policies, strictest first. The epoch field is the store's epoch when they
-// were last checked against the replicated state.
+// tenantPolicies caches a tenant's enabled policies, strictest first. They are current as long as the store's epoch
+// equals the epoch field.
 type tenantPolicies struct {
 	mu      sync.Mutex
 	epoch   uint64
@@ -83,8 +84,8 @@ type tenantPolicies struct {
 	enabled []*compiledPolicy
 }
 
-// policyCache caches each tenant's policies, and compiled rules by expression, so that unrelated writes do not cause
-// recompilation.
+// policyCache caches each tenant's policies. It also caches compiled rules by their expression text, so that reloading
+// a tenant's policies after a write does not recompile unchanged rules.
 type policyCache struct {
 	tenants *otter.Cache[string, *tenantPolicies]
 	rules   *otter.Cache[string, *compiledPolicy] // only rule and compileErr are set
@@ -109,8 +110,9 @@ func newPolicyCache() (*policyCache, error) {
 	return &policyCache{tenants: cache, rules: compiled}, nil
 }
 
-// forTenant returns a tenant's enabled policies, reloading them if epoch differs from the cached one. The caller must
-// read the store's epoch before it obtains tenant, so that old policies are never cached under a newer epoch.
+// forTenant returns a tenant's enabled policies. It reloads them if the store's epoch has changed since they were
+// cached. The caller must read epoch before it obtains the tenant snapshot, so that old policies are never cached as
+// current.
 func (b *policyCache) forTenant(id string, tenant usecase.TenantView, epoch uint64) []*compiledPolicy {
 	policies, ok := b.tenants.GetIfPresent(id)
 	if !ok {
@@ -125,7 +127,7 @@ func (b *policyCache) forTenant(id string, tenant usecase.TenantView, epoch uint
 	if !policies.loaded || !slices.Equal(records, policies.records) {
 		policies.enabled = b.compileEnabled(records)
 		policies.records, policies.loaded = records, true
-		b.tenants.Set(id, policies) // updates its weight
+		b.tenants.Set(id, policies) // recomputes the entry's cache weight
 	}
 	policies.epoch = epoch
 	return policies.enabled
@@ -154,7 +156,8 @@ func (b *policyCache) compilePolicy(p *directory.Policy) *compiledPolicy {
 	return &compiledPolicy{Policy: p, rule: found.rule, compileErr: found.compileErr}
 }
 
-// Names of the key usage classes in policy expressions and scopes.
+// Names of the two classes of key use in policy expressions and in a policy's list of operations. "protect" creates new
+// ciphertexts, signatures or MACs, and "process" decrypts or verifies existing ones.
 const (
 	classProtect = "protect"
 	classProcess = "process"
@@ -167,7 +170,8 @@ func className(c keys.Class) string {
 	return classProtect
 }
 
-// operationName returns the value of the "operation" variable for an action, which is the part after the last dot.
+// operationName returns the value of a policy's "operation" variable for an action. It is the part of the action name
+// after the last dot, such as "encrypt" for crypto.encrypt.
 func operationName(a rbac.Action) string {
 	return string(a)[strings.LastIndexByte(string(a), '.')+1:]
 }

@@ -71,7 +71,7 @@ func (f *policyResult) recordUnmet(r *audit.Record) {
 	}
 }
 
-// attachPolicies adds the policies that apply to the action to a plan.
+// attachPolicies stores the policies that apply to the action in the authorization decision p.
 func (e *Engine) attachPolicies(p *plan, app *directory.Application, action rbac.Action, epoch uint64) {
 	policies := e.policyCache.forTenant(p.context.Tenant, p.tenant, epoch)
 	if len(policies) == 0 {
@@ -165,16 +165,17 @@ func (c *policySet) verdictFor(row algs.Row) *staticVerdict {
 	return v
 }
 
-// sizeUnknown stands in for the data size of a stream of unknown length. Policies that depend on size or time are then
-// evaluated at the end of the stream.
+// sizeUnknown is passed as the data size when the size is not known, as for a stream of undeclared length. Policies
+// that depend on size or time are then skipped, and a stream evaluates them at its end.
 const sizeUnknown = -1
 
 // sizeClientSide stands in for the data size when the client encrypts or decrypts locally with a message key. The node
 // never sees those messages, so every policy that depends on size or time counts as violated.
 const sizeClientSide = -2
 
-// checkPolicies evaluates the plan's policies for an algorithm and data size, and returns their warnings. It adds the
-// names of violated policies to the audit record. A denial is fault.Forbidden.
+// checkPolicies evaluates the policies attached to p for an algorithm and data size, and returns their warnings. It
+// adds the names of violated policies to the audit record. If an enforced policy is violated, the error is
+// fault.Forbidden.
 func (e *Engine) checkPolicies(p *plan, class keys.Class, row algs.Row, size int, r *audit.Record) (warnings []string, err error) {
 	c := p.protectPolicies
 	if class == keys.Process {

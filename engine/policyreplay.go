@@ -28,7 +28,8 @@ type PolicyReplay struct {
 	After      string // Next from the previous response
 }
 
-// UnmetCalls groups the successful calls, by one subject with one action and context, that would violate the policy.
+// UnmetCalls is a group of past successful calls that would violate the proposed policy. All calls in a group have the
+// same subject, action and context.
 type UnmetCalls struct {
 	Subject, Name   string // Name is empty if the application was deleted
 	Action, Context string
@@ -47,7 +48,7 @@ type MissingInput struct {
 type ReplayedPolicy struct {
 	Judged   int          // calls in the policy's scope that could be evaluated
 	Unmet    []UnmetCalls // most frequent first
-	Already  int          // violating calls that saved policies now deny anyway
+	Already  int          // violations that an existing policy now denies too
 	Unjudged int
 	Lacking  []MissingInput // a call can lack several inputs
 	Reached  time.Time      // oldest time covered; zero if the whole range was covered
@@ -55,9 +56,9 @@ type ReplayedPolicy struct {
 	Missing  []auditquery.NodeResult
 }
 
-// ReplayPolicy evaluates a proposed policy against past successful calls, newest first, as if it had been enforced. It
-// uses the same evaluation code as live operations. Inputs that the audit log lacks, such as an application's team,
-// take their current values.
+// ReplayPolicy evaluates a proposed policy against past successful calls, newest first, as if the policy had been
+// enforced. It uses the same evaluation code as live operations. For rule inputs that the audit log does not record,
+// such as an application's team, it uses the current values.
 func (e *Engine) ReplayPolicy(ctx context.Context, c *usecase.Call, in *PolicyReplay) (*ReplayedPolicy, error) {
 	r := c.Begin(rbac.ReplayPolicy)
 	r.Resource = in.Expression
@@ -81,7 +82,7 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 	if err != nil {
 		return nil, err
 	}
-	p.Status = directory.Enabled // enabled only now, so that it does not count toward maxDynamicPolicies
+	p.Status = directory.Enabled // set after newPolicy, to bypass the maxDynamicPolicies limit
 	rule, err := rules.CompilePartial(in.Expression)
 	if err != nil {
 		return nil, err
@@ -119,14 +120,14 @@ type policyReplayer struct {
 	missing                             map[string]int
 }
 
-// replayVerdict is the proposed policy's verdict on a past call or batch item. The values are ordered: a batch gets the
-// greatest value among its items.
+// replayVerdict is the proposed policy's verdict on a past call or batch item. The verdict on a whole batch is the
+// greatest value among its items, so the order of the constants matters.
 type replayVerdict int
 
 const (
 	verdictNotApplicable replayVerdict = iota
 	verdictMet
-	verdictAlreadyDenied // denied by a saved policy, regardless of this one
+	verdictAlreadyDenied // an existing policy also denies the call
 	verdictUndecided
 	verdictNewlyDenied
 )
@@ -159,8 +160,9 @@ func (p *policyReplayer) evaluate(r *audit.Entry) {
 	p.evaluated++
 }
 
-// evaluateUses evaluates key uses that are allowed or denied as a unit, and adds unavailable inputs to missingInputs.
-// err is the rule's evaluation error, if any.
+// evaluateUses evaluates the proposed policy for key uses that are allowed or denied together, such as the decryption
+// and encryption of a rewrap. It adds the names of unavailable rule inputs to missingInputs. err is the rule's
+// evaluation error, if any.
 func (p *policyReplayer) evaluateUses(
 	uses []loggedUse, at time.Time, missingInputs map[string]bool,
 ) (verdict replayVerdict, err error) {

@@ -32,7 +32,7 @@ type loggedInput struct {
 	unknown []string
 }
 
-// loggedUseKey groups calls that give a rule the same input.
+// loggedUseKey is the map key under which a loggedInput is cached. Calls with equal values share that policy input.
 type loggedUseKey struct {
 	subject, context string
 	action           rbac.Action
@@ -50,13 +50,13 @@ func newUseDecoder(tenant usecase.TenantView) *useDecoder {
 	return &useDecoder{tenant, map[loggedUseKey]*loggedInput{}, map[string][]algs.Row{}}
 }
 
-// usesOf returns the key uses of a successful call, grouped into units that are allowed or denied together. Each batch
-// item is its own unit.
+// usesOf returns the key uses of a successful call. Each inner slice holds uses that are allowed or denied together,
+// such as the decryption and encryption of a rewrap. A batch has one inner slice per item.
 func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
 	action := rbac.Action(r.Action)
 	class, algorithms := rbac.ClassOf(action), algorithmsNamed(r.Algorithm)
 	switch action {
-	case rbac.DataKey, rbac.DataKeyWrapped: // the record omits the key size
+	case rbac.DataKey, rbac.DataKeyWrapped: // the audit record omits the data key's size
 		return [][]loggedUse{{p.use(r, action, class, algorithms, sizeUnknown)}}
 	case rbac.MessageKey, rbac.OpenMessageKey:
 		var uses []loggedUse
@@ -95,7 +95,8 @@ func (p *useDecoder) usesOfItems(r *audit.Entry, action rbac.Action) (all [][]lo
 	return all
 }
 
-// usesOfRewrap returns the decryption and the encryption of a rewrap. The record omits the plaintext size.
+// usesOfRewrap returns the two key uses of a rewrap: its decryption and its encryption. The size of the encryption is
+// unknown, because the audit record omits the plaintext size.
 func (p *useDecoder) usesOfRewrap(r *audit.Entry, action rbac.Action, previousKeyID string, size int64) []loggedUse {
 	return []loggedUse{
 		p.use(r, action, keys.Process, p.candidateAlgorithms(previousKeyID), size),
@@ -109,7 +110,7 @@ func (p *useDecoder) use(
 	return loggedUse{p.input(loggedUseKey{r.Subject, r.Context, action, class}), action, class, algorithms, size}
 }
 
-// parseBatchItem parses a batch item in the format of package audit. ok is false if the item failed.
+// parseBatchItem parses one entry of the items field of a batch's audit record. ok is false if that batch item failed.
 func parseBatchItem(r *audit.Entry, item []any) (size int64, keyID string, ok bool) {
 	if len(item) == 0 || len(item) > 2 && item[2] != "" {
 		return 0, "", false
@@ -148,8 +149,8 @@ func (p *useDecoder) candidateAlgorithms(keyID string) []algs.Row {
 	return rows
 }
 
-// encryptedWith reports whether v could have encrypted with an algorithm: its own, the FIPS replacement for it, or one
-// that the context lets requests choose.
+// encryptedWith reports whether key version v could have encrypted with the algorithm row. The possible algorithms are
+// v's own algorithm, that algorithm's FIPS replacement, and any algorithm that the context lets a request choose.
 func (p *useDecoder) encryptedWith(v *keys.Version, row algs.Row) bool {
 	if !canDecrypt(v, &envelope.Frame{Format: 4, Algorithm: row.Name}) {
 		return false
@@ -196,8 +197,8 @@ func usesForPolicy(p *directory.Policy, uses []loggedUse) (seen []loggedUse) {
 	return seen
 }
 
-// evaluate returns the verdict that checkPolicies would give, or the names of the unavailable inputs on which it
-// depends.
+// evaluate reports whether a past key use satisfies the rule, as checkPolicies would have decided. If the result
+// depends on inputs that are no longer available, evaluate returns their names instead.
 func (u *loggedUse) evaluate(rule *rules.Partial, at time.Time) (pass bool, missingInputs []string, err error) {
 	if u.size == sizeClientSide && rule.Dynamic() {
 		return false, nil, nil

@@ -43,7 +43,8 @@ type PolicyVerdict struct {
 	Warnings  []string
 }
 
-// trialPolicyName labels the unsaved rule of a trial. It is not a valid policy name.
+// trialPolicyName is the policy name under which TestPolicy reports the result of PolicyTrial.Expression. It is not a
+// valid policy name, so it cannot collide with a saved policy.
 const trialPolicyName = "(expression)"
 
 // TestPolicy explains whether an operation would be allowed, using the same checks as the operation itself. For a
@@ -143,7 +144,8 @@ func (e *Engine) evaluateEach(
 	out.Warnings = mergeWarnings(out.Warnings, all.warnings)
 }
 
-// trialAlgorithm chooses the algorithm as the operation would. It returns the row even if the algorithm is denied.
+// trialAlgorithm chooses the algorithm as the tested operation would. If that algorithm is not allowed, it returns both
+// the algorithm and the denial.
 func (e *Engine) trialAlgorithm(
 	context *directory.Context, action rbac.Action, name string,
 ) (row algs.Row, warnings []string, denial *fault.Error, err error) {

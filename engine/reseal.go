@@ -17,21 +17,23 @@ import (
 )
 
 const (
-	// resealTimeout bounds re-encryption in one round. The next round continues the work.
+	// resealTimeout limits the time that one round of periodic tasks spends re-encrypting stored keys. The next round
+	// continues the work.
 	resealTimeout = 20 * time.Second
 	// resealBatchBytes is the amount of re-encrypted key data per Raft log entry.
 	resealBatchBytes = 64 << 10
 )
 
-// resealDue re-encrypts stored keys that are still sealed under a master key older than their tenant's active one. Each
-// batch commits independently, so the work can be interrupted safely and the keys stay usable throughout.
+// resealDue re-encrypts stored keys under their tenant's active master key if they are still encrypted under an older
+// master key. Each batch of keys is committed independently, so the work can be interrupted safely and the keys stay
+// usable throughout.
 func (e *Engine) resealDue(ctx context.Context) error {
 	if len(e.store.View().MasterKeys()) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, resealTimeout)
 	defer cancel()
-	var batch []command.ResealedKey // all sealed under the same generation
+	var batch []command.ResealedKey // all encrypted under the same master key
 	bytes, active := 0, uint32(0)
 	commit := func() error {
 		if len(batch) == 0 {
@@ -84,11 +86,11 @@ func (e *Engine) resealDue(ctx context.Context) error {
 	return errors.Join(append(errs, commit())...)
 }
 
-// maxResealErrors is the number of failed keys after which a round of re-encryption stops, as it should if the HSM is
-// failing or keys are corrupt. The next round starts after the last failed key.
+// maxResealErrors is the number of keys that may fail to re-encrypt before the round stops. So many failures suggest a
+// failing HSM or corrupt keys. The next round starts after the last failed key.
 const maxResealErrors = 10
 
-// storedKeyID identifies a sealed key in the replicated state.
+// storedKeyID identifies an encrypted key in the replicated state.
 type storedKeyID struct {
 	kind       command.SealedIn
 	tenant, id string
@@ -117,7 +119,7 @@ func startingAfter(
 	}
 }
 
-// keysToReseal yields every stored key that is encrypted under a master key older than its tenant's active one,
+// keysToReseal yields every stored key that is encrypted under an older master key than its tenant's active master key,
 // together with the derive.Owner needed to decrypt it. It skips keys under a retired master key: restoring an old
 // backup can bring such keys back, but no node can decrypt them.
 func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {

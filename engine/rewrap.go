@@ -17,7 +17,8 @@ type RewrapRequest struct {
 	Dst            []byte
 }
 
-// Rewrap decrypts a frame and encrypts the plaintext with the context's active key version. No plaintext leaves the engine.
+// Rewrap decrypts a ciphertext and encrypts the plaintext with the context's active key version. No plaintext leaves
+// the engine.
 func (e *Engine) Rewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest) (EncryptResult, error) {
 	r := c.Begin(rbac.Rewrap)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
@@ -134,8 +135,8 @@ func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRe
 		return EncryptResult{}, err
 	}
 	if again {
-		// The earlier items were rechecked under the call's current read lease. Confirm that it is still valid before
-		// rewrap replaces it.
+		// The earlier items were rechecked under the call's current read lease. e.rewrap will replace that lease, so
+		// first confirm that it is still valid.
 		if err := e.base.ConfirmLease(c); err != nil {
 			return EncryptResult{}, err
 		}

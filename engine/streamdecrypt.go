@@ -28,7 +28,7 @@ func (e *Engine) DecryptStream(
 	r.Context = in.Context
 	counted := &countingReader{r: src}
 	err := e.decryptStream(ctx, c, in, &r, counted, begin)
-	if hasFinalResult(&r) { // the final record is written before the last segment
+	if hasFinalResult(&r) { // already audited before the last segment was sent
 		return err
 	}
 	r.In = counted.n
@@ -229,7 +229,7 @@ func classifyReadError(err error) error {
 	return classifyStreamError(err)
 }
 
-// decryptUnsegmented decrypts a frame without segments, in memory.
+// decryptUnsegmented decrypts a ciphertext that is not in streaming format. It reads the whole ciphertext into memory.
 func (e *Engine) decryptUnsegmented(
 	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src io.Reader, begin Begin,
 ) error {
@@ -271,7 +271,8 @@ func (e *Engine) decryptUnsegmented(
 	return classifyStreamError(err)
 }
 
-// readUnsegmented reads a frame into memory. The caller limits total memory across requests.
+// readUnsegmented reads a whole ciphertext into memory. The caller is responsible for limiting total memory use across
+// requests.
 func readUnsegmented(src io.Reader) ([]byte, error) {
 	frame, err := io.ReadAll(io.LimitReader(src, maxUnsegmentedFrame+1))
 	switch {

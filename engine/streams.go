@@ -44,8 +44,9 @@ type StreamInfo struct {
 // start is audited. After Begin has been called, an error can no longer be sent as a normal error response.
 type Begin func(StreamInfo) (io.Writer, error)
 
-// EncryptStream encrypts src in constant memory (format 4 with segments). The final audit record is durable before the last
-// segment is sent; without that segment every reader rejects the stream as truncated.
+// EncryptStream encrypts src in constant memory, as a sequence of segments in ciphertext format 4. The final audit
+// record is made durable before the last segment is sent. Readers reject a stream without its last segment as
+// truncated, so a stream cannot complete unaudited.
 func (e *Engine) EncryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin) error {
 	r := c.Begin(rbac.EncryptStream)
 	r.Context = in.Context
@@ -163,13 +164,15 @@ type streamWriter struct {
 	engine        *Engine
 	recheck       func() error
 	spend         func(bytes int) error // charges the decryption budget; nil when encrypting
-	// For a strict context: the time of the last log barrier, and the segments written since.
+	// In a context with strict consistency, these fields hold the time of the last Raft log barrier and the number of
+	// segments written since then.
 	lastBarrier          time.Time
 	segmentsSinceBarrier int
 }
 
 // In a context with strict consistency, a stream waits for a Raft log barrier before its first segment and at its end.
-// In between, it waits for another whenever this much time or this many segments have passed since the last one.
+// In between, it waits for another barrier after every strictBarrierInterval or strictBarrierSegments segments,
+// whichever comes first.
 const (
 	strictBarrierInterval = time.Second
 	strictBarrierSegments = 64 // 4 MiB
@@ -205,7 +208,8 @@ func (g *streamWriter) recheckSegment() error {
 	return g.recheckEnd()
 }
 
-// recheckEnd renews the lease and rechecks permissions. In a strict context it always waits for a log barrier.
+// recheckEnd renews the call's read lease and rechecks the caller's permissions. In a context with strict consistency,
+// it always waits for a Raft log barrier.
 func (g *streamWriter) recheckEnd() error {
 	if g.plan.strict() {
 		g.lastBarrier, g.segmentsSinceBarrier = g.engine.now(), 0

@@ -15,20 +15,22 @@ type suite struct {
 	warnings []string
 }
 
-// Data usages that a request may specify. Upstream CryptoServe calls them usage contexts.
+// Values of EncryptRequest.Usage, which says how the encrypted data will be used. Upstream CryptoServe calls them usage
+// contexts.
 const (
 	usageAtRest    = "at_rest"
 	usageInTransit = "in_transit"
 	usageInUse     = "in_use"
 	usageStreaming = "streaming"
-	usageDisk      = "disk" // upstream's usage for whole volumes
+	usageDisk      = "disk" // whole-volume encryption in upstream CryptoServe
 )
 
 // Usages lists the valid values of EncryptRequest.Usage.
 var Usages = []string{usageAtRest, usageInTransit, usageInUse, usageStreaming}
 
-// usageSuites maps a usage to the algorithm that overrides the context's default. Data in use needs a misuse-resistant
-// mode, because applications encrypt it many times under one key without counting messages.
+// usageSuites maps a value of EncryptRequest.Usage to the algorithm that overrides the context's default. Data in use
+// needs a nonce-misuse-resistant mode, because applications encrypt such data many times under one key without counting
+// messages.
 var usageSuites = map[string]algs.Name{
 	usageInTransit: algs.AES256GCM,
 	usageInUse:     algs.AES256GCMSIV,

@@ -16,7 +16,7 @@ import (
 // usageBatchSize is the maximum number of key versions in one MergeUsage command.
 const usageBatchSize = 500
 
-// usageCounter counts this node's operations with one key version since the last flush.
+// usageCounter counts this node's operations with one key version since FlushUsage last committed the counts.
 type usageCounter struct {
 	key, tenant              string
 	protected, processed     atomic.Uint64 // each batch item counts as one operation
@@ -74,7 +74,7 @@ func advanceTimestamp(last *atomic.Int64, at int64) {
 	}
 }
 
-// read returns the counts, using take to load or swap each counter.
+// read returns the current counts. take is called for each counter, and either loads its value or swaps it with zero.
 func (u *usageCounter) read(take func(*atomic.Uint64) uint64) keys.Usage {
 	usage := keys.Usage{Key: u.key, Tenant: u.tenant, Protected: take(&u.protected), Processed: take(&u.processed)}
 	if usage.Protected > 0 {
@@ -86,7 +86,7 @@ func (u *usageCounter) read(take func(*atomic.Uint64) uint64) keys.Usage {
 	return usage
 }
 
-// countProtect counts operations with a plan's active version.
+// countProtect counts n uses of p's active key version on new data, such as encryptions or signatures.
 func (e *Engine) countProtect(p *plan, n uint64) { p.counter.addProtect(n, e.coarseNow.Load()) }
 
 // countDecrypt counts a decryption against its key version. Keys imported from upstream CryptoServe are counted per
@@ -142,7 +142,7 @@ func (e *Engine) FlushUsage(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// usageKeyExists reports whether the key version or imported deployment still exists.
+// usageKeyExists reports whether the key version or imported master key that a usage counter refers to still exists.
 func usageKeyExists(tenant usecase.TenantView, key string) bool {
 	if number, ok := keys.ParseLegacyUse(key); ok {
 		return tenant.LegacyMaster(number) != nil
@@ -151,7 +151,7 @@ func usageKeyExists(tenant usecase.TenantView, key string) bool {
 	return v != nil && v.State != keys.Destroyed
 }
 
-// restoreCounts returns uncommitted counts to the counters.
+// restoreCounts adds counts back to the in-memory counters after their commit has failed.
 func (e *Engine) restoreCounts(list []keys.Usage) {
 	for _, usage := range list {
 		if found, ok := e.counters.byKey.Load(usage.Key); ok {

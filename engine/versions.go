@@ -88,7 +88,7 @@ func (e *Engine) versions(
 	}), func(v *keys.Version) VersionInfo { return e.versionInfo(tenant, v) }), nil
 }
 
-// SetContextMinimum sets the lowest version of a context key that may process existing data. 0 removes the minimum.
+// SetContextMinimum sets the lowest version of a context key that may still decrypt. 0 removes the minimum.
 func (e *Engine) SetContextMinimum(ctx context.Context, c *usecase.Call, name string, minimum uint32) error {
 	r := c.Begin(rbac.SetMinimumVersion)
 	r.Context = name

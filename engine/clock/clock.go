@@ -27,15 +27,15 @@ const (
 	// MaxSkew is how far two clocks may differ and still agree.
 	MaxSkew = 5 * time.Minute
 
-	// These constants limit how fast the reference time follows the system clock. Each adjustment uses up an equal
-	// amount of credit. A node earns one second of credit per creditRatio seconds of running time and can save up to
-	// maxCredit, which is enough to catch up after an ordinary restart or reboot.
+	// These constants limit how fast the Guard's reference time follows the system clock. Moving the reference time by
+	// one second costs one second of credit. A node earns one second of credit for every creditRatio seconds that it
+	// runs. It can save up to maxCredit, which is enough to catch up after an ordinary restart or reboot.
 	maxCredit   = 15 * time.Minute
 	creditRatio = 10
 )
 
-// Unknown is the reference time of a node that has no evidence of the current time. It is so early that no deadline
-// counts as passed.
+// Unknown is the reference time that a Guard uses if it has no evidence of the current time. It is so early that no
+// deadline counts as passed.
 var Unknown = time.Unix(1, 0)
 
 // Reading holds the system clock and the Guard's reference time, read at the same moment.
@@ -47,10 +47,11 @@ type Reading struct {
 // Exact returns the reading of a clock that is known to be correct.
 func Exact(now time.Time) Reading { return Reading{Wall: now, Reference: now} }
 
-// Gap returns how far the system clock is ahead of the reference. It is negative if the clock is behind.
+// Gap returns how far the system clock is ahead of the Guard's reference time. It is negative if the system clock is
+// behind.
 func (r Reading) Gap() time.Duration { return r.Wall.Sub(r.Reference) }
 
-// Trusted reports whether the system clock is within MaxGap of the reference.
+// Trusted reports whether the system clock is within MaxGap of the Guard's reference time.
 func (r Reading) Trusted() bool { return r.Gap().Abs() <= MaxGap }
 
 // Earliest returns the earlier of the system clock and the reference time. Use it to check whether a deadline has
@@ -60,8 +61,9 @@ func (r Reading) Earliest() time.Time { return r.Wall.Add(-max(r.Gap(), 0)) }
 // Latest returns the later of the system clock and the reference time.
 func (r Reading) Latest() time.Time { return r.Wall.Add(-min(r.Gap(), 0)) }
 
-// Start returns the start time for a waiting period of length wait. That is normally Latest, so that a clock error
-// cannot shorten the period. If wait is zero it is Earliest, so that the period is over immediately.
+// Start returns the start time for a waiting period of length wait. It normally returns Latest, the later of the two
+// times, so that a clock error cannot shorten the period. If wait is zero, it returns Earliest, so that the period is
+// over immediately.
 func (r Reading) Start(wait time.Duration) time.Time {
 	if wait == 0 {
 		return r.Earliest()
@@ -69,8 +71,8 @@ func (r Reading) Start(wait time.Duration) time.Time {
 	return r.Latest()
 }
 
-// Future reports whether t is more than MaxSkew after both the system clock and the reference time. A stored timestamp
-// like that must have come from a clock that was ahead.
+// Future reports whether t is more than MaxSkew later than both the system clock and the reference time. A stored
+// timestamp for which this is true must have come from a clock that was ahead.
 func (r Reading) Future(t time.Time) bool { return t.Sub(r.Latest()) > MaxSkew }
 
 // Agrees reports whether the system clocks of two readings are within MaxSkew of each other.
@@ -98,18 +100,19 @@ type state struct {
 
 const stateVersion = 1
 
-// Guard tracks the reference time of one node. It is safe for concurrent use.
+// Guard maintains a node's reference time: a second clock that advances with the monotonic clock, and so reveals jumps
+// of the system clock. It is safe for concurrent use.
 type Guard struct {
 	config Config
-	saving sync.Mutex // orders writes without blocking Read
+	saving sync.Mutex // serializes writes to the file without blocking Read
 
 	mu    sync.Mutex
 	state state
 	seen  time.Duration // the monotonic clock when state was last advanced
 }
 
-// Open returns a guard that resumes from c.File. The guard is usable even if there is an error: if the file cannot be
-// read, the reference is Unknown.
+// Open returns a Guard that resumes from the state in c.File. The Guard is usable even if Open also returns an error.
+// If the file cannot be read, the reference time is Unknown, so no deadline counts as passed.
 func Open(c Config) (*Guard, error) {
 	if c.Wall == nil {
 		c.Wall = time.Now
@@ -146,14 +149,15 @@ func load(path string) (s state, err error) {
 	return s, nil
 }
 
-// Read returns the current reading. It does no I/O.
+// Read returns the current system clock and reference time. It does no I/O.
 func (g *Guard) Read() Reading {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.advance()
 }
 
-// advance adds the running time since the last call to the reference. The caller holds g.mu.
+// advance adds the monotonic time elapsed since the last call to the reference time. If the system clock is within
+// MaxGap, it then moves the reference time toward it, as far as the credit allows. The caller holds g.mu.
 func (g *Guard) advance() Reading {
 	// Round(0) strips the monotonic reading, which would hide a step of the system clock from Sub.
 	wall, running := g.config.Wall().Round(0), g.config.Monotonic()
@@ -168,8 +172,8 @@ func (g *Guard) advance() Reading {
 	return Reading{Wall: wall, Reference: s.Reference}
 }
 
-// Confirm declares that the system clock was correct in r, an earlier reading, and resets the reference time to that
-// value. If the system clock has jumped since r was taken, the jump is still detected.
+// Confirm declares that the system clock was correct when the reading r was taken, and sets the reference time to
+// r.Wall. If the system clock has jumped since r was taken, the jump is still detected.
 func (g *Guard) Confirm(r Reading) error {
 	g.mu.Lock()
 	g.state.Reference, g.state.Credit = r.Wall.Round(0), maxCredit
@@ -178,19 +182,21 @@ func (g *Guard) Confirm(r Reading) error {
 	return g.Save()
 }
 
-// Rewind moves the reference time to the time of restored data, so that the waiting periods in that data resume from
-// there. It never sets the reference time ahead of the system clock. Otherwise a backup taken under a fast clock would
-// make a later forward jump look correct.
+// Rewind sets the reference time to the time of a restored backup, so that waiting periods in the restored data resume
+// where they were. If that time is ahead of the system clock, Rewind uses the system clock instead. Otherwise a backup
+// taken while the clock was ahead would make a later forward jump of the clock look correct.
 func (g *Guard) Rewind(to time.Time) error {
 	return g.Confirm(Exact(Reading{Wall: g.config.Wall(), Reference: to}.Earliest()))
 }
 
-// Adopt updates this node's reference time from a peer's reading, in two cases:
+// Adopt updates this node's reference time from a peer's clock reading, in two cases:
 //
-//   - If this node is well behind the time that the peer uses for deadlines, it advances its reference time to that
-//     time. Otherwise the peer could treat a waiting period that this node starts as already over.
-//   - If the two system clocks agree and the peer's reference time is closer to them, this node takes it. That
-//     happens if the peer kept running while this node was down, or if the peer's clock was confirmed.
+//   - The time that the peer uses for deadlines (peer.Earliest) is more than MaxSkew ahead of both of this node's
+//     times. This node advances its reference time to match. Otherwise the peer could treat a waiting period that
+//     this node starts as already over.
+//   - The two system clocks agree, and the peer's reference time is closer to them than this node's. This node takes
+//     the peer's reference time. This happens if the peer kept running while this node was down, or if the peer's
+//     clock was confirmed.
 func (g *Guard) Adopt(peer Reading) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -202,7 +208,8 @@ func (g *Guard) Adopt(peer Reading) {
 	}
 }
 
-// Save stores the state. After a crash, the running time since the last Save counts as downtime.
+// Save writes the Guard's state to Config.File. After a crash, the time between the last Save and the crash is treated
+// as downtime.
 func (g *Guard) Save() error {
 	if g.config.File == "" {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Purposes of derived keys.
+// Purposes of keys derived from the master key. The purpose is part of the HKDF info.
 const (
 	purposeDEK        = "dek"
 	purposeKeySeal    = "key-seal"      // encrypts private keys at rest
@@ -46,19 +46,20 @@ func Info(purpose string, parts ...string) []byte {
 // generation number, which starts at 1 and increases with each rotation. Generation 0 is an alias for 1.
 type HSM interface {
 	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
-	// Generation returns the generation that protects a tenant's new keys, or the cluster's if tenant is empty. Held
-	// returns the generations in the HSM, newest first.
+	// Generation returns the number of the master key that protects a tenant's new keys, or the number of the cluster's
+	// master key if tenant is empty. Held returns the numbers of all master keys in the HSM, newest first.
 	Generation(tenant string) uint32
 	Held() []uint32
 }
 
-// Key derives the 32-byte key for a purpose from a master key generation.
+// Key derives the 32-byte key for a purpose from the master key with the given generation number.
 func Key(ctx context.Context, t HSM, generation uint32, purpose string, parts ...string) (secret.Bytes, error) {
 	return t.ExpandWith(ctx, generation, Info(purpose, parts...), keyBytes)
 }
 
-// CustodianProof returns a MAC that authenticates a master key generation's keys, as wrapped under the custodians'
-// recovery key. Only a holder of the first master key can compute it.
+// CustodianProof returns a MAC over a master key generation number and the copies of that generation's keys that were
+// wrapped under the custodians' recovery key. The MAC is derived from the cluster's first master key, so only a holder
+// of that key can compute it.
 func CustodianProof(ctx context.Context, t HSM, generation uint32, wrapped ...[]byte) ([]byte, error) {
 	owner := binary.BigEndian.AppendUint32(nil, generation)
 	for _, w := range wrapped {
@@ -87,15 +88,15 @@ func dekInfo(v *keys.Version) []byte {
 	return lp.Append(info, v.Salt)
 }
 
-// Owner identifies the record that a sealed key belongs to. It is authenticated as associated data, so a key cannot be
-// moved to another record.
+// Owner identifies the record that an encrypted private key belongs to. It is authenticated as associated data, so the
+// encrypted key cannot be moved to another record.
 type Owner struct {
 	Tenant, KeyID string
 	Version       uint32
 	Algorithm     string
 }
 
-// OwnerOf returns the owner of a version's private key.
+// OwnerOf returns the Owner under which a key version's private key is encrypted.
 func OwnerOf(v *keys.Version) Owner { return Owner{v.Tenant, v.ID, v.Number, string(v.Algorithm)} }
 
 // associatedData encodes o as follows, where lp(x) is x prefixed by its length:
@@ -125,8 +126,8 @@ func Unseal(ctx context.Context, t HSM, owner Owner, sealed []byte) (secret.Byte
 	return secret.New(private), nil
 }
 
-// Reseal re-encrypts a sealed private key under the tenant's active master key and verifies that the result decrypts
-// correctly.
+// Reseal re-encrypts a private key that Seal encrypted earlier, using the tenant's active master key. It verifies that
+// the result decrypts correctly.
 func Reseal(ctx context.Context, t HSM, owner Owner, sealed []byte) ([]byte, error) {
 	private, err := Unseal(ctx, t, owner, sealed)
 	if err != nil {

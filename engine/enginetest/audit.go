@@ -13,7 +13,8 @@ import (
 	"cryptoserve/engine/auditquery"
 )
 
-// AuditLog is a real audit log that also keeps its records in memory, except in benchmarks.
+// AuditLog is a real audit log that also keeps its records in memory for tests to inspect. In benchmarks, it keeps no
+// copies.
 type AuditLog struct {
 	log      *audit.Log
 	discard  bool
@@ -48,8 +49,9 @@ func newAuditLog(tb testing.TB) *AuditLog {
 	return &AuditLog{log: log, discard: benchmark}
 }
 
-// OnAppend sets a hook that runs before each record is written. It may block or panic, and an error fails the write.
-// Every operation writes a record, so this reaches all of them. Nil removes the hook.
+// OnAppend sets a hook that runs before each audit record is written. The hook may block or panic, and if it returns an
+// error, the write fails. Every operation writes a record, so the hook can inject a fault into any operation. Nil
+// removes the hook.
 func (a *AuditLog) OnAppend(hook func(*audit.Record) error) { a.onAppend.Store(&hook) }
 
 // Append implements usecase.AuditLog.
@@ -78,7 +80,7 @@ func (a *AuditLog) Records() []Record {
 	return slices.Clip(a.records)
 }
 
-// Count returns the number of records that have one of the results.
+// Count returns the number of records whose result is one of results.
 func (a *AuditLog) Count(results ...audit.Result) int {
 	n, records := 0, a.Records()
 	for i := range records {

@@ -1,5 +1,5 @@
 // Package enginetest runs the real engine for the tests of other packages. It uses a SoftHSM2 token, the real state
-// machine without Raft, and a real audit log. Tests inject faults at these dependencies and at the clock.
+// machine without Raft, and a real audit log. Tests can inject faults into these dependencies and control the clock.
 package enginetest
 
 import (
@@ -52,12 +52,12 @@ type Node struct {
 	Audit     *AuditLog
 	Clock     *Clock
 	Peers     *Peers
-	BackupDir string // of the backup target "local"
+	BackupDir string // directory of the backup target "local"
 
 	tb testing.TB
 }
 
-// New returns the only member of a new cluster that has an empty default tenant.
+// New creates a single-node cluster with an empty default tenant, and returns its node.
 func New(tb testing.TB, options ...func(*engine.Config)) *Node {
 	tb.Helper()
 	n := Open(tb, Snapshot{}, options...)
@@ -99,7 +99,8 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 	return n
 }
 
-// verifyWithoutRehash keeps a login from replacing a cheap password hash with an expensive one.
+// verifyWithoutRehash is like password.Verify, but never requests a rehash. Otherwise a login would replace a test's
+// cheap password hash with an expensive one.
 func verifyWithoutRehash(ctx context.Context, encoded string, pass []byte) (password.Result, error) {
 	result, err := password.Verify(ctx, encoded, pass)
 	result.NeedsRehash = false
@@ -149,19 +150,19 @@ func SessionToken(user string) string {
 	return auth.SessionPrefix + base64.RawURLEncoding.EncodeToString(raw[:])
 }
 
-// SessionHash returns the hash under which that session is stored.
+// SessionHash returns the hash under which AddUser stores a user's session.
 func SessionHash(user string) [32]byte {
 	hash, _ := auth.HashSession(SessionToken(user))
 	return hash
 }
 
-// UserCall returns a call in that session.
+// UserCall returns a call authenticated with the session that AddUser creates for a user.
 func UserCall(user string) *usecase.Call {
 	subject := &rbac.Subject{Kind: rbac.KindUser, ID: user, Tenant: TenantID, Session: SessionHash(user)}
 	return &usecase.Call{Subject: subject}
 }
 
-// Check fails the test on an error during setup.
+// Check fails the test if err is not nil. It is for errors during test setup.
 func (n *Node) Check(err error) {
 	n.tb.Helper()
 	if err != nil {

@@ -25,7 +25,8 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// softHSM is a SoftHSM2 token that generates only one import key pair, because each takes seconds.
+// softHSM is a SoftHSM2 token that reuses one RSA wrapping key pair for all key imports, because generating a pair
+// takes seconds.
 type softHSM struct {
 	*hsm.Token
 
@@ -36,8 +37,8 @@ type softHSM struct {
 	work chan func() // see ExpandWith
 }
 
-// ExpandWith calls the HSM from a goroutine that is outside any synctest bubble. The HSM client pools its timers and
-// channels, and using one from a bubble elsewhere is a fatal error.
+// ExpandWith calls the HSM from a goroutine that is outside any testing/synctest bubble. The HSM client pools its
+// timers and channels, and using a timer or channel outside the bubble that created it is a fatal error.
 func (h *softHSM) ExpandWith(_ context.Context, generation uint32, info []byte, n int) (key secret.Bytes, err error) {
 	var done sync.Mutex // unlike a channel or a WaitGroup, a mutex does not belong to a bubble
 	done.Lock()
@@ -59,7 +60,8 @@ func (h *softHSM) ImportPair(ctx context.Context, _ string) (public, blob []byte
 	return bytes.Clone(h.public), bytes.Clone(h.blob), h.hash, err
 }
 
-// GenerateImportKey generates the import key pair in advance, so that it does not count against a request's timeout.
+// GenerateImportKey generates the wrapping key pair for key imports in advance, so that the time it takes does not
+// count against a request's timeout.
 func (n *Node) GenerateImportKey() {
 	n.tb.Helper()
 	h, err := sharedHSM()

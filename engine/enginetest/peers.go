@@ -27,7 +27,7 @@ import (
 // Peers simulates the other nodes and the surrounding appliance. Every member is healthy, except node_3, which is
 // unreachable.
 type Peers struct {
-	// Outdated makes the nodes report an old protocol version, and Skewed makes the clock of node_2 an hour fast.
+	// Outdated makes the nodes report an old cluster protocol version. Skewed sets the clock of node_2 one hour ahead.
 	Outdated, Skewed atomic.Bool
 
 	state     *State
@@ -150,8 +150,9 @@ func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (directory.KeyT
 	}, nil
 }
 
-// masterKeys supports the requests that start, cancel and finish a rotation. The periodic task that would create keys
-// in the shared HSM never runs, so the methods that only it calls are missing.
+// masterKeys is a partial fleet.MasterKeyStore that supports requests to start, cancel and finish a master key
+// rotation. It omits the methods that create keys in the HSM, because only a periodic task calls them, and that task
+// never runs in these tests.
 type masterKeys struct {
 	fleet.MasterKeyStore
 	peers *Peers
@@ -168,7 +169,7 @@ func (masterKeys) MasterKeyCreator(context.Context, uint32) (keys.Creator, error
 func (masterKeys) InheritedKeys() bool                                { return false }
 func (masterKeys) CanGenerateMasterKey(context.Context, uint32) error { return nil }
 
-// NodeKey returns the private key of a node, which depends only on its ID.
+// NodeKey returns a node's key pair. It is derived from id, so every call returns the same key.
 func (n *Node) NodeKey(id string) (key *ecdsa.PrivateKey, spki []byte) {
 	n.tb.Helper()
 	seed := sha256.Sum256([]byte(id))
@@ -179,7 +180,7 @@ func (n *Node) NodeKey(id string) (key *ecdsa.PrivateKey, spki []byte) {
 	return key, spki
 }
 
-// InviteNode stores the join invitation joincode_NUMBER for the hash of a secret.
+// InviteNode stores a join invitation with the ID joincode_NUMBER. hash is the hash of the invitation's secret.
 func (n *Node) InviteNode(number int, hash [32]byte) directory.JoinInvitation {
 	n.tb.Helper()
 	i := directory.JoinInvitation{
@@ -189,7 +190,8 @@ func (n *Node) InviteNode(number int, hash [32]byte) directory.JoinInvitation {
 	return i
 }
 
-// RequestJoin stores the pending request join_NUMBER of node_NUMBER, which has an invitation for the hash of a secret.
+// RequestJoin stores an invitation and a pending join request, with the ID join_NUMBER, for node_NUMBER. hash is the
+// hash of the invitation's secret.
 func (n *Node) RequestJoin(number int, hash [32]byte, method directory.JoinMethod) directory.Join {
 	n.tb.Helper()
 	i := n.InviteNode(number, hash)

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// State is the replicated state of a leader. It applies each command immediately, in memory.
+// State is an in-memory usecase.Store that acts as the Raft leader and applies each command immediately.
 type State struct {
 	mu sync.Mutex // guards db
 	db *memdb.MemDB
@@ -42,7 +42,8 @@ func newState(from Snapshot) *State {
 	return s
 }
 
-// Snapshot returns the current state. It copies nothing.
+// Snapshot returns an immutable view of the current state. It is cheap, because the records are shared rather than
+// copied.
 func (s *State) Snapshot() Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,10 +75,10 @@ func (s *State) OnPropose(hook func(context.Context) error) { s.onPropose.Store(
 // FailWrites makes every write fail with err, or succeed again if err is nil.
 func (s *State) FailWrites(err error) { s.OnPropose(func(context.Context) error { return err }) }
 
-// SetStale revokes or restores the read lease.
+// SetStale makes the node lose its read lease, or regain it if stale is false.
 func (s *State) SetStale(stale bool) { s.stale.Store(stale) }
 
-// SetFenceWait sets how long each write reports that it waited for the other nodes.
+// SetFenceWait sets the time that each write reports having waited for the other nodes to apply it (Outcome.Fenced).
 func (s *State) SetFenceWait(d time.Duration) { s.fenceWait.Store(int64(d)) }
 
 // Propose implements usecase.Store.

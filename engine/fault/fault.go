@@ -80,7 +80,7 @@ func (k Kind) Code() string {
 	return codes[k]
 }
 
-// Error makes a Kind a target for errors.Is.
+// Error implements the error interface, so that a Kind can be the target of errors.Is.
 func (k Kind) Error() string { return k.Code() }
 
 // Retryable reports whether the same request may succeed later.
@@ -94,7 +94,7 @@ func (k Kind) Retryable() bool {
 }
 
 // Cause is a fixed reason code, such as "signature" or "tag", that is written to the audit log but never returned to
-// the caller. It is the last error in a chain.
+// the caller. It is an error that wraps nothing, so it comes last in an error chain.
 type Cause string
 
 func (c Cause) Error() string { return string(c) }

@@ -165,8 +165,9 @@ func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 	return app, nil
 }
 
-// checkGrants checks that user may replace the grants in before with grants. Existing grants may be kept or narrowed. A
-// nil user is the appliance, which creates applications during initial setup.
+// checkGrants checks that user may change an application's grants from before to grants. Keeping or narrowing an
+// existing grant is allowed even if the user could not have created it. A nil user is the appliance, which creates
+// applications during initial setup.
 func (p *Manager) checkGrants(s *rbac.Subject, user *directory.User, grants, before []directory.Grant) error {
 	if user == nil {
 		return nil
@@ -192,7 +193,8 @@ func (p *Manager) checkGrants(s *rbac.Subject, user *directory.User, grants, bef
 			return err
 		}
 	}
-	// Check removals too, or a user could drop a budget by removing a grant and adding it again.
+	// Check removed grants too. Otherwise a user could get rid of a decryption budget by removing its grant and adding
+	// the grant again.
 	for _, b := range before {
 		kept := slices.ContainsFunc(grants, func(g directory.Grant) bool { return g.Context == b.Context })
 		if b.Budget != nil && !kept && !rbac.MayExempt(user.Roles) {

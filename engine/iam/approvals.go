@@ -78,8 +78,8 @@ func (p *Manager) Approval(_ context.Context, c *usecase.Call, id string) (*dire
 	})
 }
 
-// DecideApproval approves or rejects a request. The final required approval performs the operation, and the returned
-// request holds its result.
+// DecideApproval approves or rejects an approval request. The last required approval also performs the requested
+// operation, and the returned approval request then holds the operation's result.
 func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string, approve bool, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.DecideApproval)
 	r.Resource = id
@@ -101,10 +101,10 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 			}
 		}
 		if r.Cause = string(found.Act); !approve {
-			r.Cause += ", rejected" // the audit record outlives the request
+			r.Cause += ", rejected" // audited because the approval request is deleted later
 		}
 		return command.DecideApproval{Tenant: c.Subject.Tenant, ID: id, Decision: directory.Decision{
-			// The last approval starts the waiting period.
+			// If this is the last approval, the operation's waiting period starts at this time.
 			User: user.ID, At: p.base.Clock().Latest().UnixMilli(), Approve: approve, Reason: reason,
 		}}, nil
 	})

@@ -10,15 +10,18 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// conflictingApprover checks whether approver is independent of the requester and the earlier approvers. If one user
-// could control both approver's account and one of theirs, it returns that other account and the controlling user's ID.
-// Otherwise it returns nil. The state machine applies the same rule.
+// conflictingApprover checks that approver is independent of the requester and of the earlier approvers. Two accounts
+// are not independent if one user could control both, for example by having set their passwords. The state machine
+// applies the same rule.
+//
+// If there is a conflict, other is the account that conflicts with approver, and both is the ID of the user who could
+// control both accounts. Otherwise other is nil.
 func conflictingApprover(view usecase.View, a *directory.Approval, approver *directory.User) (other *directory.User, both string) {
 	tenant := view.Tenant(approver.Tenant)
 	first := tenant.Record().FirstUserID(tenant.Users())
 	others := []string{a.Requester}
 	for _, d := range a.Decisions {
-		if d.User != approver.ID { // a second decision by the same user has its own error
+		if d.User != approver.ID { // a repeated decision by approver is rejected separately
 			others = append(others, d.User)
 		}
 	}
@@ -36,7 +39,7 @@ func conflictingApprover(view usecase.View, a *directory.Approval, approver *dir
 // earlier approvers. The error lists the eligible approvers.
 func requireOtherApprover(view usecase.View, a *directory.Approval, approver *directory.User) error {
 	if !view.Cluster().Since3() {
-		return nil // the state machine does not check this before version 3
+		return nil // the rule applies only from cluster protocol version 3
 	}
 	other, both := conflictingApprover(view, a, approver)
 	if other == nil {
@@ -86,7 +89,7 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 	return fault.New(fault.Forbidden, "engine.approval", strings.TrimSpace(detail))
 }
 
-// approversOf returns the enabled users who may decide a request, sorted by name.
+// approversOf returns the enabled users who may approve or reject a request, sorted by name.
 func approversOf(view usecase.View, a *directory.Approval) []*directory.User {
 	return slices.DeleteFunc(view.Tenant(a.Tenant).Users(), func(u *directory.User) bool {
 		return u.Status != directory.Enabled || !rbac.UserMay(u.Roles, rbac.DecideApproval)

@@ -34,7 +34,8 @@ var (
 	ErrDeviceDenied = fault.New(fault.Forbidden, "engine.device", "the device login was denied")
 )
 
-// pollRate allows the first poll immediately, and later polls up to one second early.
+// pollRate limits how often a client may poll a device login. It allows the first poll immediately, and later polls up
+// to one second before DeviceInterval has passed.
 var pollRate = limit.Rate{PerSecond: 1 / (DeviceInterval - time.Second).Seconds(), Burst: 2}
 
 // userCodeLetters is the alphabet recommended by RFC 8628 section 6.1. It has no vowels, so codes cannot spell words,
@@ -204,10 +205,10 @@ func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessi
 	return info, nil
 }
 
-// deviceSessionExpiry returns when the session from an approved device login expires. It never outlives the session
-// that approved it, so that a user cannot stay logged in indefinitely by approving device logins. Before cluster
-// protocol version 4, the approving session's expiry is not recorded, so the latest expiry among the user's sessions is
-// used instead.
+// deviceSessionExpiry returns the expiry of the session that an approved device login creates. The new session never
+// outlives the session that approved it, so that a user cannot stay logged in indefinitely by approving device logins.
+// Before cluster protocol version 4, the approving session's expiry is not recorded, so the latest expiry among the
+// user's sessions is used instead.
 func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
 	ends := d.SessionEnds
 	if ends == 0 {
@@ -218,8 +219,8 @@ func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
 	return min(ends, p.now().Add(usecase.SessionLifetime).UnixMilli())
 }
 
-// checkRedeemable checks whether a device login can be exchanged for a session. An unknown device code is charged to
-// the address's rate limit.
+// checkRedeemable checks whether a device login can be exchanged for a session. A request with an unknown or expired
+// device code counts against the rate limit of the caller's address.
 func (p *Manager) checkRedeemable(c *usecase.Call, d *directory.Device) error {
 	if d == nil || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		if err := p.base.ChargeAnonymous(c); err != nil {

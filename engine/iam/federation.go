@@ -13,9 +13,11 @@ import (
 
 // ProviderRules controls which roles an identity provider manages.
 type ProviderRules struct {
-	// ManagesRoles is set if the provider has a role mapping, which then determines its users' roles at every login.
+	// ManagesRoles is set if a role mapping is configured for the identity provider. The mapping then determines the
+	// roles of the provider's users at every login.
 	ManagesRoles bool
-	// ApplianceRoles lets the mapping also assign and remove appliance roles (operator, auditor, backup).
+	// ApplianceRoles lets the provider's role mapping also assign and remove the appliance-wide roles: operator,
+	// auditor and backup.
 	ApplianceRoles bool
 }
 
@@ -47,9 +49,11 @@ func (i *Identity) roles() []directory.Role {
 	return list
 }
 
-// SignIn creates a session for an identity that a provider has authenticated. Users are matched by issuer and subject,
-// never by email address. An unknown identity becomes a new user if the provider maps it to at least one role. If the
-// provider does not manage roles, an invitation also admits it.
+// SignIn creates a session for an identity that an identity provider has authenticated. Users are matched by issuer and
+// subject, never by email address.
+//
+// An unknown identity becomes a new user if the provider's role mapping gives it at least one role. If the provider has
+// no role mapping, it can instead become a user by presenting an invitation.
 func (p *Manager) SignIn(
 	ctx context.Context, c *usecase.Call, principal *Identity, session [32]byte,
 ) (SessionInfo, error) {
@@ -107,8 +111,8 @@ func (p *Manager) SignIn(
 	return info, nil
 }
 
-// newUserCommand returns the command that creates a user for an unknown identity, or an error if the identity is not
-// admitted.
+// newUserCommand returns the command that creates a user for an unknown identity. It returns an error if the identity
+// has neither a role nor a valid invitation.
 func (p *Manager) newUserCommand(
 	view usecase.View, tenant *directory.Tenant, principal *Identity,
 ) (command.Command, error) {
@@ -126,7 +130,8 @@ func (p *Manager) newUserCommand(
 		if err != nil {
 			return nil, err
 		}
-		// The invitation must be for the provider's tenant, the only one in which its users are looked up.
+		// The invitation must be for the tenant configured for the identity provider, because later logins look for the
+		// user only in that tenant.
 		if i.Tenant != tenant.ID {
 			return nil, errNoInvitation
 		}
@@ -149,7 +154,8 @@ func (p *Manager) unusedName(tenant usecase.TenantView, principal *Identity) str
 	return principal.Provider + "-" + usecase.RandomID()
 }
 
-// soleHeldRoles returns the roles that u must keep as the tenant's last owner or the appliance's last operator.
+// soleHeldRoles returns the roles that u must keep because u is the tenant's last owner or the appliance's last
+// operator.
 func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role) {
 	if u.IsLastWithRole(directory.Owner, view.Tenant(u.Tenant).Users()) {
 		roles = append(roles, directory.Owner)
@@ -169,8 +175,9 @@ func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role
 	return roles
 }
 
-// mapRoles replaces a user's roles with the provider's mapped roles and returns the updated record. The user keeps any
-// appliance roles that the provider may not manage, and the roles from soleHeldRoles.
+// mapRoles replaces a user's roles with those from the identity provider's role mapping, and returns the updated user.
+// The user keeps any appliance-wide roles that the provider may not manage. The last owner of a tenant and the last
+// operator also keep those roles.
 func (p *Manager) mapRoles(
 	ctx context.Context, c *usecase.Call, u *directory.User, principal *Identity,
 ) (*directory.User, error) {
@@ -194,8 +201,8 @@ func (p *Manager) mapRoles(
 	return p.store.View().Tenant(u.Tenant).User(u.ID), nil
 }
 
-// endSessions revokes the sessions of a user who no longer has any mapped role. A failure is only logged, and the
-// sessions then run until they expire.
+// endSessions revokes the sessions of a user to whom the identity provider's role mapping no longer gives any role. A
+// failure is only logged, and the sessions then stay valid until they expire.
 func (p *Manager) endSessions(ctx context.Context, c *usecase.Call, u *directory.User) {
 	r := c.Begin(rbac.EndUserSessions)
 	r.Tenant, r.Subject, r.Kind, r.Resource, r.Cause = u.Tenant, u.ID, rbac.KindUser.String(), u.ID, "role-mapping"

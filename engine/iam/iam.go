@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPollers is the number of sessions and device logins that the rate limiters track.
+// maxPollers is the maximum number of sessions or device logins that each rate limiter tracks.
 const maxPollers = 100_000
 
 // Manager implements the package's use cases. It is safe for concurrent use.
@@ -31,7 +31,8 @@ type Manager struct {
 	touches       *limit.Buckets[[32]byte]
 	devicePolls   *limit.Buckets[[32]byte]
 	verify        VerifyPassword
-	// decoy is a password hash that is verified when no real one is available, so that timing reveals nothing.
+	// decoy is a dummy password hash that a login verifies if the user is unknown or has no usable hash, so that
+	// response time does not reveal those cases.
 	decoy string
 }
 

@@ -69,7 +69,7 @@ func (p *Manager) AccessSigner(ctx context.Context, applicationID string) (crypt
 	return ed25519.NewKeyFromSeed(seed.Reveal()), app.KeyID, nil
 }
 
-// KeyOwner returns the derive.Owner of an application's sealed key.
+// KeyOwner returns the associated data with which an application's signing key is encrypted for storage.
 func KeyOwner(a *directory.Application) derive.Owner {
 	return derive.Owner{Tenant: a.Tenant, KeyID: a.KeyID, Version: applicationKeyVersion, Algorithm: applicationKeyAlgorithm}
 }

@@ -11,8 +11,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContainApplication revokes an application's tokens after a compromise. seen is the digest of the plan that the caller
-// confirmed; if it is empty, the call only returns the plan.
+// ContainApplication revokes an application's tokens after a compromise. If seen is empty, it changes nothing and
+// returns a plan that describes what would be revoked. To carry out the plan, call it again with the plan's digest as
+// seen.
 func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainApplication, id, seen, func(user *directory.User) (*incident.Plan, command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.ContainApplication, id)
@@ -27,15 +28,16 @@ func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id st
 	})
 }
 
-// UserIncident holds the options for ContainPerson. NewOwner, if set, is the ID of the user who takes over the
-// applications.
+// UserIncident holds the options for ContainPerson. NewOwner, if set, is the ID of the user who takes over the affected
+// user's applications.
 type UserIncident struct {
 	Offboard, Revoke bool
 	NewOwner         string
 }
 
-// ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. seen is the digest of
-// the plan that the caller confirmed; if it is empty, the call only returns the plan.
+// ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. If seen is empty, it
+// changes nothing and returns a plan that describes what would be revoked. To carry out the plan, call it again with
+// the plan's digest as seen.
 func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
 		func(actor *directory.User) (*incident.Plan, command.Command, error) {
@@ -71,9 +73,10 @@ func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string,
 		})
 }
 
-// ContainRecovered disables a user, or withdraws an unused invitation, created by an unauthorized access recovery. It
-// works across tenants, so that an operator can stop an intruder in a tenant with no other administrator. principal is
-// an ID, a name, or "NAME in TENANT", as shown in the recovery notice.
+// ContainRecovered undoes an unauthorized access recovery (see RecoverAccess): it disables the user that the recovery
+// added, or withdraws the invitation if it is still unused. It works across tenants, so that an operator can stop an
+// intruder in a tenant with no other administrator. principal is an ID, a name, or "NAME in TENANT", as shown in the
+// recovery notice.
 func (p *Manager) ContainRecovered(
 	ctx context.Context, c *usecase.Call, principal, seen string,
 ) (*incident.Plan, error) {

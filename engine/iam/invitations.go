@@ -81,8 +81,8 @@ func (p *Manager) DropInvitation(ctx context.Context, c *usecase.Call, id string
 	})
 }
 
-// invitation returns the valid invitation for a code's hash. The inviter must still be allowed to assign the
-// invitation's roles. Otherwise an owner who is about to be demoted could create an invitation and use it later to
+// invitation returns the valid invitation whose code has the given hash. The inviter must still be allowed to assign
+// the invitation's roles. Otherwise an owner who is about to be demoted could create an invitation and use it later to
 // regain the role.
 func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invitation, error) {
 	i := view.Invitation(hash)
@@ -98,7 +98,7 @@ func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invit
 	}
 	actor := tenant.User(i.CreatedBy)
 	if actor == nil && !hasOwner(tenant) {
-		return i, nil // an operator's invitation for the first owner; checked at apply time
+		return i, nil // an operator invited the first owner; the state machine checks this
 	}
 	if actor == nil || actor.Status != directory.Enabled || !rbac.UserMay(actor.Roles, rbac.CreateInvitation) ||
 		checkAssignable(actor, i.Roles...) != nil {
@@ -121,7 +121,8 @@ type AcceptRequest struct {
 	Session    [32]byte
 }
 
-// AcceptInvitation creates a user with a password for the holder of the code, and a session for them.
+// AcceptInvitation redeems an invitation code. It creates a user with the given name and password, and a session for
+// that user.
 func (p *Manager) AcceptInvitation(ctx context.Context, c *usecase.Call, in *AcceptRequest) (SessionInfo, error) {
 	r := c.Begin(rbac.AcceptInvitation)
 	if err := p.base.ChargeAnonymous(c); err != nil {

@@ -12,11 +12,11 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// KeyProof is a proof of possession: a statement, signed by a key, that names an application and its tenant. It cannot
-// be reused for another application.
+// KeyProof is a proof of possession of an application's private key: a statement, signed by that key, that names the
+// application and its tenant. It cannot be reused for another application.
 type KeyProof struct {
-	Key         [32]byte // SHA-256 of its SubjectPublicKeyInfo
-	Tenant      string   // name or id
+	Key         [32]byte // SHA-256 of the key's SubjectPublicKeyInfo
+	Tenant      string   // name or ID
 	Application string   // name or ID, truncated to proofNameMax characters
 }
 

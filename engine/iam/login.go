@@ -24,7 +24,7 @@ const (
 // DefaultTenant is the tenant used when a login does not specify one.
 const DefaultTenant = "default"
 
-// Values of Session.Provider without an identity provider.
+// Values of Session.Provider for sessions that were not created through an identity provider.
 const (
 	providerPassword   = "password"
 	providerDevice     = "device"
@@ -99,7 +99,8 @@ func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
 	p.base.AttemptSucceeded(principal)
-	// An authenticated user may use the audit disk reserve, so that an administrator can log in to fix a full disk.
+	// Now that the user is authenticated, the login's audit records may use the space reserved on the audit disk. This
+	// lets an administrator log in to fix a full disk.
 	r.Tenant, r.Subject, r.Kind, r.Administrative = user.Tenant, user.ID, rbac.KindUser.String(), true
 	var info SessionInfo
 	err = p.base.AuditBeforeAndAfter(c, &r, func() (err error) {
@@ -121,8 +122,8 @@ type passwordCheck struct {
 	rehash bool
 }
 
-// checkPassword verifies a user's password. If there is no user, or no hash that this node may verify, it verifies a
-// decoy hash at the same cost.
+// checkPassword verifies a user's password. If the user does not exist or has no password hash that this node may
+// verify, checkPassword verifies a dummy hash instead, so that the call takes the same time.
 func (p *Manager) checkPassword(ctx context.Context, u *directory.User, pass []byte) (passwordCheck, error) {
 	stored, cause := p.decoy, causeUser
 	switch {
@@ -140,7 +141,7 @@ func (p *Manager) checkPassword(ctx context.Context, u *directory.User, pass []b
 		var err error
 		got, err = p.verify(kdf.ForSignIn(ctx), stored, form)
 		switch {
-		case fault.Of(err) == fault.Malformed: // no algorithm accepts it, so it cannot match
+		case fault.Of(err) == fault.Malformed: // an invalid password cannot match any hash
 			got.Valid = false
 		case err != nil:
 			return passwordCheck{}, err
@@ -171,7 +172,8 @@ func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
 }
 
 func (p *Manager) hashPassword(ctx context.Context, pass []byte) (string, error) {
-	// Nodes on cluster protocol version 2 compare passwords without Unicode normalization.
+	// Normalize the password only from cluster protocol version 3, because older nodes compare passwords without
+	// Unicode normalization.
 	if prepared, err := password.Prepare(pass); err == nil && p.base.Since3() {
 		defer clear(prepared)
 		pass = prepared

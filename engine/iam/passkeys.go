@@ -17,7 +17,7 @@ import (
 )
 
 // freshSessionAge is how recently a user must have logged in to add a passkey without entering a password. The limit
-// keeps an attacker with an older, stolen session from adding one.
+// keeps an attacker who has stolen an older session from adding a passkey.
 const freshSessionAge = 10 * time.Minute
 
 // passkeyAlgorithms lists the accepted passkey algorithms in order of preference. Every authenticator supports at least
@@ -79,7 +79,7 @@ func (p *Manager) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte
 		err = p.checkAddPasskey(ctx, c, u, pass)
 	}
 	if err == nil {
-		u, err = p.base.ReauthorizeUser(c, rbac.AddPasskey) // password verification may have outlasted the lease
+		u, err = p.base.ReauthorizeUser(c, rbac.AddPasskey) // the read lease may have expired during the password check
 	}
 	if err := p.base.Finish(c, &r, err); err != nil {
 		return PasskeyOwner{}, err
@@ -101,8 +101,8 @@ func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *direc
 	case len(u.Passkeys) >= directory.PasskeysMax:
 		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you already have the maximum of %d passkeys; remove one first", directory.PasskeysMax))
 	}
-	// A session from a device login never counts as a recent login, because even an old session can approve a device
-	// login.
+	// A session from a device login never counts as a recent login. Otherwise an attacker could turn an old session
+	// into a recent one by approving a device login with it.
 	fresh := s.Provider != providerDevice && p.now().Sub(time.UnixMilli(s.CreatedAt)) < freshSessionAge
 	switch {
 	case fresh && (s.Passkey != "" || u.Password == ""):
@@ -201,7 +201,7 @@ func (p *Manager) RemovePasskeys(ctx context.Context, c *usecase.Call, id string
 type PasskeyProof struct {
 	User       string // the user ID stored in the passkey
 	Credential []byte
-	Challenge  [32]byte // SHA-256
+	Challenge  [32]byte // SHA-256 hash of the challenge
 	// RequiredUser, if set, is the ID of the only user whose passkey is accepted.
 	RequiredUser string
 	// Verify checks the response against the stored passkey and returns the authenticator's signature counter.
@@ -209,7 +209,7 @@ type PasskeyProof struct {
 }
 
 // BeginPasskeyLogin starts a passkey login, and requires no credential. If the caller already has a session and is
-// upgrading it with a passkey, it returns that user.
+// presenting a passkey as an additional step, it returns the session's user. Otherwise it returns nil.
 func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*directory.User, error) {
 	r := c.Begin(rbac.BeginPasskeyLogin)
 	if err := p.base.ChargeAnonymous(c); err != nil { // the endpoint is unauthenticated, so no other limit applies
@@ -319,7 +319,7 @@ func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.
 		return nil, 0, signInDenied(causeAlgorithm)
 	}
 	counter, err := in.Verify(k)
-	switch { // rechecked at apply time, in case of a race with another node
+	switch { // the state machine repeats the replay and counter checks
 	case err != nil:
 		return nil, 0, signInDenied(fault.CauseOf(err))
 	case k.HasSigned(in.Challenge):

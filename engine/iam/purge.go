@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// PurgeTenants deletes the tenants whose waiting period is over, with all their records. It is safe to run on several
-// nodes concurrently.
+// PurgeTenants deletes the tenants whose deletion waiting period is over, with all their records. It is safe to run on
+// several nodes concurrently.
 func (p *Manager) PurgeTenants(ctx context.Context) error {
 	now := p.base.Clock().Earliest()
 	var errs []error
@@ -26,7 +26,7 @@ func (p *Manager) PurgeTenants(ctx context.Context) error {
 			return command.DeleteTenant{Tenant: t.ID, At: now.UnixMilli()}, nil
 		})
 		switch fault.Of(err) {
-		case fault.Unknown, fault.Conflict, fault.NotFound: // deleted, or superseded by a concurrent write
+		case fault.Unknown, fault.Conflict, fault.NotFound: // success (Unknown), or superseded by a concurrent write
 		default:
 			errs = append(errs, fmt.Errorf("delete tenant %s: %w", t.ID, err))
 		}

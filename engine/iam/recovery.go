@@ -20,9 +20,9 @@ const recoveryLifetime = 24 * time.Hour
 // RecoveryRoles are the roles that RecoverAccess can assign.
 var RecoveryRoles = []directory.Role{directory.Operator, directory.Owner}
 
-// RecoverAccess invites a new operator or tenant owner when no existing user is able to. It is requested on a node's
-// host, so the caller is the appliance. The state machine marks the new user as recovered, and all users are notified
-// of the recovery for a week.
+// RecoverAccess invites a new operator or tenant owner when no existing user can send such an invitation. It is
+// requested on a node's host, so the caller is the appliance. The state machine marks the new user as added by a
+// recovery, and all users see a notice of the recovery for a week.
 //
 // Marking the user requires cluster protocol version 3. If the cluster is still on an older version, RecoverAccess
 // finalizes version 3 itself, because no operator is available to do so.
@@ -61,7 +61,7 @@ func (p *Manager) RecoverAccess(
 				strings.Join(old, ", ")+"; install this release on them, start it once with 'cryptoserved serve', "+
 				"and retry")
 		}
-		return append(list, command.FinaliseVersion{Version: 3}), nil // must follow the invitation, which supplies its timestamp
+		return append(list, command.FinaliseVersion{Version: 3}), nil // must come second: it takes its timestamp from the invitation
 	})
 	if err != nil {
 		return nil, err

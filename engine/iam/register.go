@@ -20,7 +20,7 @@ type RegisterSpec struct {
 	Name        string
 	Team        string   // empty means "default"
 	Environment string   // empty means "development"
-	Contexts    []string // empty means only "default"
+	Contexts    []string // if empty, only the context "default"
 	Description string
 }
 

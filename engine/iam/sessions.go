@@ -73,9 +73,11 @@ func (p *Manager) startSession(
 	return p.recheckSession(ctx, c, u, hash)
 }
 
-// recheckSession returns a newly created session if the user's record still matches before, and revokes the session
-// otherwise. It needs no read lease: this node has just applied the log entry that created the session, and therefore
-// all earlier entries.
+// recheckSession completes a login. before is the user's record as it was when the credentials were verified. If the
+// record has changed since then, recheckSession revokes the new session and fails. Otherwise it returns the session.
+//
+// It needs no read lease: this node has just applied the log entry that created the session, and therefore all earlier
+// entries.
 func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *directory.User, hash [32]byte) (SessionInfo, error) {
 	view := p.store.View()
 	tenant := view.Tenant(before.Tenant)
@@ -131,7 +133,8 @@ func (p *Manager) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
 	return out, nil
 }
 
-// callingUser authorizes an action and returns the calling user. It rejects calls by the appliance.
+// callingUser authorizes an action and returns the calling user. Unlike AuthorizeUser, it fails if the caller is the
+// appliance itself.
 func (p *Manager) callingUser(c *usecase.Call, action rbac.Action) (*directory.User, error) {
 	u, err := p.base.AuthorizeUser(c, action)
 	if err == nil && u == nil {
@@ -189,21 +192,21 @@ func (p *Manager) Logout(ctx context.Context, c *usecase.Call) error {
 	})
 }
 
-// touchInterval is how often a session's last use is recorded. It must be much shorter than usecase.SessionIdle.
-// touchTimeout bounds the write.
+// touchInterval is how often a session's last use is written to the replicated state. It must be much shorter than
+// usecase.SessionIdle. touchTimeout is the timeout for that write.
 const (
 	touchInterval = 15 * time.Minute
 	touchTimeout  = 5 * time.Second
 )
 
-// touchRetry limits how often this node tries to record a session's last use, which matters while writes fail because
-// the cluster has no leader.
+// touchRetry limits how often this node tries to record a session's last use. Without it, every request would retry the
+// write while the cluster has no leader.
 var touchRetry = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 
 // touch records the use of a session in the background. Errors are only logged.
 func (p *Manager) touch(s *directory.Session) {
 	now := p.now()
-	// A future-dated last use would suspend the idle timeout, so it is corrected.
+	// A last-use time in the future would keep the idle timeout from expiring, so overwrite it now.
 	wrong := directory.FutureDated(s.SeenAt, now.UnixMilli()) && p.store.View().Cluster().Since4()
 	if now.UnixMilli()-s.LastSeen() < touchInterval.Milliseconds() && !wrong {
 		return

@@ -18,9 +18,9 @@ func (p *Manager) Settings(_ context.Context, c *usecase.Call) (*directory.Setti
 	})
 }
 
-// ChangeSettings replaces the settings of the subject's tenant. s.Revision must match the current revision. A nil
-// PasskeyRoles, as sent by older clients, keeps the current value. If the update requires approval, it changes nothing
-// and returns the approval request.
+// ChangeSettings replaces the settings of the subject's tenant. s.Revision must match the current revision. If
+// s.PasskeyRoles is nil, as it is from older clients, the current value is kept. If the update requires approval,
+// ChangeSettings changes nothing and returns the approval request.
 func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directory.Settings, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.ChangeSettings)
 	r.Resource = c.Tenant()
@@ -80,9 +80,9 @@ func checkRates(s *directory.Settings) error {
 	return nil
 }
 
-// checkApproverCount rejects settings that require more approvers than the tenant has. It also rejects settings in
-// which a settings change needs fewer approvers than some other operation, because that operation's rule could then be
-// bypassed by changing it.
+// checkApproverCount rejects settings that require more approvers than the tenant has. It also requires that changing
+// the settings needs at least as many approvers as any other operation. Otherwise a smaller group could bypass an
+// operation's approval rule by changing the rule.
 func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error {
 	maxValue := 0
 	for _, rule := range s.Approvals {

@@ -39,7 +39,8 @@ var (
 		"letters, digits and hyphens")
 )
 
-// Tenants lists all tenants, sorted by ID. The records contain no tenant data.
+// Tenants lists all tenants, sorted by ID. The returned records do not include any tenant's users, keys or other
+// contents.
 func (p *Manager) Tenants(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Tenant], error) {
 	return usecase.ListRecords(p.base, c, rbac.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.Tenant] {
 		return usecase.ListOf(view.TenantsIn(usecase.Range{After: part.After}),
@@ -47,14 +48,15 @@ func (p *Manager) Tenants(_ context.Context, c *usecase.Call, part usecase.Range
 	})
 }
 
-// OwnerInvitation invites a tenant's first owner. Hash is the SHA-256 of the code, which only the caller knows.
+// OwnerInvitation describes the invitation for a tenant's first owner. Hash is the SHA-256 hash of the invitation code;
+// only the caller knows the code itself.
 type OwnerInvitation struct {
 	Email string // may be empty
 	Hash  [32]byte
 }
 
-// CreateTenant creates a tenant and invites its first owner. If only the invitation fails, the tenant remains and
-// InviteOwner can be used to retry.
+// CreateTenant creates a tenant and invites its first owner. If the tenant is created but the invitation fails, the
+// tenant remains, and InviteOwner can be used to retry the invitation.
 func (p *Manager) CreateTenant(
 	ctx context.Context, c *usecase.Call, name string, invite OwnerInvitation,
 ) (*directory.Tenant, *directory.Invitation, error) {
@@ -175,8 +177,8 @@ type TenantDeletion struct {
 	WaitDays *uint32
 }
 
-// DeleteTenant disables a tenant and deletes it with all its keys after a waiting period. If the tenant's settings require
-// approval, it only creates the request and returns it.
+// DeleteTenant disables a tenant and deletes it with all its keys after a waiting period. If the tenant's settings
+// require approval, DeleteTenant only creates an approval request and returns it.
 func (p *Manager) DeleteTenant(
 	ctx context.Context, c *usecase.Call, ref string, in TenantDeletion,
 ) (*directory.Tenant, *directory.Approval, error) {
@@ -219,7 +221,7 @@ func (p *Manager) deletionWait(s *directory.Settings, days *uint32) (time.Durati
 	minWait := max(0, p.deletionMinimum, time.Duration(s.DestroyWait)*time.Millisecond)
 	wait := max(defaultDeletionWait, minWait)
 	if days != nil {
-		wait = time.Duration(min(*days, uint32(maxDeletionWait/day)+1)) * day // a larger product could overflow
+		wait = time.Duration(min(*days, uint32(maxDeletionWait/day)+1)) * day // capped so that the multiplication cannot overflow
 	}
 	if wait < minWait || wait > maxDeletionWait {
 		return 0, fault.BadField("wait_days",

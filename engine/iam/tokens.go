@@ -22,8 +22,8 @@ const TokenLeeway = 5 * time.Second
 // tokens, each of which replaces the previous one.
 const maxFamilies = 1000
 
-// StartRefresh stores a new refresh token family for an application in the caller's tenant. The caller must be the
-// appliance or a user who may rotate the application's tokens.
+// StartRefresh stores a new refresh token family (a chain of rotated refresh tokens) for an application in the caller's
+// tenant. The caller must be the appliance or a user who may rotate the application's tokens.
 func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family directory.RefreshFamily) error {
 	r := c.Begin(rbac.IssueToken)
 	r.Resource = family.Application
@@ -64,11 +64,12 @@ type RefreshRotation struct {
 	Family    string
 	Presented [32]byte
 	Next      [32]byte
-	ExpiresAt time.Time // of the next token
+	ExpiresAt time.Time // expiry of the next token
 }
 
-// RotateRefresh replaces the newest refresh token of a family. Presenting a token whose successor has already been used
-// revokes the family and returns fault.Unauthenticated. The caller must have verified the token's signature.
+// RotateRefresh exchanges a refresh token for the next one in its family (the chain of rotated tokens). If the
+// presented token's successor has already been used, RotateRefresh revokes the whole family and returns
+// fault.Unauthenticated. The caller must have verified the token's signature.
 func (p *Manager) RotateRefresh(ctx context.Context, c *usecase.Call, rotation RefreshRotation) error {
 	r := c.Begin(rbac.RefreshToken)
 	r.Resource = rotation.Family
@@ -97,7 +98,7 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	if family == nil {
 		return usecase.ErrNotAuthenticated
 	}
-	if family.Revoked || family.ExpiresAt <= p.now().UnixMilli() { // revocation is final, so no lease is needed
+	if family.Revoked || family.ExpiresAt <= p.now().UnixMilli() { // permanent, so even stale state is enough to deny
 		return fault.Wrap(fault.Unauthenticated, usecase.ErrNotAuthenticated.Op, usecase.ErrNotAuthenticated.Detail, fault.Cause("refresh-revoked"))
 	}
 	r.Tenant, r.Subject, r.Kind = family.Tenant, family.Application, rbac.KindApplication.String()
@@ -109,7 +110,8 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	if app == nil || app.Status != directory.Enabled {
 		return usecase.ErrNotAuthenticated
 	}
-	// If this node's clock is behind, the new token could expire as soon as the clock is corrected.
+	// Do not issue a token while this node's clock is far behind, because the token could expire as soon as the clock
+	// is corrected.
 	if now := p.base.Clock(); now.Gap() < -clock.MaxGap &&
 		directory.FutureDated(family.ExpiresAt-directory.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
 		return fault.New(fault.Unavailable, "engine.refresh",
@@ -119,8 +121,8 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	return nil
 }
 
-// Revocation identifies what to revoke: a refresh token family, an access token, or a session by its token's SHA-256
-// hash. The zero value represents an unknown token.
+// Revocation identifies what to revoke: a refresh token family, an access token or a session. A session is identified
+// by the SHA-256 hash of its token. The zero value represents an unknown token.
 type Revocation struct {
 	Tenant, Family string                  // from a verified refresh token
 	Access         *directory.RevokedToken // a verified access token
@@ -164,8 +166,9 @@ func (p *Manager) RevokeToken(ctx context.Context, c *usecase.Call, what Revocat
 
 const causeUnknownToken = "unknown-token"
 
-// VerifyToken returns the application for the subject of a verified access token. It returns nil if verified is nil,
-// the token is no longer valid, or it belongs to a tenant other than the caller's.
+// VerifyToken returns the application that an access token belongs to. verified is the token's subject, or nil if the
+// token failed verification. VerifyToken returns nil if verified is nil, if the token is no longer valid, or if it
+// belongs to a tenant other than the caller's.
 func (p *Manager) VerifyToken(
 	ctx context.Context, c *usecase.Call, verified *rbac.Subject,
 ) (*directory.Application, error) {
@@ -225,8 +228,8 @@ func (k ApplicationKey) check() error {
 	return nil
 }
 
-// RotateTokens replaces an application's key, which revokes all its access and refresh tokens. An application with a
-// self-managed key must supply the new one.
+// RotateTokens replaces an application's signing key, which revokes all its access and refresh tokens. If the
+// application manages its own key, the key argument must contain the replacement.
 func (p *Manager) RotateTokens(ctx context.Context, c *usecase.Call, id string, key ApplicationKey) (*directory.Application, error) {
 	r := c.Begin(rbac.RotateTokens)
 	r.Resource = id
@@ -276,7 +279,7 @@ func (p *Manager) RevokeTokens(ctx context.Context, c *usecase.Call, id string) 
 		if err != nil {
 			return nil, err
 		}
-		// Include tokens issued by a node whose clock is ahead of this one.
+		// Also revoke tokens that were just issued by a node whose clock is slightly ahead of this node's.
 		until := p.now().Add(TokenLeeway)
 		return command.RevokeApplicationTokens{Tenant: app.Tenant, Application: app.ID, NotBefore: until.UnixMilli()}, nil
 	})

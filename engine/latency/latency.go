@@ -54,8 +54,8 @@ func (c *Counts) Total() (n uint64) {
 	return n
 }
 
-// Quantile returns the upper bound of the bucket that contains a quantile such as 0.99, capped at the last bound. It
-// returns 0 if there are no observations.
+// Quantile estimates a quantile, such as 0.99, as the upper bound of the bucket that contains it. If the quantile is in
+// the overflow bucket, the result is the largest value in Bounds. It returns 0 if there are no observations.
 func (c *Counts) Quantile(share float64) time.Duration {
 	total, sum := c.Total(), uint64(0)
 	if total == 0 {

@@ -17,7 +17,8 @@ import (
 	"strings"
 )
 
-// minSecretLength is the minimum length of text to scan. Shorter secrets are indistinguishable from words.
+// minSecretLength is the length in bytes below which text is not scanned. Shorter secrets are indistinguishable from
+// words.
 const minSecretLength = 8
 
 // secretPattern matches one type of secret. If several patterns match, the first one wins.
@@ -27,8 +28,8 @@ type secretPattern struct {
 	// group is the submatch that holds the secret. confirm, if set, filters out false positives.
 	group   int
 	confirm func(string) bool
-	// guessable marks low-entropy secrets, such as passwords. Their marker has no hash prefix, because it would let an
-	// attacker confirm a guess.
+	// guessable marks low-entropy secrets, such as passwords. The text that replaces them includes no hash prefix,
+	// because a hash would let an attacker confirm a guess.
 	guessable bool
 }
 
@@ -37,7 +38,7 @@ var secretPatterns = []secretPattern{
 	{name: "session token", pattern: regexp.MustCompile(`(?i)cs_session_[A-Za-z0-9_-]{6,}`)},
 	{name: "invitation code", pattern: regexp.MustCompile(`(?i)(?:cs_invite_|csj1_)[A-Za-z0-9_-]{6,}`)},
 	{name: "device code", pattern: regexp.MustCompile(`(?i)cs_device_[A-Za-z0-9_-]{6,}`)},
-	// A JWS or JWE (RFC 7515, RFC 7516) starts with the base64 encoding of {"
+	// A JWS or JWE (RFC 7515, RFC 7516) starts with eyJ, the base64 encoding of the start of a JSON object.
 	{name: "token", pattern: regexp.MustCompile(`eyJ[A-Za-z0-9_-]{10,}(?:\.[A-Za-z0-9_-]*)*`)},
 	{name: "password", pattern: regexp.MustCompile(`://[^/\s:@]*:([^/\s@]+)@`), group: 1, guessable: true},
 	{
@@ -92,8 +93,9 @@ func invalidNameRune(r rune) bool {
 	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-_.:@+", r)
 }
 
-// isHarmless is the fast path for ordinary names, IDs and addresses. Every secret format contains either mixed-case
-// letters and digits or one of the sequences checked here.
+// isHarmless reports whether s cannot match any secret pattern. It is the fast path for ordinary names, IDs and
+// addresses. Every secret format contains either a mix of lowercase letters, uppercase letters and digits, or one of
+// the character sequences checked here.
 func isHarmless(s string) bool {
 	var lower, upper, digits bool
 	for i := range len(s) {
@@ -104,7 +106,7 @@ func isHarmless(s string) bool {
 			upper = true
 		case c >= '0' && c <= '9':
 			digits = true
-		case c == '_' && i > 1 && (s[i-1] == 's' || s[i-1] == 'S' || s[i-1] == '1'), // cs_, csj1_
+		case c == '_' && i > 1 && (s[i-1] == 's' || s[i-1] == 'S' || s[i-1] == '1'), // prefixes cs_ and csj1_
 			c == '-' && i > 0 && s[i-1] == '-', c == '/' && i > 0 && s[i-1] == '/', c == '=':
 			return false
 		}

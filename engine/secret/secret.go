@@ -1,7 +1,8 @@
 // Package secret protects key material from being printed, encoded or logged by accident.
 //
-// Formatting a secret yields only its length, or an address if fmt reaches it through another type's unexported field.
-// Reveal is the only way to get the bytes, so searching for it finds every use of a secret.
+// Formatting a secret prints only its length. If the secret is in an unexported field of another type, fmt prints a
+// memory address instead. Reveal is the only way to get the bytes, so searching the source for Reveal finds every use
+// of a secret.
 package secret
 
 import (
@@ -15,7 +16,7 @@ import (
 // Bytes is a secret byte string. The zero value is an empty secret. Concurrent reads are safe, but Destroy must not run
 // concurrently with a read.
 type Bytes struct {
-	p **[]byte // two levels, because fmt follows one pointer when it reports a bad verb
+	p **[]byte // a double pointer, because fmt dereferences one level on a bad verb
 }
 
 // New returns a secret that takes ownership of b. The caller must not retain b.

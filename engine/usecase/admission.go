@@ -10,15 +10,15 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Admission implements the steps that the API runs before a use case: rate limiting, waiting for the replicated state
-// to catch up, and auditing requests that never reach a use case.
+// Admission implements the steps that the API runs before it passes a request to the engine: rate limiting and waiting
+// for the replicated state to catch up. It also audits requests that are rejected before they reach the engine.
 type Admission struct{ base *Base }
 
 // NewAdmission returns an Admission that shares b's limits and audit log.
 func NewAdmission(b *Base) *Admission { return &Admission{b} }
 
-// Admit charges a call to the rate limits of its address and subject, and returns fault.RateLimited if one is exceeded.
-// Context rate limits are charged by the use cases.
+// Admit charges a call to the rate limits of its address and subject, and returns fault.RateLimited if either is
+// exceeded. The per-context rate limit is charged later, by ChargeContext.
 func (a *Admission) Admit(c *Call, action rbac.Action) error {
 	if slices.Contains(settingsActions, action) && a.base.mayRepairSettings(c) {
 		if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID+" settings", settingsRate, 1, a.base.Now()); !ok {
@@ -39,15 +39,15 @@ func (a *Admission) Admit(c *Call, action rbac.Action) error {
 	return nil
 }
 
-// Preauthorize checks that a subject may perform an action in at least one context, before a large request body is
-// read. The use case authorizes the full request later.
+// Preauthorize checks that a subject may perform an action in at least one context. The API calls it before reading a
+// large request body. The operation itself authorizes the full request later.
 func (a *Admission) Preauthorize(ctx context.Context, c *Call, action rbac.Action) error {
 	return a.base.RetryIfChanged(ctx, c, nil, func() error { return a.base.authorizeAnyContext(c, action) })
 }
 
 // CatchUp waits until this node has applied all writes committed before the call, if the action reads or modifies
 // records. It returns fault.StaleReplica if the wait fails. If the node has no read lease, CatchUp returns nil
-// immediately, because the use case will reject the request anyway.
+// immediately, because the request will be rejected during authorization anyway.
 func (a *Admission) CatchUp(ctx context.Context, c *Call, action rbac.Action) error {
 	if !readsRecords(action) || !a.HasLease() {
 		return nil
@@ -57,7 +57,8 @@ func (a *Admission) CatchUp(ctx context.Context, c *Call, action rbac.Action) er
 
 // RetryCredential is called after a credential lookup failed, in case the credential was just issued by another node.
 // It waits for this node to catch up with the Raft log, and returns nil if the lookup should be repeated. Otherwise it
-// returns the error for the caller. An address that has triggered too many such waits is denied without waiting.
+// returns the error to send to the client. If the client's address has triggered too many such waits, it returns denial
+// without waiting.
 func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) error {
 	if c.barrierDone || a.base.SingleNode() || !a.HasLease() || !a.base.allowBarrier(c) {
 		return denial
@@ -65,18 +66,21 @@ func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) 
 	return a.base.BarrierOnce(ctx, c)
 }
 
-// Reject audits a request that was rejected before reaching a use case, for example because of an invalid token or a
-// malformed body, and returns the error for the caller. Audit records for unauthenticated callers are rate limited per
-// address. If this node has no read lease, an authentication failure becomes fault.StaleReplica, because the credential
-// may be newer than this node's state.
+// Reject audits a request that was rejected before reaching the engine, for example because of an invalid token or a
+// malformed body. It returns the error to send to the client. Audit records for unauthenticated callers are rate
+// limited per address.
+//
+// If this node has no read lease, an authentication failure becomes fault.StaleReplica, because the credential may be
+// newer than this node's state.
 func (a *Admission) Reject(_ context.Context, c *Call, action rbac.Action, resource string, denial error) error {
 	if fault.Of(denial) == fault.Unauthenticated && !a.HasLease() {
 		denial = errStale
 	}
 	if c.Subject == nil {
 		if _, ok := a.base.limits.unauthenticated.Allow(quota.NetworkOf(c.Source), denialRate, 1, a.base.Now()); !ok {
-			// Return the original error, not fault.RateLimited: many clients may share the address, and some only need
-			// to refresh their token.
+			// The address has caused too many audit records, so this denial may only be counted. Still return the
+			// original error rather than fault.RateLimited: many clients may share the address, and some only need to
+			// refresh their token.
 			c.AuditCoalesced = true
 			r := c.Begin(action)
 			r.Resource = "address"
@@ -90,7 +94,8 @@ func (a *Admission) Reject(_ context.Context, c *Call, action rbac.Action, resou
 	return a.base.Finish(c, &r, denial)
 }
 
-// AdmitAnonymous rate limits an unauthenticated request that the API handles without a use case, and audits a denial.
+// AdmitAnonymous applies the per-address rate limit to an unauthenticated request that the API serves without calling
+// the engine. If the limit is exceeded, it audits the denial.
 func (a *Admission) AdmitAnonymous(_ context.Context, c *Call, action rbac.Action, resource string) error {
 	if err := a.base.ChargeAnonymous(c); err != nil {
 		r := c.Begin(action)
@@ -100,7 +105,8 @@ func (a *Admission) AdmitAnonymous(_ context.Context, c *Call, action rbac.Actio
 	return nil
 }
 
-// RecordOutcome audits an action that the API performed itself, and returns the error for the caller.
+// RecordOutcome audits an action that the API performed without calling the engine. It returns the error to send to the
+// client.
 func (a *Admission) RecordOutcome(_ context.Context, c *Call, action rbac.Action, resource string, outcome error) error {
 	r := c.Begin(action)
 	r.Resource = resource

@@ -8,10 +8,10 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// Finish writes the audit record of a use case that ended with err, and returns the error for the caller. That is
-// normally err, with two exceptions:
+// Finish writes the final audit record of an operation that ended with err, and returns the error to send to the
+// client. That is normally err, with two exceptions:
 //
-//   - fault.StaleReplica, if the use case succeeded but the call's read lease has expired.
+//   - fault.StaleReplica, if the operation succeeded but the call's read lease has expired.
 //   - fault.AuditUnavailable, if the audit record could not be written.
 func (b *Base) Finish(c *Call, r *audit.Record, err error) error {
 	if err == nil {
@@ -48,8 +48,8 @@ func (b *Base) Record(c *Call, r *audit.Record) error {
 
 var recordPool = sync.Pool{New: func() any { return new(audit.Record) }}
 
-// appendCopy appends a pooled copy of r. Passing r itself to the interface would make every use case's record escape to
-// the heap.
+// appendCopy writes a pooled copy of r to the audit log. Passing r itself through the AuditLog interface would make
+// every caller's record escape to the heap.
 func (b *Base) appendCopy(r *audit.Record) (audit.Receipt, error) {
 	copied := recordPool.Get().(*audit.Record)
 	*copied = *r
@@ -60,10 +60,10 @@ func (b *Base) appendCopy(r *audit.Record) (audit.Receipt, error) {
 }
 
 // redactRecord redacts secrets that a caller sent in the wrong field, such as a token as an ID or a password as a name.
-// After a successful operation the names refer to existing objects, so only the resource is scanned.
+// If the operation succeeded, the context name and key ID refer to existing objects, so only r.Resource is scanned.
 func redactRecord(r *audit.Record) {
 	if r.Code == fault.NotFound.Code() || r.Code == fault.Malformed.Code() {
-		r.Resource = redact.Path(r.Resource) // no such resource exists, so redact strictly
+		r.Resource = redact.Path(r.Resource) // names no existing object, so it may be a secret
 	} else {
 		r.Resource = redact.Text(r.Resource)
 	}
@@ -86,13 +86,14 @@ func auditResult(err error) (audit.Result, string) {
 	}
 }
 
-// RecordStart writes the audit record that precedes a write.
+// RecordStart writes an audit record with the result "started", before a write or a stream begins.
 func (b *Base) RecordStart(c *Call, r *audit.Record) error {
 	r.Result = audit.Started
 	return b.Record(c, r)
 }
 
-// AuditBeforeAndAfter runs work that consists of several commands, with an audit record before and after it.
+// AuditBeforeAndAfter calls work, which may commit several commands, and writes one audit record before the call and
+// one after it.
 func (b *Base) AuditBeforeAndAfter(c *Call, r *audit.Record, work func() error) error {
 	r.Result = audit.Started
 	if err := b.Record(c, r); err != nil {

@@ -25,8 +25,8 @@ var (
 )
 
 // PermissionDenied returns the error for a subject that may not perform an action. scope is empty or a phrase such as
-// `in context "billing"`. It must come from the request alone, so that the error does not reveal whether the object
-// exists.
+// `in context "billing"`. Build scope only from the request, never from stored records, so that the error does not
+// reveal whether the object exists.
 func PermissionDenied(s *rbac.Subject, action rbac.Action, scope string) error {
 	caller, fix := s.Kind.String()+" "+s.ID, ""
 	switch usesKey := rbac.ClassOf(action) != keys.ClassUnknown; {
@@ -127,15 +127,15 @@ func (b *Base) RecheckKeyless(ctx context.Context, c *Call, action rbac.Action) 
 // AuthorizeUser checks that a subject may perform a management action in its tenant. It returns the user, or nil if the
 // subject is the appliance.
 //
-// For a user, this node must hold a read lease even if the action is a write, because commands are built from local
-// state. The appliance needs no lease: its permissions cannot be revoked, and its commands are rejected if the state
-// differs from what they expect.
+// If the subject is a user, this node must hold a read lease, which shows that its state is current. That applies even
+// to writes, because their commands are built from local state. The appliance needs no lease: its permissions cannot be
+// revoked, and its commands are rejected if the state differs from what they expect.
 func (b *Base) AuthorizeUser(c *Call, action rbac.Action) (*directory.User, error) {
 	s := c.Subject
 	if s == nil {
 		return nil, ErrNotAuthenticated
 	}
-	lease := b.Store.Lease() // must be read before the records
+	lease := b.Store.Lease() // the lease covers only state that is read after it
 	u, err := b.authorizedUser(s, action)
 	return u, b.CheckLease(c, lease, s.Kind == rbac.KindAppliance, err)
 }

@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// EpochFor returns the store's epoch, a counter that changes with every write that may affect permissions or keys. It
-// saves the first epoch of a call in c, so that RecordsChanged can later detect a change. Call it before reading
-// records.
+// EpochFor returns the store's epoch, a counter that changes with every write that may affect permissions or keys. The
+// first time it is called for c, it also saves the epoch in c, so that RecordsChanged can later detect a change. Call
+// it before reading records.
 func (b *Base) EpochFor(c *Call) uint64 {
 	epoch := b.Store.Epoch()
 	if c.epoch == 0 {
@@ -22,13 +22,15 @@ func (b *Base) EpochFor(c *Call) uint64 {
 	return epoch
 }
 
-// A node may apply a write shortly after another node has acknowledged it. To avoid stale denials (see DESIGN.md), a
-// node waits for a log barrier before it rejects a request or returns records:
+// A node may apply a write shortly after another node has acknowledged it. In between, it could deny a request that the
+// write has just made valid (see "No stale denials" in DESIGN.md). To prevent that, a node catches up by waiting for a
+// Raft log barrier before it rejects a request or returns records:
 //
-//   - Lists and writes wait first (CatchUp).
+//   - Lists and writes wait before they start (CatchUp).
 //   - Cryptographic operations wait only before a denial, and rerun if the state changed (RetryIfChanged). Successful
 //     operations never wait.
-//   - An unknown credential is looked up again (RetryCredential). Unauthenticated callers wait in RequireUpToDate.
+//   - A request with an unknown credential waits, and the credential is then looked up again (RetryCredential).
+//   - Logins and other unauthenticated requests wait in RequireUpToDate.
 //
 // Concurrent calls share one barrier, and a standalone node never waits.
 
@@ -39,11 +41,12 @@ func readsRecords(a rbac.Action) bool {
 	return !strings.HasPrefix(string(a), "crypto.") || a == rbac.Rewrap || a == rbac.RewrapBatch
 }
 
-// barrierOnceTimeout bounds the wait for a Raft log barrier. It is longer than a read lease, so a node that cannot
-// complete a barrier in this time would reject the request anyway.
+// barrierOnceTimeout is the timeout for the Raft log barrier in BarrierOnce. It is longer than a read lease lasts. A
+// node that cannot complete a barrier in this time has therefore lost its lease and would reject the request anyway.
 const barrierOnceTimeout = 3 * time.Second
 
-// BarrierOnce waits for a log barrier, at most once per call.
+// BarrierOnce waits until this node has applied all committed writes. It returns immediately if c has already waited
+// for such a barrier, or if this is the only node.
 func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
 	if c.barrierDone || b.SingleNode() {
 		return nil
@@ -72,9 +75,9 @@ func (b *Base) RetryIfChanged(ctx context.Context, c *Call, r *audit.Record, wor
 	return work()
 }
 
-// RecordsChanged reports whether a denial should be reevaluated. If stale state could have caused it, RecordsChanged
-// waits for a Raft log barrier and reports whether the state changed. The decision to wait depends only on the error's
-// kind, not on its detailed cause, so that timing reveals nothing about keys.
+// RecordsChanged reports whether a denied request should be evaluated again. If out-of-date state could have caused the
+// denial, RecordsChanged waits for a Raft log barrier and reports whether the state changed meanwhile. The decision to
+// wait depends only on the error's kind, not on its detailed cause, so that response time reveals nothing about keys.
 func (b *Base) RecordsChanged(ctx context.Context, c *Call, denial error) (bool, error) {
 	if c.barrierDone || c.lease == 0 || c.lease == unlimitedLease || !DependsOnRecords(denial) {
 		return false, denial
@@ -96,9 +99,11 @@ func DependsOnRecords(err error) bool {
 	}
 }
 
-// RequireUpToDate prepares to read records for an unauthenticated caller: it requires a read lease and waits for a Raft
-// log barrier. It skips the barrier if limited, the caller's rate limit error, is not nil, or if the caller's address
-// has triggered too many barriers.
+// RequireUpToDate ensures that this node's state is current before it is read for an unauthenticated caller. It
+// requires a read lease and waits for a Raft log barrier.
+//
+// limited is the caller's rate limit error, if any. The barrier is skipped if limited is not nil, or if the caller's
+// address has triggered too many barriers.
 func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) error {
 	if err := b.RequireLease(c); err != nil || limited != nil || c.lease == unlimitedLease || !b.allowBarrier(c) {
 		return err
@@ -110,7 +115,8 @@ func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) erro
 	return b.RequireLease(c)
 }
 
-// allowBarrier rate limits log barriers for unauthenticated callers, per address.
+// allowBarrier reports whether an unauthenticated caller may trigger another Raft log barrier. The rate limit is per
+// address.
 func (b *Base) allowBarrier(c *Call) bool {
 	_, ok := b.throttles.barriers.Allow(quota.NetworkOf(c.Source), denialRate, 1, b.Now())
 	return ok
@@ -123,8 +129,9 @@ type charges struct{ operations, records, bytes int }
 // are not charged again.
 func (c *Call) BeginRetry() { c.epoch, c.prepaid, c.spent = 0, c.spent, charges{} }
 
-// deductPaid offsets a charge of n against the prepaid amount *paid, which it reduces. It returns the part of n that is
-// still to be charged.
+// deductPaid keeps a retried call from being charged twice. *paid is the amount that the first attempt already charged
+// to a limit. deductPaid takes as much of the new charge n as possible from *paid, and returns the remainder, which
+// must still be charged.
 func deductPaid(paid *int, n int) int {
 	covered := min(*paid, n)
 	*paid -= covered

@@ -15,7 +15,7 @@ type Spent struct {
 	Bytes       int64         `json:"bytes"`
 }
 
-// unreportedSpending accumulates budget usage that has not been sent to peers.
+// unreportedSpending accumulates this node's decryption budget usage until it is sent to the other nodes.
 type unreportedSpending struct {
 	mu    sync.Mutex
 	list  map[budgetKey]*Spent
@@ -44,7 +44,8 @@ func (u *unreportedSpending) add(key budgetKey, window time.Duration, records, b
 // SpentReady returns a channel that is signaled when TakeSpent has usage to report.
 func (a *Admission) SpentReady() <-chan struct{} { return a.base.limits.unreported.ready }
 
-// TakeSpent returns and clears the budget usage on this node since the last call.
+// TakeSpent returns the decryption budget usage that this node has accumulated since the last call, for sending to the
+// other nodes.
 func (a *Admission) TakeSpent() []Spent {
 	u := &a.base.limits.unreported
 	u.mu.Lock()
@@ -60,7 +61,7 @@ func (a *Admission) TakeSpent() []Spent {
 // BudgetUsed returns the highest utilization of any decryption budget, where 1 means exhausted.
 func (a *Admission) BudgetUsed() float64 { return a.base.limits.budgets.MaxUtilization(a.base.Now()) }
 
-// AddSpent charges usage reported by a peer to the local budgets.
+// AddSpent charges decryptions reported by another node to this node's copy of the decryption budgets.
 func (a *Admission) AddSpent(list []Spent) {
 	now := a.base.Now()
 	for _, s := range list {

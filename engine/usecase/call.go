@@ -8,8 +8,8 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// Call holds the metadata of one request to the engine, which stores the audit receipt in it. A Call is not safe for
-// concurrent use.
+// Call holds the metadata of one request to the engine. The engine stores the receipt for the request's audit record in
+// Receipt. A Call is not safe for concurrent use.
 type Call struct {
 	Subject   *rbac.Subject // nil until authenticated
 	RequestID string
@@ -17,25 +17,26 @@ type Call struct {
 	UserAgent string // the User-Agent header, not yet redacted
 	Start     time.Time
 	Receipt   audit.Receipt
-	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next record for the
-	// same action and address includes the number of such calls.
+	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next audit record for
+	// the same action and address includes the number of such calls.
 	AuditCoalesced bool
-	// FenceWait is the total time that this call's revocations waited for other nodes to apply them or lose their read
-	// lease.
+	// FenceWait is the total time that this call's writes waited for the other nodes, so that no node still honors a
+	// revoked permission. A write waits until each node has either applied it or lost its read lease.
 	FenceWait time.Duration
-	// lease is the expiry of the node's read lease, as loaded before the records that authorize the call. It is 0 if
-	// none was loaded. See fence.go.
+	// lease is the expiry time of the node's read lease. It is loaded before the records that authorize the call, and
+	// checked before the call succeeds. It is 0 if no lease has been loaded. See fence.go.
 	lease int64
-	// epoch is the store's epoch when the call was first authorized, or 0. RecordsChanged compares it with the current
-	// epoch.
+	// epoch is the value of Store.Epoch when the call was first authorized, or 0. RecordsChanged compares it with the
+	// current value to detect writes that may have changed permissions or keys.
 	epoch uint64
 	// barrierDone is set once the call has waited for a Raft log barrier. The node's state is then current, so later
 	// denials are not retried.
 	barrierDone bool
-	// spent is the amount charged to limits by the current attempt, and prepaid the amount charged by the previous one.
+	// spent is the amount that the current attempt has charged to rate limits and budgets. If the call is being
+	// retried, prepaid is the amount that the first attempt charged, which is not charged again.
 	spent, prepaid charges
-	// periodic marks a periodic task. Its audit records may not use the disk space reserved for administrative
-	// operations.
+	// periodic marks a call made by a periodic task. Its audit records may not use the audit disk space reserved for
+	// administrative operations.
 	periodic bool
 }
 
@@ -47,7 +48,7 @@ func (c *Call) Tenant() string {
 	return c.Subject.Tenant
 }
 
-// Caller returns the accounts that the call's resources are charged to.
+// Caller returns the parties whose resource quotas are charged for the call.
 func (c *Call) Caller() quota.Caller {
 	s := c.Subject
 	if s == nil {
@@ -56,7 +57,8 @@ func (c *Call) Caller() quota.Caller {
 	return quota.Caller{Subject: s.ID, Creator: s.Creator, Tenant: s.Tenant, Privileged: s.Privileged}
 }
 
-// Begin resets the call's per-use-case state and returns a new audit record for action.
+// Begin starts an operation: it resets the call's read lease, epoch and rate limit charges, and returns a new audit
+// record for action.
 func (c *Call) Begin(action rbac.Action) audit.Record {
 	c.lease, c.epoch, c.spent, c.prepaid = 0, 0, charges{}, charges{}
 	r := audit.Record{RequestID: c.RequestID, Source: c.Source, Action: string(action)}
@@ -69,7 +71,8 @@ func (c *Call) Begin(action rbac.Action) audit.Record {
 // periodicRequestID is the request ID in the audit records of periodic tasks.
 const periodicRequestID = "duty"
 
-// PeriodicCall returns a call for a periodic task in a tenant. The call may not use the audit disk reserve.
+// PeriodicCall returns a call made by the appliance for a periodic task in a tenant. The call's audit records may not
+// use the audit disk space reserved for administrative operations.
 func (b *Base) PeriodicCall(tenant string) *Call {
 	return &Call{
 		Subject:   &rbac.Subject{Kind: rbac.KindAppliance, ID: "appliance", Tenant: tenant},

@@ -65,11 +65,11 @@ func (b *Base) ChangeAs(
 	return b.Finish(c, r, err)
 }
 
-// Limits for user-initiated key rotations. A node runs rotations of the same context or key one at a time. Each waits
-// at most rotationWait for its turn, which leaves time to commit within the 10-second request timeout.
+// Limits for user-initiated key rotations. A node runs rotations of the same context or named key one at a time. Each
+// waits at most rotationWait for its turn, which leaves time to commit within the 10-second request timeout.
 //
-// A rotation that conflicts with one on another node is rebuilt and retried up to maxRebuilds times. With five nodes
-// rotating continuously, 1% of rotations need more attempts than that.
+// If a rotation conflicts with a rotation on another node, its command is rebuilt and retried up to maxRebuilds times.
+// With five nodes rotating the same key continuously, 1% of rotations need more attempts than that.
 const (
 	rotationWait = 4 * time.Second
 	maxRebuilds  = 20
@@ -78,8 +78,8 @@ const (
 var errRotationBusy = fault.New(fault.Unavailable, "engine.rotate",
 	"another rotation of this key is in progress; retry when it has finished")
 
-// isRotation reports whether a command just creates the next key version. Such a command can safely be rebuilt after a
-// conflict with another rotation. All other conflicts are returned to the caller.
+// isRotation reports whether a command only creates the next version of a key. After a conflict with another rotation,
+// such a command can safely be built again and retried. Conflicts of all other commands are returned to the caller.
 func isRotation(cmd command.Command) bool {
 	switch cmd := cmd.(type) {
 	case command.RotateContext:
@@ -91,8 +91,9 @@ func isRotation(cmd command.Command) bool {
 	}
 }
 
-// GuardCommand wraps a command with the revision of the user's record and the user's session. The state machine checks
-// both when it applies the command, and rejects it if the user has lost permission in the meantime.
+// GuardCommand wraps a user's command so that the user's permission is checked again at apply time. The wrapper carries
+// the user's session and the revision of the user's record. The state machine checks both, and rejects the command if
+// the user has lost permission in the meantime.
 func (b *Base) GuardCommand(s *rbac.Subject, user *directory.User, cmd command.Command) (command.Command, error) {
 	if user == nil {
 		return cmd, nil
@@ -116,7 +117,7 @@ func (b *Base) CommitRecorded(ctx context.Context, c *Call, r *audit.Record, cmd
 	return b.Finish(c, r, b.Commit(ctx, c, cmd))
 }
 
-// ChangeResource is like Change, but creates the audit record for the named resource.
+// ChangeResource is like Change, but creates the audit record itself, with the given resource name.
 func (b *Base) ChangeResource(
 	ctx context.Context, c *Call, action rbac.Action, resource string, build func() (command.Command, error),
 ) error {

@@ -9,13 +9,15 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// The revocation fence (see DESIGN.md) guarantees that once a revocation returns, no node honors the revoked
-// permission. Every operation reads the lease, then reads the records that authorize it, then checks that the lease has
-// not expired. A lease guarantees that this node has applied everything committed before the lease began. A revocation
-// returns once every node has either applied it or lost its lease.
+// This file implements the engine's part of the revocation fence (see DESIGN.md): the guarantee that once a revocation
+// returns, no node honors the revoked permission.
 //
-// Call.lease holds the lease that was read before the records. Finish calls ConfirmLease before returning success, so a
-// use case that never read a lease fails.
+// Each node holds a time-limited read lease, which guarantees that the node has applied everything committed before the
+// lease began. A revocation returns once every node has either applied it or lost its lease. Every operation therefore
+// reads the lease, then reads the records that authorize it, then checks that the lease has not expired.
+//
+// Call.lease holds the lease that was read before the records. Finish calls ConfirmLease before returning success, so
+// an operation that never read a lease fails.
 
 // unlimitedLease is a read lease that never expires. A standalone node always holds it. A call also gets it after a
 // Raft log barrier or a commit, because the node has then applied every write that preceded the call.
@@ -34,7 +36,7 @@ func (b *Base) RequireLease(c *Call) error {
 }
 
 // RequireReadable fails with fault.StaleReplica if this node failed to read a record from disk. Call it before
-// reporting that a disk-backed record does not exist.
+// reporting that a record stored on disk does not exist, because an unreadable record also looks missing.
 func (b *Base) RequireReadable() error {
 	if err := b.Store.View().DiskKeyError(); err != nil {
 		return fault.Wrap(fault.StaleReplica, "engine.fence", "this node cannot read some of its records from "+
@@ -43,8 +45,8 @@ func (b *Base) RequireReadable() error {
 	return nil
 }
 
-// CheckLease completes an authorization. lease is the read lease that the caller loaded before reading the records, and
-// err is the result of the authorization.
+// CheckLease checks that an authorization was based on current state. lease is the read lease that the caller loaded
+// before reading the records, and err is the result of the authorization.
 //
 // If the lease has expired, CheckLease returns fault.StaleReplica. Otherwise it stores the lease in the call and
 // returns err. If strict is set, the expiry is not checked, because a context with strict consistency waits for a Raft
@@ -59,8 +61,8 @@ func (b *Base) CheckLease(c *Call, lease int64, strict bool, err error) error {
 	return err
 }
 
-// RenewLease replaces the call's read lease with the node's current one. Call it before rechecking permissions. For a
-// context with strict consistency, it waits for a Raft log barrier instead.
+// RenewLease replaces the read lease stored in the call with the node's current lease. Call it before rechecking
+// permissions. If strict is set, for a context with strict consistency, it waits for a Raft log barrier instead.
 func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	if strict {
 		return b.barrier(ctx, c)
@@ -69,10 +71,11 @@ func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	return nil
 }
 
-// barrierTimeout bounds the wait for a log barrier.
+// barrierTimeout is the maximum time to wait for a Raft log barrier.
 const barrierTimeout = 10 * time.Second
 
-// barrier waits until this node has applied everything that was committed before the call. Records read after it need no lease.
+// barrier waits until this node has applied everything that was committed before the call. The node's state is then
+// current, so the call no longer needs a read lease.
 func (b *Base) barrier(ctx context.Context, c *Call) error {
 	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
 	defer cancel()
@@ -93,7 +96,8 @@ func (b *Base) leaseExpired(lease int64) bool {
 // SingleNode reports whether this is the only node, in which case its state is always current.
 func (b *Base) SingleNode() bool { return b.Store.Lease() == unlimitedLease }
 
-// ConfirmLease fails with fault.StaleReplica if the call's lease has expired. Call it after reading records.
+// ConfirmLease fails with fault.StaleReplica if the read lease stored in the call has expired, in which case the
+// records that the call read may be out of date. Call it after reading records.
 func (b *Base) ConfirmLease(c *Call) error {
 	if b.leaseExpired(c.lease) {
 		return errStale

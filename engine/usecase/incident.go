@@ -10,10 +10,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// AnyPlan is accepted in place of a plan digest to skip the plan check.
+// AnyPlan can be sent in place of a plan digest to run an incident response without confirming a specific plan.
 const AnyPlan = "any"
 
-// PlanChanged means that the plan has changed since the caller saw it.
+// PlanChanged is the error returned if an incident response plan has changed since the caller reviewed it.
 type PlanChanged struct {
 	Plan *incident.Plan // the current plan
 	err  *fault.Error
@@ -28,9 +28,11 @@ func planChanged(p *incident.Plan) error {
 		"the plan has changed since you reviewed it, so nothing was revoked; review the new plan and confirm again")}
 }
 
-// RunIncidentPlan previews or executes an incident response. seen is the digest of the plan that the caller confirmed.
-// If it is empty, RunIncidentPlan only returns the plan. If it matches the current plan or is AnyPlan, the response is
-// executed. The command revokes everything that exists at apply time, including items created after the plan was
+// RunIncidentPlan previews or executes an incident response. build returns the plan, which describes what would be
+// revoked, and the command that revokes it.
+//
+// If seen is empty, RunIncidentPlan only returns the plan. If seen is the plan's digest or AnyPlan, it also commits the
+// command. The command revokes everything that exists at apply time, including items created after the plan was
 // computed.
 func (b *Base) RunIncidentPlan(
 	ctx context.Context, c *Call, action rbac.Action, id, seen string,
@@ -40,7 +42,8 @@ func (b *Base) RunIncidentPlan(
 	r.Resource = id
 	var plan *incident.Plan
 	prepared := func(user *directory.User) (cmd command.Command, err error) {
-		// The plan must include items that were just created through another node.
+		// Catch up with the Raft log, so that the plan includes sessions, tokens and other items that were just created
+		// through another node.
 		if err := b.barrier(ctx, c); err != nil {
 			return nil, err
 		}

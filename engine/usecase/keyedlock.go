@@ -12,10 +12,10 @@ type KeyedLock struct {
 	locks map[string]*keyLock
 }
 
-// keyLock is the state of one key.
+// keyLock is one of the mutexes in a KeyedLock.
 type keyLock struct {
 	free chan struct{} // holds a value while unlocked
-	refs int           // holder plus waiters
+	refs int           // number of goroutines holding or waiting for the lock
 }
 
 // NewKeyedLock returns a KeyedLock with all keys unlocked.

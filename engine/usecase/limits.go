@@ -35,7 +35,7 @@ type limits struct {
 	budgets         *limit.Budget[budgetKey]
 	unauthenticated *limit.Buckets[string] // unauthenticated denials, by address
 	unreported      unreportedSpending     // budget usage not yet sent to peers
-	settings        sync.Map               // tenant ID -> *rates
+	settings        sync.Map               // tenant ID -> cached *rates
 }
 
 // rates caches a tenant's rate limit settings until the store's epoch changes.
@@ -54,14 +54,14 @@ func newLimits() *limits {
 }
 
 // settingsActions are the actions needed to change a tenant's settings. They are exempt from the configured rate
-// limits, so that a wrong limit can be corrected. They are kept in a slice because every request is checked against
-// them, and scanning a short list is faster than a lookup in the action table.
+// limits, so that a limit that was set too low can be corrected. They are kept in a slice because every request is
+// checked against them, and scanning a short list is faster than a lookup in the action table.
 var settingsActions = rbac.SettingsActions()
 
 // settingsRate is the fixed per-user rate limit for settingsActions.
 var settingsRate = limit.Rate{PerSecond: 10, Burst: 50}
 
-// mayRepairSettings reports whether the subject is a user who may change settings or approve a change.
+// mayRepairSettings reports whether the subject is a user who may change the tenant's settings or approve such a change.
 func (b *Base) mayRepairSettings(c *Call) bool {
 	u := b.Store.View().Tenant(c.Subject.Tenant).User(c.Subject.ID)
 	return u != nil && (rbac.UserMay(u.Roles, rbac.ChangeSettings) || rbac.UserMay(u.Roles, rbac.DecideApproval))
@@ -104,8 +104,8 @@ func (b *Base) ratesOf(tenant string) *rates {
 	return r
 }
 
-// rateOf converts a rate limit setting to a limit.Rate. Old settings may have a burst with a rate of 0. rateOf treats
-// that as no limit, because the token bucket would never refill.
+// rateOf converts a rate limit setting to a limit.Rate. Settings saved by older releases may have a nonzero burst with
+// a rate of 0. rateOf treats that as no limit, because the token bucket would never refill.
 func rateOf(r directory.Rate) limit.Rate {
 	if r.PerSecond == 0 {
 		return limit.Rate{}
@@ -113,8 +113,8 @@ func rateOf(r directory.Rate) limit.Rate {
 	return limit.Rate{PerSecond: float64(r.PerSecond), Burst: int(r.Burst)}
 }
 
-// denyRateLimited rejects a call that exceeds a rate limit. At most one denial per second is audited, with a count of
-// the others.
+// denyRateLimited rejects a call that exceeds a rate limit. At most one denial per second is audited for each action
+// and address, and that audit record includes a count of the other denials.
 func (b *Base) denyRateLimited(c *Call, action rbac.Action, what string, retry time.Duration) error {
 	r := c.Begin(action)
 	r.Resource = what
@@ -133,7 +133,8 @@ func RateLimitError(what string, retry time.Duration) error {
 	return denial
 }
 
-// ChargeContext charges operations to a context's rate limit.
+// ChargeContext counts the given number of operations against a context's rate limit. It returns fault.RateLimited if
+// the limit is exceeded.
 func (b *Base) ChargeContext(c *Call, context string, operations int) error {
 	r := b.ratesOf(c.Subject.Tenant)
 	if r.context == (limit.Rate{}) {
@@ -147,8 +148,8 @@ func (b *Base) ChargeContext(c *Call, context string, operations int) error {
 	return nil
 }
 
-// SpendBudget charges decrypted records and bytes to an application's budget in a context. The budget bounds how much a
-// stolen access token can decrypt.
+// SpendBudget charges decrypted records and bytes to an application's decryption budget in a context. The budget limits
+// how much data an attacker can decrypt with a stolen access token.
 func (b *Base) SpendBudget(c *Call, context string, budget limit.Allowance, records, bytes int) error {
 	if budget == (limit.Allowance{}) {
 		return nil

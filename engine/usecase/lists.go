@@ -10,9 +10,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// List iterates over items in order, each with the cursor that resumes after it. Items are read lazily from one
-// snapshot of the state, so memory use does not depend on the list's length. A cursor is a position in the sort order,
-// so it stays valid when records are added or removed, including its own.
+// List iterates over items in order, and yields each with a pagination cursor that resumes after that item. Items are
+// read lazily from one snapshot of the state, so memory use does not depend on the list's length. A cursor is a
+// position in the sort order, so it stays valid when records are added or removed, even the record that it came from.
 type List[T any] = iter.Seq2[string, T]
 
 // Range selects the items after the cursor After whose names start with Prefix. The zero Range selects the whole list.
@@ -41,7 +41,7 @@ func ListRecords[T any](b *Base, c *Call, action rbac.Action, find func(View, Te
 	})
 }
 
-// ListOf converts records to a List, skipping those whose cursor is empty.
+// ListOf converts records to a List. cursor returns a record's pagination cursor, or "" to leave the record out.
 func ListOf[R any](records iter.Seq[R], cursor func(R) string) List[R] {
 	return func(yield func(string, R) bool) {
 		for r := range records {
@@ -63,7 +63,8 @@ func MapList[R, T any](list List[R], convert func(R) T) List[T] {
 	}
 }
 
-// UnexpiredCursor returns id as a cursor, or "" to skip an expired record.
+// UnexpiredCursor returns id as a record's pagination cursor. If the record has expired, it returns "", which makes
+// ListOf skip the record.
 func UnexpiredCursor(id string, expiresAt, now int64) string {
 	if expiresAt <= now {
 		return ""
@@ -71,7 +72,8 @@ func UnexpiredCursor(id string, expiresAt, now int64) string {
 	return id
 }
 
-// IDCursor returns id as a cursor, or "" to skip a record whose name does not start with prefix.
+// IDCursor returns id as a record's pagination cursor. If the record's name does not start with prefix, it returns "",
+// which makes ListOf skip the record.
 func IDCursor(id, name, prefix string) string {
 	if !strings.HasPrefix(name, prefix) {
 		return ""

@@ -9,7 +9,7 @@ import (
 
 // A tenant can require passkeys for users with certain roles (appliance/docs/internals/adr/0032-passkeys.md). The
 // requirement is enforced per session. Such a user can still log in without a passkey, but must then present or enroll
-// one before the session is fully usable.
+// a passkey before the session is fully usable.
 
 // PasskeyNeed is the passkey step that a user must complete before a session is fully usable.
 type PasskeyNeed string
@@ -33,7 +33,8 @@ func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *dire
 	}
 }
 
-// requirePasskey denies an action if the session lacks a required passkey, unless the action is exempt.
+// requirePasskey denies an action if the user's role requires a passkey and the session was not authenticated with one.
+// Actions for which rbac.AllowedBeforePasskey is true are exempt.
 func (b *Base) requirePasskey(s *rbac.Subject, u *directory.User, action rbac.Action) error {
 	if rbac.AllowedBeforePasskey(action) {
 		return nil
@@ -48,7 +49,7 @@ func (b *Base) requirePasskey(s *rbac.Subject, u *directory.User, action rbac.Ac
 
 const causePasskey fault.Cause = "passkey"
 
-// err returns the error that tells the user what to do, or nil.
+// err returns an error that tells the user how to complete the passkey step, or nil if no step is needed.
 func (n PasskeyNeed) err() error {
 	switch n {
 	case PasskeyPresentNeeded:
@@ -66,13 +67,13 @@ var ErrPasskeyNotPresented = fault.Wrap(fault.Forbidden, "engine.passkey",
 	"your role requires a passkey, but you logged in without one; log in to the console with your passkey. For "+
 		"the CLI, run 'cryptoserve login' without --user and approve the login in the console", causePasskey)
 
-// voidIfPasskeyRequired reports whether a command comes from a session without a passkey, and so must be rejected if
-// the tenant requires one at apply time.
+// voidIfPasskeyRequired reports whether a command comes from a session that was not authenticated with a passkey. The
+// state machine rejects such a command if, at apply time, the tenant requires a passkey for the user.
 func (b *Base) voidIfPasskeyRequired(session [32]byte, cmd command.Command) bool {
 	switch cmd := cmd.(type) {
 	case command.AddPasskey:
 		if cmd.First {
-			return false // a first passkey may be added without one
+			return false // enrolling the first passkey cannot require a passkey
 		}
 	case command.EndSession:
 		return false

@@ -13,13 +13,14 @@ import (
 
 // View is a snapshot of the replicated state. Records are immutable, and lookups return nil for missing records.
 type View interface {
-	// Application, RefreshFamily and Session resolve a credential before its tenant is known.
+	// Application, RefreshFamily and Session search all tenants, because a credential must be looked up before its
+	// tenant is known.
 	Application(id string) *directory.Application
 	RefreshFamily(id string) *directory.RefreshFamily
 	Session(hash [32]byte) *directory.Session
 	// AccessRevoked reports whether an access token or its refresh token family has been revoked.
 	AccessRevoked(token [32]byte, family string) bool
-	// ApplicationByCertificate, Invitation, Device and DeviceByUserCode also search all tenants. All hashes are SHA-256.
+	// ApplicationByCertificate, Invitation, Device and DeviceByUserCode search all tenants. All hashes are SHA-256.
 	ApplicationByCertificate(hash [32]byte) *directory.Application
 	Invitation(hash [32]byte) *directory.Invitation
 	Device(hash [32]byte) *directory.Device
@@ -29,10 +30,12 @@ type View interface {
 	Tenants() []*directory.Tenant
 	TenantsIn(s directory.Span) iter.Seq[*directory.Tenant]
 	TenantNamed(name string) *directory.Tenant
-	// LegacyMasters counts the imported master keys of all tenants; they are numbered from 1.
+	// LegacyMasters returns the number of master keys imported from upstream CryptoServe, across all tenants. The keys
+	// are numbered from 1.
 	LegacyMasters() int
 	DestroyedLegacyMasters() []*keys.LegacyMaster
-	// Tenant returns a view restricted to one tenant. It is the only way to reach the tenant's other records.
+	// Tenant returns a view restricted to one tenant. Apart from the lookups above, it is the only way to reach a
+	// tenant's records.
 	Tenant(id string) TenantView
 
 	// Cluster returns the cluster record. Members returns all nodes, including removed ones, sorted by ID.
@@ -49,12 +52,14 @@ type View interface {
 	AuditLogs() []*directory.AuditLog
 	// BackupRuns returns the most recent backup runs, oldest first.
 	BackupRuns() []*directory.BackupRun
-	AuditHolds() []*directory.AuditHold // of all tenants, sorted by ID
+	AuditHolds() []*directory.AuditHold // legal holds of all tenants, sorted by ID
 	// Custodians returns the custodians' recovery key, under which the cluster's keys are wrapped for disaster recovery.
 	Custodians() *directory.Custodians
-	// Each master key rotation creates a new, numbered generation. MasterKeys returns all generations except the first,
-	// in order. Generation returns the number of the one that protects a tenant's new keys, or the cluster's if tenant
-	// is empty. Protects reports whether m protects new keys of the cluster or of any tenant.
+	// Each master key rotation creates a new, numbered generation of the master key.
+	//
+	// MasterKeys returns all generations except the first, in order. Generation returns the number of the generation
+	// that protects a tenant's new keys, or the number of the cluster's if tenant is empty. Protects reports whether m
+	// is used for new keys, by the cluster or by any tenant.
 	MasterKeys() []*directory.MasterKey
 	Generation(tenant string) uint32
 	Protects(m *directory.MasterKey) bool
@@ -63,11 +68,12 @@ type View interface {
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// KeyInventory lists the key material in use. It reads every key version.
 	KeyInventory() keys.Inventory
-	// DiskKeyError returns the error from reading disk-backed records, if any.
+	// DiskKeyError returns the error, if any, that occurred while reading records that are stored on disk rather than
+	// in memory.
 	DiskKeyError() error
 }
 
-// ErrNoTenant is the error to return if FindTenant finds nothing.
+// ErrNoTenant is returned for a tenant that does not exist.
 var ErrNoTenant = fault.New(fault.NotFound, "engine.tenant", "tenant not found")
 
 // FindTenant returns a tenant by ID or name, or nil. IDs and names have distinct formats.
@@ -91,11 +97,13 @@ type TenantView interface {
 	Objects() []*keys.Object
 	ObjectVersions(name string) []*keys.Version
 	Import(id string) *keys.Import
-	// LegacyKeyUniformTime is like LegacyKey, but its timing does not reveal whether the key exists.
+	// LegacyKey returns a key imported from upstream CryptoServe. LegacyKeyUniformTime does the same, but its timing
+	// does not reveal whether the key exists.
 	LegacyKey(keyID string) *keys.LegacyKey
 	LegacyKeyUniformTime(keyID string) *keys.LegacyKey
 	// LegacyKeys iterates over the keys imported from upstream CryptoServe, of which there can be millions.
-	// LegacyCounts returns only their counts by kind.
+	// LegacyCounts returns only the numbers of those keys, grouped by properties such as master key, context and
+	// algorithm.
 	LegacyKeys() iter.Seq[*keys.LegacyKey]
 	LegacyCounts() []*keys.LegacyCount
 	LegacyMaster(number uint32) *keys.LegacyMaster
@@ -124,8 +132,8 @@ type TenantView interface {
 	TenantLists
 }
 
-// TenantLists iterates over a tenant's records by name, or by ID if names are not unique in the tenant. Each iterator
-// seeks to the start of the span and reads lazily.
+// TenantLists iterates over a tenant's records in name order, or in ID order for record types whose names are not
+// unique. Each iterator seeks to the start of the given span and reads lazily.
 type TenantLists interface {
 	ContextsIn(s directory.Span) iter.Seq[*directory.Context]
 	ObjectsIn(s directory.Span) iter.Seq[*keys.Object]
@@ -142,9 +150,9 @@ type TenantLists interface {
 
 // Store is the engine's interface to the replicated state.
 type Store interface {
-	// Propose appends a command to the Raft log and returns its outcome once this node has applied it. A rejected
-	// command also returns an error of the rejection's kind. After fault.LedgerUnavailable, the command may or may not
-	// have been applied.
+	// Propose appends a command to the Raft log and returns its outcome once this node has applied it. If the state
+	// machine rejects the command, Propose also returns an error whose fault.Kind matches the rejection. After
+	// fault.LedgerUnavailable, the command may or may not have been applied.
 	Propose(ctx context.Context, c command.Command) (command.Outcome, error)
 	// View returns the latest applied state.
 	View() View
@@ -158,20 +166,20 @@ type Store interface {
 	Compact(ctx context.Context) error
 
 	// Lease returns the expiry of this node's read lease: the time, on the store's own clock, until which the node may
-	// serve from local state. It returns math.MaxInt64 on a standalone node and 0 if there is no lease, and costs one
-	// atomic load. Expired reports whether such a time has passed.
+	// serve requests from local state. It returns math.MaxInt64 on a standalone node and 0 if there is no lease. It
+	// costs one atomic load. Expired reports whether a time returned by Lease has passed.
 	//
-	// An operation must call Lease, then read the records, and then succeed only if Expired returns false. See the
-	// revocation fence in DESIGN.md.
+	// An operation must call Lease, then read the records, and then succeed only if Expired returns false. This ensures
+	// that no node honors a revoked permission; see "Revocation fence" in DESIGN.md.
 	Lease() int64
 	Expired(lease int64) bool
 	// Barrier returns once this node has applied all writes committed before the call.
 	Barrier(ctx context.Context) error
 }
 
-// AuditLog is the tamper-evident log of operations. Append returns once the record is durable or, with relaxed
-// durability, accepted for writing. Its errors have the kind fault.AuditUnavailable. It must not retain r, which is
-// reused.
+// AuditLog is the tamper-evident log of operations. Append returns once the record is durable. If the log is configured
+// for relaxed durability, it returns once the record is accepted for writing. Append's errors have the kind
+// fault.AuditUnavailable. Append must not retain r, which is reused.
 type AuditLog interface {
 	Append(r *audit.Record) (audit.Receipt, error)
 }

@@ -27,8 +27,9 @@ func CheckText(field, text string, limit int) error {
 	return nil
 }
 
-// isMisleadingRune reports whether r can disguise text: line and paragraph separators, the embedding, override and
-// isolate controls of Unicode Standard Annex 9, the byte order mark and the replacement character.
+// isMisleadingRune reports whether r can make text look different from what it is. Such runes are line and paragraph
+// separators, the bidirectional embedding, override and isolate controls of Unicode Standard Annex 9, the byte order
+// mark and the replacement character.
 func isMisleadingRune(r rune) bool {
 	return r >= '\u2028' && r <= '\u202E' || r >= '\u2066' && r <= '\u2069' || r == '\uFEFF' || r == utf8.RuneError
 }
@@ -41,8 +42,8 @@ func CheckNewText(field, text, stored string, limit int) error {
 	return CheckText(field, text, limit)
 }
 
-// CheckDescription is like CheckNewText. While the cluster is still on protocol version 2, it also applies that
-// version's limit on length in bytes.
+// CheckDescription is like CheckNewText. While the cluster is still on cluster protocol version 2, it also enforces
+// that version's maximum length in bytes.
 func (b *Base) CheckDescription(field, text, stored string, limit int) error {
 	if err := CheckNewText(field, text, stored, limit); err != nil {
 		return err
@@ -58,7 +59,8 @@ func (b *Base) CheckReason(reason string) error {
 	return b.checkVersion2Length("reason", reason, directory.ReasonMax)
 }
 
-// checkVersion2Length enforces the byte limit of cluster protocol version 2 until version 3 is finalized.
+// checkVersion2Length rejects text that is longer than cluster protocol version 2 allows, which is the given number of
+// bytes. It accepts any length once version 3 is finalized.
 func (b *Base) checkVersion2Length(field, text string, bytes int) error {
 	if len(text) <= bytes || b.Since3() {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// Maximum number of keys tracked by each limiter for unauthenticated callers.
+// Maximum number of addresses or login attempts that each limiter in this file tracks separately.
 const (
 	maxThrottleKeys = 100_000
 	maxDenialKeys   = 1024
@@ -33,16 +33,16 @@ const (
 	attemptJoin
 )
 
-// networkFailureRate limits wrong passwords and codes per address, across all user names. It allows 120 failures per
-// hour, while backoff holds a single user who keeps failing to 12. Many users must therefore fail before others at the
-// same address are throttled.
+// networkFailureRate limits wrong passwords and codes from one address, across all user names, to 120 per hour. A
+// single user who keeps failing is limited to 12 attempts per hour by backoff. Many users at an address must therefore
+// fail before this limit affects the others there.
 var networkFailureRate = limit.Rate{PerSecond: 1.0 / 30, Burst: 100}
 
-// Attempter identifies a source of failed attempts: a user name at an address, an authenticated user, or an address
-// that requests to join.
+// Attempter identifies the party whose failed attempts are counted: a user name at an address (logins), an
+// authenticated user (password and code checks), or an address (join requests).
 type Attempter struct {
 	key     attemptKey
-	network string // also charged to networkFailureRate, unless empty
+	network string // if set, failures also count against networkFailureRate
 }
 
 type attemptKey struct {
@@ -58,12 +58,12 @@ type networkKey struct {
 
 func (g Attempter) networkKey() networkKey { return networkKey{g.key.kind, g.network} }
 
-// throttles holds this node's limits on unauthenticated callers and on guessing by authenticated callers.
+// throttles holds this node's rate limits for unauthenticated requests and for attempts to guess passwords or codes.
 type throttles struct {
 	attempts        *limit.Failures[attemptKey]
 	networkFailures *limit.Buckets[networkKey]
 	anonymous       *limit.Buckets[string]
-	barriers        *limit.Buckets[string] // log barriers
+	barriers        *limit.Buckets[string] // Raft log barriers triggered per address
 	denials         *denialCounter
 }
 
@@ -77,8 +77,8 @@ func newThrottles() throttles {
 
 const causeLimited fault.Cause = "limited"
 
-// ReserveAttempt reserves an attempt or returns fault.RateLimited. The caller must report the outcome with
-// AttemptFailed, AttemptSucceeded or CancelAttempt.
+// ReserveAttempt permits one attempt at a password or code, or returns fault.RateLimited if g has tried too often. The
+// caller must report the outcome with AttemptFailed, AttemptSucceeded or CancelAttempt.
 func (b *Base) ReserveAttempt(g Attempter) error {
 	now := b.Now()
 	if retry, ok := b.throttles.attempts.Check(g.key, now); !ok {
@@ -96,7 +96,7 @@ func (b *Base) ReserveAttempt(g Attempter) error {
 // AttemptFailed records a failed attempt.
 func (b *Base) AttemptFailed(g Attempter) { b.throttles.attempts.Failed(g.key, b.Now()) }
 
-// AttemptSucceeded clears the failed attempts of g. Failures by others at the same address still count.
+// AttemptSucceeded clears the failed attempts of g. Earlier failures still count against the limit for g's address.
 func (b *Base) AttemptSucceeded(g Attempter) {
 	b.throttles.attempts.Succeeded(g.key)
 	b.CancelAttempt(g)
@@ -122,7 +122,7 @@ func JoinAttempter(address string) Attempter {
 	return Attempter{key: attemptKey{attemptJoin, sha256.Sum256([]byte(quota.NetworkOf(address)))}}
 }
 
-// UserAttempter returns the Attempter for guesses by an authenticated user.
+// UserAttempter returns the Attempter for an authenticated user who enters a password or a device login code.
 func UserAttempter(p AttemptKind, address, user string) Attempter {
 	return Attempter{attemptKey{p, sha256.Sum256([]byte(user))}, quota.NetworkOf(address)}
 }
@@ -158,10 +158,10 @@ func coalescedCause(n int) string {
 	return fmt.Sprintf("%s, %d times", causeLimited, n)
 }
 
-// denialInterval is the minimum time between audit records for the same action and address.
+// denialInterval is the minimum time between audit records of rate limit denials for the same action and address.
 const denialInterval = time.Second
 
-// denialCounter counts denials that have no audit record of their own. It is safe for concurrent use.
+// denialCounter counts rate limit denials that have no audit record of their own. It is safe for concurrent use.
 type denialCounter struct {
 	mu    sync.Mutex
 	byKey map[string]*denialCount
@@ -174,8 +174,9 @@ type denialCount struct {
 	record audit.Record
 }
 
-// add counts a denial and reports whether an audit record is due. If so, n is the number of denials suppressed since
-// the last one. Beyond maxDenialKeys, new keys share one counter.
+// add counts a denial and reports whether an audit record should be written for it. If so, n is the number of denials
+// that were not audited since the previous record. Denials are counted per action and address. Once maxDenialKeys such
+// pairs are tracked, further pairs share one counter.
 func (d *denialCounter) add(r *audit.Record, now time.Time) (n int, due bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -196,7 +197,8 @@ func (d *denialCounter) add(r *audit.Record, now time.Time) (n int, due bool) {
 	return n, true
 }
 
-// due removes the counters older than denialInterval and returns those with suppressed denials.
+// due removes the counters whose last audit record is older than denialInterval. It returns those that still have
+// unaudited denials.
 func (d *denialCounter) due(now time.Time) []denialCount {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -213,8 +215,8 @@ func (d *denialCounter) due(now time.Time) []denialCount {
 	return list
 }
 
-// FlushDenials writes audit records for suppressed denials that no later record has reported. If a write fails, the
-// error is logged and the count is dropped.
+// FlushDenials writes summary audit records for rate limit denials that were counted but not yet reported in any audit
+// record. If a write fails, the error is logged and the count is dropped.
 func (b *Base) FlushDenials() {
 	for _, one := range b.throttles.denials.due(b.Now()) {
 		r := one.record

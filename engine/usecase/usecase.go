@@ -1,6 +1,6 @@
-// Package usecase implements the steps common to all use cases: authorizing the subject, charging rate limits, ensuring
-// that the replicated state is current, committing writes with a second permission check, and writing the audit record
-// before the response.
+// Package usecase implements the steps common to all use cases, the engine methods that serve API requests. The steps
+// are authorizing the subject, charging rate limits, ensuring that the replicated state is current, committing writes
+// with a second permission check at apply time, and writing the audit record before the response.
 package usecase
 
 import (
@@ -14,7 +14,8 @@ import (
 	"cryptoserve/engine/clock"
 )
 
-// Base implements the common steps. All types that implement use cases share one Base. It is safe for concurrent use.
+// Base implements the steps common to all engine operations, such as authorization, rate limiting and auditing. All
+// types that implement those operations share one Base. It is safe for concurrent use.
 type Base struct {
 	Store Store
 	Log   *slog.Logger
@@ -30,7 +31,7 @@ type Base struct {
 	rotations  *KeyedLock // serializes user-initiated rotations per context or key
 	background sync.WaitGroup
 	userAgents userAgentCache
-	since3     atomic.Bool // see Since3
+	since3     atomic.Bool // cached result of Since3
 }
 
 // New returns a Base with empty rate limiters.
@@ -55,7 +56,7 @@ func RandomID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// InBackground runs a write asynchronously. Use it only if no caller needs the result.
+// InBackground runs a write to the replicated state asynchronously. Use it only if no caller needs the result.
 func (b *Base) InBackground(write func()) { b.background.Go(write) }
 
 // WaitBackground waits for the writes started by InBackground.

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// maxUserAgentBytes is the number of User-Agent bytes examined. An audit record holds at most half as many.
+	// maxUserAgentBytes is the number of bytes of a User-Agent header that are scanned for secrets; the rest is
+	// dropped. An audit record stores at most half as many bytes.
 	maxUserAgentBytes = 256
 	// maxCachedUserAgents bounds the size of userAgentCache.
 	maxCachedUserAgents = 256

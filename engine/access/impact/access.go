@@ -99,8 +99,8 @@ func contextsOf(a *directory.Application) (names []string) {
 	return names
 }
 
-// lastDecrypterEffects lists the contexts in which no application will be able to decrypt once a has lost the given
-// grants.
+// lastDecrypterEffects warns about the contexts in which no application will be able to decrypt once application a has
+// lost the given grants.
 func (f *Facts) lastDecrypterEffects(a *directory.Application, lost []directory.Grant) []Effect {
 	var contexts []string
 	for _, g := range lost {
@@ -122,7 +122,8 @@ func (f *Facts) lastDecrypterEffects(a *directory.Application, lost []directory.
 	return []Effect{effect("No other application may decrypt in %s.", countAndList(contexts, "context", "contexts"))}
 }
 
-// planRevokeGrant plans the revocation of a grant. target has the form APPLICATION/CONTEXT.
+// planRevokeGrant returns the effects of revoking an application's grant for a context. target has the form
+// APPLICATION/CONTEXT.
 func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 	id, context, _ := strings.Cut(target, "/")
 	a := f.Tenant.Application(id)
@@ -138,8 +139,8 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 		f.messageKeyEffects(context), f.lastDecrypterEffects(a, []directory.Grant{g}))...), nil
 }
 
-// refreshTokenEffects counts the refresh tokens that would be revoked. The count is left out of the plan digest,
-// because it changes as the application runs and would invalidate the user's confirmation.
+// refreshTokenEffects reports how many refresh tokens would be revoked. The count is left out of the digest that the
+// user confirms, because the count changes as the application runs and would invalidate the confirmation.
 func (f *Facts) refreshTokenEffects(a *directory.Application) []Effect {
 	open := 0
 	for _, r := range f.Tenant.RefreshFamilies(a.ID) {
@@ -180,8 +181,8 @@ func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
 	return effect("Applications that the user created keep working: %s.", countAndList(made, "application", "applications"))
 }
 
-// onTenant returns a plan function for an operation on a tenant. The plan reports only counts, because operators may
-// not see a tenant's data.
+// onTenant adapts effects to a function that computes the plan of an operation on a tenant. The plan reports only
+// counts, because cluster operators may not see a tenant's data.
 func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, ref string) (*Plan, error) {
 		t := f.FindTenant(ref)

@@ -89,7 +89,8 @@ var clusterOperations = []Operation{
 	}},
 }
 
-// onMember returns a plan function for an operation on a node. An empty ID selects the node that serves the request.
+// onMember adapts effects to a function that computes the plan of an operation on a node. An empty node ID selects the
+// node that serves the request.
 func onMember(effects func(*Facts, *directory.Member) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		id = cmp.Or(id, f.Node)
@@ -168,7 +169,7 @@ func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 	return f.requireSecondOperator(p), nil
 }
 
-// requireSecondOperator adds the second approver to a plan if the cluster requires dual control.
+// requireSecondOperator records in p that the operation needs a second approver, if the cluster requires dual control.
 func (f *Facts) requireSecondOperator(p *Plan) *Plan {
 	if f.NeedsSecondOperator {
 		p.Approvers = 1

@@ -11,17 +11,17 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Facts is the snapshot of state from which plans are computed.
+// Facts is the snapshot of state from which the effects of an operation (its Plan) are computed.
 type Facts struct {
 	Now     time.Time
 	Tenant  Tenant // the caller's tenant
 	Cluster Cluster
 	// FindTenant returns a tenant by ID or name, or nil.
 	FindTenant func(ref string) Tenant
-	// Unflushed returns the usage of a key version that this node has not committed yet.
+	// Unflushed returns the usage counts that this node has collected for a key version but not yet committed.
 	Unflushed func(keyID string) keys.Usage
-	// Callers returns the applications that used a key version in the last 30 days, most recent first. If it is nil,
-	// plans omit them.
+	// Callers returns the applications that used a key version in the last 30 days, most recent first. If Callers is
+	// nil, plans do not list recent callers.
 	Callers func(keyID string) []Caller
 	// Nodes returns the status of the cluster's nodes, or nothing if it is unknown. Node is the ID of the node that
 	// serves the request.
@@ -67,7 +67,8 @@ type Cluster interface {
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 }
 
-// usage returns a key version's committed usage plus this node's unflushed usage.
+// usage returns a key version's usage counts from the replicated state, plus the counts that this node has not
+// committed yet.
 func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
 	var committed keys.Usage
 	if u := t.Usage(keyID); u != nil {
@@ -98,7 +99,8 @@ func countApplications(t Tenant) string {
 
 func anyGrant(directory.Grant) bool { return true }
 
-// messageKeyEffects warns that issued message keys outlive a revocation, if any of the contexts allows them.
+// messageKeyEffects warns that message keys already issued for client-side encryption stay usable after a revocation.
+// It returns nil if none of the contexts allows message keys.
 func (f *Facts) messageKeyEffects(contexts ...string) []Effect {
 	seconds := uint16(0)
 	for _, name := range contexts {

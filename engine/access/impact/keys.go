@@ -60,7 +60,8 @@ var keyOperations = []Operation{
 	{Action: rbac.DeletePolicy, plan: planDeletePolicy},
 }
 
-// onContext returns a plan function for an operation on a context. use lists the applications that have a grant for it.
+// onContext adapts effects to a function that computes the plan of an operation on a context. The use argument of
+// effects is text that lists the applications with a grant for the context.
 func onContext(effects func(f *Facts, c *directory.Context, use string) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, name string) (*Plan, error) {
 		c := f.Tenant.Context(name)
@@ -82,7 +83,8 @@ func onKey(effects func(*Facts, *keys.Object) []Effect) func(*Facts, string) (*P
 	}
 }
 
-// onVersion returns a plan function for an operation on a key version. The plan starts with the version's usage.
+// onVersion adapts effects to a function that computes the plan of an operation on a key version. The plan starts with
+// the version's usage statistics.
 func onVersion(effects func(*Facts, *keys.Version) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		v := f.Tenant.Version(id)
@@ -125,8 +127,8 @@ func (f *Facts) lastDecryptText(at int64) string {
 	return " The last decryption or verification was " + f.ago(time.UnixMilli(at)) + "."
 }
 
-// recency maps a last-use time to a coarse bucket, such as "today", for the plan digest. The digest then changes if an
-// idle key comes into use, but not merely because minutes pass while the user reads the plan.
+// recency maps a last-use time to a coarse value, such as "today", for the digest that the user confirms. The digest
+// then changes if an idle key comes into use, but not merely because minutes pass while the user reads the plan.
 func (f *Facts) recency(at int64) string {
 	switch since := f.Now.Sub(time.UnixMilli(at)); {
 	case at == 0:
@@ -155,7 +157,8 @@ func (f *Facts) lastUseEffects(versions []*keys.Version) []Effect {
 	return []Effect{volatileEffect("used "+f.recency(last), "It was last used %s.", f.ago(time.UnixMilli(last)))}
 }
 
-// minimumVersionEffects lists the older versions that were used in the last 30 days.
+// minimumVersionEffects describes the effects of raising a key's minimum version. It lists the older versions that
+// decrypted or verified data in the last 30 days.
 func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 	list := []Effect{effect("Versions below the new minimum cannot decrypt or verify until you lower the minimum " +
 		"again. No data is lost.")}
@@ -167,7 +170,8 @@ func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 	return list
 }
 
-// versionMessageKeyEffects is like messageKeyEffects for a key version. Named keys have no message keys.
+// versionMessageKeyEffects warns that message keys already issued in v's context stay usable. It returns nil for a
+// version of a named key, because only context keys have message keys.
 func (f *Facts) versionMessageKeyEffects(v *keys.Version) []Effect {
 	if v.Object != "" {
 		return nil

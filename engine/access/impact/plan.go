@@ -16,7 +16,7 @@ import (
 type Plan struct {
 	Operation string
 	Target    string // as given in the request
-	Name      string // display name, which the user types to confirm at rbac.ConfirmName and above
+	Name      string // display name of the target; typed to confirm at rbac.ConfirmName and above
 	Level     rbac.Confirmation
 	Effects   []Effect
 	// Approvers is the number of other users who must approve the operation.
@@ -30,18 +30,19 @@ type Plan struct {
 // invalidates the confirmation.
 type Effect struct{ Text, Fact string }
 
-// effect returns an Effect whose entire text goes into the digest.
+// effect returns an Effect whose entire text is hashed into the plan digest.
 func effect(format string, args ...any) Effect {
 	text := fmt.Sprintf(format, args...)
 	return Effect{text, text}
 }
 
-// volatileEffect returns an Effect whose text changes frequently. Only fact goes into the digest.
+// volatileEffect returns an Effect whose text contains counts or times that change frequently. Only fact, not the text,
+// is hashed into the plan digest.
 func volatileEffect(fact, format string, args ...any) Effect {
 	return Effect{fmt.Sprintf(format, args...), fact}
 }
 
-// Plan returns the plan of the operation for a target.
+// Plan computes the effects that the operation would have on target.
 func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 	if a.plan == nil {
 		return nil, fault.New(fault.Malformed, op, "the plan for "+a.Name+" is returned by its own endpoint; call that "+
@@ -65,8 +66,10 @@ func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 
 const op = "engine.danger"
 
-// Digest identifies the plan, in the form OPERATION:TARGET:HASH. The hash covers the wording of effects, so releases
-// may compute different digests for the same operation; a mismatch only makes the caller confirm the new plan.
+// Digest identifies the plan, in the form OPERATION:TARGET:HASH. A client confirms a plan by sending its digest back.
+//
+// The hash covers the wording of the effects, so different releases may compute different digests for the same
+// operation. Such a mismatch is harmless: the user is asked to confirm the new plan.
 func (p *Plan) Digest() string {
 	b := lp.Append(lp.Append(lp.Append(lp.Append(nil, "cryptoserve/act/1"), p.Operation), p.Target), p.Name)
 	b = lp.Append(b, fmt.Sprint(p.Level, p.Approvers))

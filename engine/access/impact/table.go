@@ -1,8 +1,9 @@
-// Package impact computes the plans of destructive operations, which describe their effects based on the replicated
-// state. The API serves the plans, and the CLI and console display them. This package neither modifies state nor checks
-// permissions. Confirmation levels come from the action table in package rbac.
+// Package impact previews destructive operations. For each operation it computes a Plan, a list of the effects that the
+// operation would have, from the replicated state. The API serves the plans, and the CLI and console display them for
+// confirmation. This package neither modifies state nor checks permissions. Confirmation levels come from the action
+// table in package rbac.
 //
-// Each area has a file with its operations and their plan functions.
+// The operations are defined in keys.go, access.go and cluster.go.
 package impact
 
 import (
@@ -13,17 +14,17 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Operation is a destructive operation with its plan function.
+// Operation is an operation that needs confirmation, with the function that computes its effects.
 type Operation struct {
 	Name   string            // defaults to the name of the action; set only where that is not specific enough
 	Action rbac.Action       // the action that the caller must be allowed to perform
 	Level  rbac.Confirmation // copied from the action table
-	// NonDestructive operations show their plan without a warning.
+	// NonDestructive marks an operation whose effects are shown without a warning.
 	NonDestructive bool
 	// approvalRule is the tenant setting that can require approval for the operation, if any.
 	approvalRule directory.ApprovalAction
-	// plan computes the operation's effects on a target. It is nil if the plan depends on further options, in which
-	// case the operation's own endpoint returns it.
+	// plan computes the operation's effects on a target. It is nil if the effects depend on request options other than
+	// the target. The operation's own API endpoint then returns the plan.
 	plan func(f *Facts, target string) (*Plan, error)
 }
 

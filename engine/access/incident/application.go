@@ -6,7 +6,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Application returns the plan for a stolen application token. If disable is set, the application is also disabled.
+// Application returns the incident response plan for a stolen application token. If disable is set, the plan also
+// disables the application.
 func Application(tenant Tenant, a *directory.Application, disable bool, now int64) *Plan {
 	p := &Plan{Incident: "application", ID: a.ID, Name: a.Name}
 	families := namesWhere(tenant.RefreshFamilies(a.ID), func(f *directory.RefreshFamily) bool { return !f.Revoked && f.ExpiresAt > now },

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Node returns the plan for a compromised node.
+// Node returns the incident response plan for a compromised node.
 func Node(cluster Cluster, m *directory.Member, now int64) *Plan {
 	p := &Plan{Incident: "node", ID: m.ID, Name: m.Name}
 	codes := namesWhere(cluster.JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.ExpiresAt > now },

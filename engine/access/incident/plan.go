@@ -35,8 +35,8 @@ type Item struct {
 }
 
 // Digest identifies the plan, so that an operation can verify that the caller reviewed it. The digest covers the
-// wording of items, so releases may compute different digests for the same incident; a mismatch only makes the caller
-// confirm the new plan.
+// wording of the items, so different releases may compute different digests for the same incident. Such a mismatch is
+// harmless: the user is asked to confirm the new plan.
 func (p *Plan) Digest() string {
 	b := lp.Append(lp.Append(lp.Append(lp.Append(nil, "cryptoserve/incident/1"), p.Incident), p.ID), p.Name)
 	for _, list := range [][]Item{p.Revoked, p.Unchanged, p.FollowUps} {
@@ -70,7 +70,7 @@ type Cluster interface {
 	JoinInvitations() []*directory.JoinInvitation
 	Joins() []*directory.Join
 	Tenants() []*directory.Tenant
-	MasterKeys() []*directory.MasterKey // generations after the first
+	MasterKeys() []*directory.MasterKey // all master key generations except the first
 }
 
 // listItem returns an item with a sorted list of names, or nil if the list is empty.
@@ -82,7 +82,7 @@ func listItem(what string, things []string, next string) []Item {
 	return []Item{{Description: what, Names: things, Command: next}}
 }
 
-// textItem returns an item without a list.
+// textItem returns an item with a description and a suggested command, but no list of names.
 func textItem(what, next string) []Item { return []Item{{Description: what, Command: next}} }
 
 // namesWhere returns the names of the matching records.

@@ -15,7 +15,7 @@ type UserOptions struct {
 	NewOwner *directory.User // if set, takes over their applications
 }
 
-// User returns the plan for a user who lost a device or left the organization.
+// User returns the incident response plan for a user who lost a device or left the organization.
 func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c UserOptions, now int64) *Plan {
 	p := &Plan{Incident: "person", ID: u.ID, Name: u.Name}
 	if c.Offboard {
@@ -123,8 +123,9 @@ func pendingItems(cluster Cluster, tenants []Tenant, u *directory.User, now int6
 	)
 }
 
-// adminFollowUps lists changes with delayed effects that an administrator may have made. Only the audit log records who
-// made them.
+// adminFollowUps lists the checks to make after an incident that involves an administrator, whose changes may take
+// effect later. Key versions do not record who changed them, so it lists all that are imported or scheduled for
+// destruction. Only the audit log shows who was responsible.
 func adminFollowUps(tenant Tenant) []Item {
 	id := func(v *keys.Version) string { return v.ID }
 	due := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)

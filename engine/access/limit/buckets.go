@@ -11,19 +11,21 @@ import (
 // limit, or because the limit is invalid.
 const Never = time.Duration(math.MaxInt64)
 
-// Rate configures a token bucket that holds up to Burst tokens and gains PerSecond tokens per second. Any interval of d
-// seconds (rounded up to a nanosecond) allows at most Burst + d*PerSecond tokens. The zero Rate means no limit.
+// Rate configures a token bucket that holds up to Burst tokens and gains PerSecond tokens per second. In any interval
+// of d seconds, at most Burst + d*PerSecond tokens can be taken, with d rounded up to a whole nanosecond. The zero Rate
+// means no limit.
 type Rate struct {
 	PerSecond float64
 	Burst     int
 }
 
-// valid reports whether both values are positive and finite. It is false for NaN.
+// valid reports whether PerSecond and Burst are both positive and finite. It is false if PerSecond is NaN.
 func (r Rate) valid() bool {
 	return r.PerSecond > 0 && r.PerSecond <= math.MaxFloat64/2 && r.Burst > 0
 }
 
-// Buckets is a set of token buckets indexed by key. Create it with NewBuckets. It is safe for concurrent use.
+// Buckets is a set of token buckets, one for each value of K, such as a client address. Create it with NewBuckets. It
+// is safe for concurrent use.
 type Buckets[K comparable] struct {
 	table table[K, bucket, *bucket]
 }
@@ -33,7 +35,8 @@ func NewBuckets[K comparable](maxKeys int) *Buckets[K] {
 	return &Buckets[K]{table: newTable[K, bucket](maxKeys)}
 }
 
-// Allow takes n tokens from a key's bucket, or none. If ok is false, retry is the time until n tokens are available.
+// Allow takes n tokens from the bucket for key if they are all available, and otherwise takes none. If ok is false,
+// retry is the time until n tokens are available.
 //
 // A new bucket is full. When the rate changes, the bucket keeps its tokens up to the new burst and refills at the new
 // rate; a larger burst does not add tokens. A zero rate or zero n is always allowed and is not recorded. An invalid
@@ -64,7 +67,7 @@ func (b *Buckets[K]) Return(key K, n int, now time.Time) {
 	defer s.mu.Unlock()
 	t, _ := s.clock.at(now)
 	if r := s.findOrInsert(key, t); r.limiter != nil {
-		r.limiter.AllowN(instant(t), -n) // the limiter clamps to the burst on its next use
+		r.limiter.AllowN(instant(t), -n) // any excess over the burst is dropped on the next use
 	}
 }
 
@@ -74,7 +77,7 @@ type bucket struct {
 	rate    Rate
 }
 
-// instant converts a shard clock reading to a time.Time for the limiter.
+// instant converts a reading of the shard's clock, in nanoseconds, to the time.Time that rate.Limiter needs.
 func instant(t int64) time.Time { return time.Unix(0, t) }
 
 func (b *bucket) take(r Rate, n int, t int64) (time.Duration, bool) {

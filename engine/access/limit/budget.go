@@ -8,31 +8,32 @@ const (
 	// windowSlices is the number of time slices into which a budget's sliding window is divided. All usage within one
 	// slice expires together.
 	windowSlices = 16
-	// maxSpends is the maximum number of time slices stored per key. It is reached only if the window has been
-	// lengthened.
+	// maxSpends is the maximum number of time slices that a Budget stores for one key. It is reached only if the window
+	// has been lengthened.
 	maxSpends = 2 * windowSlices
 )
 
-// Allowance is the amount that may be spent per window. Zero Records or Bytes leaves that dimension unlimited, and the
-// zero Allowance means no limit.
+// Allowance is the number of records and bytes that may be spent per window. If Records or Bytes is zero, that quantity
+// is unlimited. The zero Allowance means no limit.
 type Allowance struct {
 	Records int64
 	Bytes   int64
 	Window  time.Duration
 }
 
-// valid reports whether no value is negative and every limit has a window.
+// valid reports whether no field is negative, and Window is set if Records or Bytes is.
 func (a Allowance) valid() bool {
 	return a.Records >= 0 && a.Bytes >= 0 && a.Window >= 0 && (a.Window > 0 || !a.limited())
 }
 
 func (a Allowance) limited() bool { return a.Records > 0 || a.Bytes > 0 }
 
-// Budget limits records and bytes per key in a sliding window. Create it with NewBudget. It is safe for concurrent use.
+// Budget limits the records and bytes spent in a sliding window, separately for each value of K. Create it with
+// NewBudget. It is safe for concurrent use.
 //
-// No interval of the window's length, wherever it starts, allows more than the allowance. Usage expires one window
-// after it was spent, or up to a sixteenth of a window later, because usage within one slice is merged under its latest
-// timestamp.
+// Spend never allows more than the allowance in any interval as long as the window. Usage normally expires one window
+// after it was spent. It can expire up to a sixteenth of a window later, because usage is grouped into time slices of
+// that length and each slice expires as a whole.
 type Budget[K comparable] struct {
 	table table[K, spending, *spending]
 }
@@ -42,12 +43,14 @@ func NewBudget[K comparable](maxKeys int) *Budget[K] {
 	return &Budget[K]{table: newTable[K, spending](maxKeys)}
 }
 
-// Spend charges records and bytes to a key if both fit in the allowance, and otherwise charges nothing. If ok is false,
-// retry is the time until both fit: at most one window, or Never if they exceed the whole allowance.
+// Spend charges records and bytes to key if both fit in the allowance, and otherwise charges nothing. If ok is false,
+// retry is the time until both fit, which is at most one window. It is Never if they exceed the whole allowance.
 //
-// A changed allowance also applies to earlier usage, except usage that expired under a shorter window or occurred while
-// there was no limit. If either dimension is limited, both are recorded. An invalid allowance or negative amount is
-// rejected with Never. A zero amount is always allowed and is not recorded.
+// If the allowance changes, earlier usage counts against the new allowance. Usage does not count if it has already
+// expired under a shorter window, or if it occurred while there was no limit. If either records or bytes are limited,
+// both are recorded.
+//
+// An invalid allowance or negative amount is rejected with Never. A zero amount is always allowed and is not recorded.
 func (b *Budget[K]) Spend(key K, a Allowance, records, bytes int64, now time.Time) (retry time.Duration, ok bool) {
 	if !a.valid() || records < 0 || bytes < 0 {
 		return Never, false
@@ -71,8 +74,8 @@ func (b *Budget[K]) Spend(key K, a Allowance, records, bytes int64, now time.Tim
 	return 0, true
 }
 
-// Charge records usage that was allowed elsewhere, such as on another node. It never fails; any excess delays the next
-// Spend. Negative amounts and a zero window are ignored.
+// Charge records usage that was allowed elsewhere, such as on another node. It never fails. If the usage exceeds the
+// allowance, Spend rejects calls until enough usage has expired. Negative amounts and a zero window are ignored.
 func (b *Budget[K]) Charge(key K, window time.Duration, records, bytes int64, now time.Time) {
 	if window <= 0 || records < 0 || bytes < 0 || records == 0 && bytes == 0 {
 		return
@@ -85,8 +88,9 @@ func (b *Budget[K]) Charge(key K, window time.Duration, records, bytes int64, no
 	r.add(records, bytes, t)
 }
 
-// MaxUtilization returns the highest fraction of its allowance that any key has used. Keys that share an overflow
-// record count as one. Keys seen only by Charge are ignored, because their allowance is unknown.
+// MaxUtilization returns the highest fraction of an allowance that is in use, across all keys of the Budget. Keys that
+// share one overflow record because the Budget is full count as a single key. Keys that have been passed only to Charge
+// are ignored, because their allowance is unknown.
 func (b *Budget[K]) MaxUtilization(now time.Time) float64 {
 	most := 0.0
 	for i := range b.table.shards {
@@ -107,7 +111,8 @@ func (b *Budget[K]) MaxUtilization(now time.Time) float64 {
 // fits reports whether used plus amount is within bound. A zero bound means no limit.
 func fits(bound, used, amount int64) bool { return bound == 0 || amount <= bound-used }
 
-// spending holds a key's usage, oldest first, with its most recent window and allowance.
+// spending holds the usage recorded for one key of a Budget, oldest first, with the window and allowance from the most
+// recent call.
 type spending struct {
 	spends     []spend
 	sliceStart int64 // start time of the newest slice
@@ -115,7 +120,7 @@ type spending struct {
 	allowance  Allowance
 }
 
-// spend is the usage within one slice. last is the time of its latest charge.
+// spend is the usage within one time slice of the window. last is the time of the slice's latest charge.
 type spend struct {
 	last, records, bytes int64
 }
@@ -150,10 +155,12 @@ func (r *spending) slide(window time.Duration, t int64) {
 	}
 }
 
-// wait returns the time until the amounts fit, or zero if they fit now. They must not exceed the whole allowance.
+// wait returns the time until records and bytes fit in the allowance, or zero if they fit now. The amounts must not
+// exceed the whole allowance.
 func (r *spending) wait(a Allowance, records, bytes, t int64) time.Duration {
 	var usedRecords, usedBytes int64
-	// Scan from newest to oldest. The first slice that does not fit is the last one that must expire.
+	// Add up usage from the newest time slice to the oldest. At the first slice that leaves too little room for the
+	// request, the caller must wait until that slice expires.
 	for i := len(r.spends) - 1; i >= 0; i-- {
 		p := &r.spends[i]
 		usedRecords, usedBytes = saturatingAdd(usedRecords, p.records), saturatingAdd(usedBytes, p.bytes)

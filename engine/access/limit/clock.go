@@ -3,10 +3,11 @@ package limit
 import "time"
 
 const (
-	// raceTolerance is the largest backward step attributed to racing goroutines rather than a clock change.
+	// raceTolerance is how far a timestamp may lag behind the previous one and still be attributed to racing goroutines
+	// rather than to a change of the system clock.
 	raceTolerance = time.Second
-	// maxStep caps one forward step, so that a clock set far into the future cannot overflow the 292-year range of
-	// int64 nanoseconds.
+	// maxStep caps the time that can elapse between two calls, so that a clock set far into the future cannot overflow
+	// the 292-year range of int64 nanoseconds.
 	maxStep = 365 * 24 * time.Hour
 )
 
@@ -23,7 +24,7 @@ func (c *clock) at(now time.Time) (t int64, behind time.Duration) {
 	if !c.started {
 		c.started, c.last = true, now
 	}
-	step := now.Sub(c.last) // saturates
+	step := now.Sub(c.last) // Sub saturates instead of overflowing
 	switch {
 	case step >= 0:
 		c.t += int64(min(step, maxStep))

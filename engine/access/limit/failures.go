@@ -4,24 +4,27 @@ import "time"
 
 // Backoff parameters of Failures.
 const (
-	// MinAttemptInterval is the minimum time between two attempts for a key.
+	// MinAttemptInterval is the minimum time between two attempts with the same key, such as the same user name and
+	// address.
 	MinAttemptInterval = time.Second
 	// FreeFailures is the number of consecutive failures allowed before backoff starts. The delay then doubles with
 	// each failure: 2 s after the fifth, 4 s after the sixth, and MaxWait from the thirteenth on.
 	FreeFailures = 4
 	// MaxWait caps the delay, and with it how long an attacker can lock out a user by failing on purpose.
 	MaxWait = 5 * time.Minute
-	// FailureTTL is the time after a key's last attempt at which its failures expire. It must exceed MaxWait, or
-	// waiting out the delay would reset the count.
+	// FailureTTL is how long after the last attempt the failure count is reset. It must exceed MaxWait, or waiting out
+	// the delay would reset the count.
 	FailureTTL = 15 * time.Minute
 )
 
 // Failures applies exponential backoff to failed attempts, such as logins. Create it with NewFailures. It is safe for
 // concurrent use.
 //
-// A caller who always fails gets 14 attempts in the first 14 minutes and 12 per hour after that. The best sustained
-// strategy, pausing until failures expire, yields about 42 per hour. Delays affect everyone who shares a key, so keys
-// should include the address as well as the user name.
+// Failures are counted per key of type K. All callers with the same key share its delay, so the key should include the
+// client address as well as the user name.
+//
+// A caller who always fails gets 14 attempts in the first 14 minutes and 12 per hour after that. An attacker who pauses
+// for FailureTTL to reset the count can sustain at most about 42 attempts per hour.
 type Failures[K comparable] struct {
 	table table[K, attempts, *attempts]
 }
@@ -31,9 +34,12 @@ func NewFailures[K comparable](maxKeys int) *Failures[K] {
 	return &Failures[K]{table: newTable[K, attempts](maxKeys)}
 }
 
-// Check reports whether a key may make an attempt now, and if so reserves it, so that only one of several concurrent
-// calls succeeds. If ok is false, retry is the remaining delay, which a rejected call does not extend. The caller
-// reports the outcome with Failed or Succeeded; an attempt with no reported outcome costs only its reservation.
+// Check reports whether the caller identified by key may make an attempt now. If so, it reserves the attempt, so that
+// only one of several concurrent calls succeeds. If ok is false, retry is the remaining delay; a rejected call does not
+// extend it.
+//
+// Report the outcome of the attempt with Failed or Succeeded. An attempt whose outcome is not reported delays the next
+// attempt, but does not count as a failure.
 func (f *Failures[K]) Check(key K, now time.Time) (retry time.Duration, ok bool) {
 	s := f.table.lock(key)
 	defer s.mu.Unlock()
@@ -47,7 +53,8 @@ func (f *Failures[K]) Check(key K, now time.Time) (retry time.Duration, ok bool)
 	return 0, true
 }
 
-// Failed records a failure. The delay is measured from now, since the attempt may have been slow.
+// Failed records a failed attempt. The backoff delay starts at now rather than at the call to Check, because the
+// attempt may have been slow.
 func (f *Failures[K]) Failed(key K, now time.Time) {
 	s := f.table.lock(key)
 	defer s.mu.Unlock()
@@ -58,8 +65,9 @@ func (f *Failures[K]) Failed(key K, now time.Time) {
 	r.failures = min(r.failures+1, maxFailures)
 }
 
-// Succeeded clears a key's failures; MinAttemptInterval still applies. It does not clear the shared overflow record, or
-// one valid login would reset the failures of all keys that share it.
+// Succeeded clears the failure count for key; MinAttemptInterval still applies. If the table is full and key shares the
+// overflow record with other keys, nothing is cleared. Otherwise one valid login would reset the failures of all those
+// keys.
 func (f *Failures[K]) Succeeded(key K) {
 	s := f.table.lock(key)
 	defer s.mu.Unlock()
@@ -72,7 +80,8 @@ func (f *Failures[K]) Succeeded(key K) {
 // maxFailures caps the failure count at the value where the delay reaches MaxWait.
 const maxFailures = FreeFailures + 9
 
-// attempts holds a key's consecutive failures and the time of its last attempt or failure.
+// attempts holds the number of consecutive failures for one key of a Failures, and the time of the last attempt or
+// failure.
 type attempts struct {
 	failures int
 	last     int64

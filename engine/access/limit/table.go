@@ -14,11 +14,12 @@ const (
 	minShardSize = 128 // applies if there is more than one shard
 )
 
-// record is the per-key state of a limiter. Its zero value represents a new key.
+// record is the state that a limiter keeps for one key, such as a token bucket. Its zero value is the state of a key
+// that has never been seen.
 type record[V any] interface {
 	*V
-	// due returns the time, no earlier than t, at which the record becomes equivalent to a zero record if it is not
-	// used again.
+	// due returns the time at which the record can be evicted, because it will again be equivalent to a zero record if
+	// it is not used until then. The result is no earlier than t.
 	due(t int64) int64
 	// inherit initializes a zero record with the state of from at time t.
 	inherit(from *V, t int64)
@@ -37,15 +38,15 @@ type shard[K comparable, V any, P record[V]] struct {
 	capacity int
 	entries  map[K]*entry[K, V]
 	queue    queue[K, V] // min-heap by due time
-	// overflow is the record shared by all keys that get no entry because the shard is full. It is reset once its state
-	// equals that of a new key.
+	// overflow is the record shared by all keys that get no entry because the shard is full. It is reset once its usage
+	// has fully expired.
 	overflow    V
 	overflowing bool
 	_           [64]byte // padding against false sharing between shards
 }
 
-// entry is a key with its record. due is a lower bound on the time at which the entry can be evicted. It is recomputed
-// only when eviction finds the entry at the head of the queue, so ordinary updates do not reorder the queue.
+// entry is a map key with its limiter state. due is a lower bound on the time at which the entry can be evicted. due is
+// recomputed only when evict finds the entry at the head of the queue, so ordinary updates do not reorder the queue.
 type entry[K comparable, V any] struct {
 	key   K
 	due   int64
@@ -75,7 +76,8 @@ func (t *table[K, V, P]) lock(key K) *shard[K, V, P] {
 	return s
 }
 
-// findOrInsert returns a key's record, or the overflow record if the shard is full.
+// findOrInsert returns the record for key, creating it if necessary. If the shard is full and no entry can be evicted,
+// it returns the shared overflow record.
 func (s *shard[K, V, P]) findOrInsert(key K, t int64) *V {
 	if e, ok := s.entries[key]; ok {
 		return &e.value
@@ -97,7 +99,8 @@ func (s *shard[K, V, P]) findOrInsert(key K, t int64) *V {
 	return &e.value
 }
 
-// evict removes one entry whose state has returned to that of a new key. It returns false if there is none.
+// evict removes one entry whose usage has fully expired, so that removing it resets no limit. It returns false if there
+// is no such entry.
 func (s *shard[K, V, P]) evict(t int64) bool {
 	for {
 		first := s.queue[0]
@@ -113,7 +116,7 @@ func (s *shard[K, V, P]) evict(t int64) bool {
 	}
 }
 
-// reschedule updates the queue after an entry's due time has moved earlier.
+// reschedule restores the order of the eviction queue after an entry has become evictable earlier than before.
 func (s *shard[K, V, P]) reschedule(e *entry[K, V], t int64) {
 	e.due = P(&e.value).due(t)
 	heap.Fix(&s.queue, e.index)

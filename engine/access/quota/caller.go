@@ -2,12 +2,13 @@ package quota
 
 import "net/netip"
 
-// Caller identifies the accounts that a resource is charged to. Empty fields are ignored.
+// Caller identifies the parties whose quotas are charged when a request uses a resource. Empty fields are ignored.
 type Caller struct {
-	// Network is the network of an unauthenticated caller (NetworkOf). The other fields are then empty.
+	// Network is the address or IPv6 prefix of an unauthenticated caller (see NetworkOf). If it is set, the other
+	// fields are empty.
 	Network string
 	Subject string // application or user ID
-	Creator string // ID of the user who created the application; the two share a quota
+	Creator string // user who created the application; shares a quota with it
 	Tenant  string
 	// Privileged allows use of the capacity reserved for administrators and operators.
 	Privileged bool
@@ -28,7 +29,8 @@ const (
 var levelNames = [levels]string{network: "this network address", subject: "this caller",
 	creator: "the creator of this application", tenant: "this tenant"}
 
-// accounts returns a caller's accounts, narrowest first. A user counts as their own creator.
+// accounts returns the quota accounts that a caller is charged to: the network if it is unauthenticated, and otherwise
+// the subject, creator and tenant, in that order. A user counts as their own creator.
 func (c *Caller) accounts() (list [levels - 1]account, n int) {
 	add := func(l level, name string) {
 		if name != "" {

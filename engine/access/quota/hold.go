@@ -16,8 +16,9 @@ const (
 // Hold is one caller's claim on a resource, such as a connection. The zero value is ready to use, and a Hold can be
 // reused after Release. Its owner reports activity, so that the pool can evict idle holds.
 type Hold struct {
-	// Evict immediately aborts the use of the resource, for example by closing the connection. The pool calls it on
-	// eviction, possibly just after Release. It may be nil.
+	// Evict immediately aborts the use of the resource, for example by closing the connection. The pool calls it when
+	// it takes the resource away to make room for another request. Because of a race, that call can come just after
+	// Release. Evict may be nil.
 	Evict func()
 
 	pool       *Pool
@@ -27,18 +28,21 @@ type Hold struct {
 	privileged bool
 	released   bool
 
-	index int // in balances[0].holds
+	index int // position in balances[0].holds
 
-	// waitingSince is 0 while the node is working on the request. While the node waits for the client to transfer data,
-	// it is the time at which the wait began. While no request is in progress, it is the negated time at which the hold
-	// became idle.
+	// waitingSince encodes the state of the hold:
+	//
+	//   - 0: the node is working on the request.
+	//   - Positive: the node has been waiting for the client to transfer data since this time, in Unix nanoseconds.
+	//   - Negative: no request has been in progress since the negated time.
 	waitingSince atomic.Int64
-	// activeUntil is the time up to which the client has met minBytesPerSecond. Each transfer advances it, but never
-	// beyond one second from now, so a burst cannot excuse a long stall.
+	// activeUntil is the time up to which the client has sustained a rate of minBytesPerSecond. Each transfer advances
+	// it in proportion to the bytes moved, but never beyond one second from now, so a burst cannot excuse a long stall.
 	activeUntil atomic.Int64
 }
 
-// nowNanos returns the wall-clock time in nanoseconds. A clock step only briefly disturbs the eviction order.
+// nowNanos returns the wall-clock time in Unix nanoseconds. Monotonic time is not needed: a jump of the clock only
+// briefly changes which idle requests are evicted first.
 func nowNanos() int64 { return time.Now().UnixNano() }
 
 // Working marks the hold as active because the node is working on its request.
@@ -68,7 +72,8 @@ var errEvicted = &fault.Error{
 	Detail: "request stalled and was evicted under load; retry without pausing the transfer",
 }
 
-// Resize changes the hold's amount to n. It fails like Pool.Acquire, leaving the amount unchanged.
+// Resize changes the amount of the resource that h holds to n. It returns the same errors as Pool.Acquire, and leaves
+// the amount unchanged on failure.
 func (h *Hold) Resize(n int64) error {
 	p := h.pool
 	p.mu.Lock()
@@ -98,7 +103,7 @@ func (h *Hold) Err() error {
 	return nil
 }
 
-// Release returns the hold's amount to the pool. Further calls do nothing.
+// Release returns the resource that h holds to the pool. Further calls do nothing.
 func (h *Hold) Release() {
 	if h.pool == nil {
 		return

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// idleQueue caches the result of a scan for an account's idle holds (resource claims), longest idle first. A hold that
-// becomes idle after the scan would sort after all of these, so one scan serves many evictions.
+// idleQueue lists a caller's idle claims on a resource (Holds), longest idle first, as found by the last scan. A claim
+// that becomes idle after the scan would sort after all of these, so one scan can serve many evictions.
 type idleQueue struct {
 	found []idleHold
 	// lastEmptySearch is the time of the last scan that found nothing.
@@ -19,7 +19,7 @@ type idleHold struct {
 	since int64
 }
 
-// idleSearchInterval is how long an empty scan result is reused.
+// idleSearchInterval is how long to wait before scanning for idle holds again after a scan found none.
 const idleSearchInterval = int64(20 * time.Millisecond)
 
 func (b *balance) add(h *Hold) {
@@ -35,7 +35,8 @@ func (b *balance) remove(h *Hold) {
 	b.holds = b.holds[:last]
 }
 
-// oldestIdle returns the account's longest-idle hold other than except, or nil.
+// oldestIdle returns the Hold of this account that has been idle the longest, ignoring except. It returns nil if none
+// is idle.
 func (b *balance) oldestIdle(except *Hold) *Hold {
 	now := nowNanos()
 	if h := b.nextIdle(except, now); h != nil {
@@ -58,7 +59,7 @@ func (b *balance) oldestIdle(except *Hold) *Hold {
 	return h
 }
 
-// nextIdle pops the next cached hold that has stayed idle since the scan.
+// nextIdle removes and returns the next Hold found by the last scan that has stayed idle since, or nil if there is none.
 func (b *balance) nextIdle(except *Hold, now int64) *Hold {
 	for len(b.idle.found) > 0 {
 		f := b.idle.found[0]

@@ -16,17 +16,17 @@ type Resource struct {
 	Unit     string // such as "bytes"; empty for a plain count
 	Capacity int64  // total for all callers
 	Reserved int64  // part of Capacity kept for administrators and operators
-	// Shares limits each account to a fraction of the capacity that others leave free.
+	// Shares limits each network, subject, creator and tenant to a fraction of the capacity that the others leave free.
 	Shares Shares
-	// Preemptive allows a hold to be evicted even while it is active, to make room for a caller that is using less of
-	// the resource than the hold's owner.
+	// Preemptive allows the pool to take the resource away from a caller that is actively using it, to make room for
+	// another caller that uses less. Otherwise only idle claims are evicted.
 	Preemptive bool
-	// Unbounded marks a resource for which nothing else limits the size of one request. Normally a caller's only hold
-	// may exceed the caller's share; for such a resource it may not.
+	// Unbounded marks a resource for which nothing else limits the size of one request. For other resources, a caller
+	// that has only one request in progress may exceed its share. For an unbounded resource, the share always applies.
 	Unbounded bool
 }
 
-// Shares holds a percentage for each account level. Zero means 100.
+// Shares holds the percentage of the free capacity that one network, subject, creator or tenant may use. Zero means 100.
 type Shares struct{ Network, Subject, Creator, Tenant int64 }
 
 func (s Shares) of(l level) int64 {
@@ -44,10 +44,10 @@ type Pool struct {
 	mu       sync.Mutex
 	held     int64
 	accounts map[account]*balance
-	unused   int // empty accounts, kept for reuse
+	unused   int // number of accounts that hold nothing, kept for reuse
 }
 
-// maxUnusedAccounts is the maximum number of empty accounts kept for reuse.
+// maxUnusedAccounts is the maximum number of quota accounts that a Pool keeps for reuse while they hold nothing.
 const maxUnusedAccounts = 1024
 
 // account identifies a network, subject, creator or tenant.
@@ -56,13 +56,13 @@ type account struct {
 	name  string
 }
 
-// balance is an account's current usage.
+// balance is the current usage of one quota account: a network, subject, creator or tenant.
 type balance struct {
 	account
 	held      int64
 	holdCount int // number of holds charged to the account
-	// holds lists the holds that belong directly to this network or subject. It is empty for creator and tenant
-	// accounts.
+	// holds lists the claims on the resource that this network or subject owns. It is empty for creator and tenant
+	// accounts, which only add up the usage of their subjects.
 	holds []*Hold
 	idle  idleQueue
 }
@@ -70,7 +70,8 @@ type balance struct {
 // NewPool returns an empty pool for r.
 func NewPool(r Resource) *Pool { return &Pool{Resource: r, accounts: map[account]*balance{}} }
 
-// EvictIdle evicts the largest consumer's longest-idle hold, and reports whether there was one.
+// EvictIdle finds the caller that uses the most of the resource, and evicts that caller's longest-idle Hold. It reports
+// whether a Hold was evicted.
 func (p *Pool) EvictIdle() bool {
 	p.mu.Lock()
 	var largest *balance
@@ -101,9 +102,9 @@ func (p *Pool) Held() int64 {
 	return p.held
 }
 
-// Acquire charges n to a caller and records it in h, which must not be in use. It never blocks. It returns
-// fault.RateLimited if the caller's share is exhausted, and fault.Unavailable if the pool is. On success, the caller
-// must call h.Release.
+// Acquire charges n units of the resource to a caller and records the claim in h, which must not be in use. It never
+// blocks. It returns fault.RateLimited if the caller's share is exhausted, and fault.Unavailable if the whole pool is
+// exhausted. On success, the caller must call h.Release.
 func (p *Pool) Acquire(h *Hold, caller *Caller, n int64) error {
 	names, count := caller.accounts()
 	h.Working()
@@ -133,15 +134,16 @@ func (p *Pool) Acquire(h *Hold, caller *Caller, n int64) error {
 	return err
 }
 
-// runEvictions calls the Evict functions of evicted holds. Call it without the pool's lock, since they may release
-// other holds.
+// runEvictions calls the Evict functions of evicted Holds. Call it without the pool's lock, because those functions may
+// release other Holds.
 func runEvictions(list []func()) {
 	for _, f := range list {
 		f()
 	}
 }
 
-// grow adds n to a hold and returns the Evict functions of the holds that it displaced. The caller holds p.mu.
+// grow adds n units to h, evicting other Holds if necessary, and returns their Evict functions. The caller must have
+// locked p.mu.
 func (p *Pool) grow(h *Hold, n int64) (ended []func(), err error) {
 	for {
 		full, fits := p.fits(h, n)
@@ -164,8 +166,8 @@ func (p *Pool) grow(h *Hold, n int64) (ended []func(), err error) {
 	}
 }
 
-// fits reports whether a hold can grow by n. If not, full is the account whose share is exhausted, or nil if the pool
-// is.
+// fits reports whether h can grow by n units. If it cannot, full is the account whose share is exhausted, or nil if the
+// whole pool is exhausted.
 func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	if n <= 0 {
 		return nil, true // shrinking always succeeds
@@ -174,12 +176,12 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	if !h.privileged {
 		sum -= p.Reserved
 	}
-	// Compute the limits from the widest account (the tenant) to the narrowest. An account may use its share of
-	// whatever the other accounts at its level leave free of the enclosing limit.
+	// Compute the limits from the tenant down to the subject. Each account may use a percentage of the room available
+	// to it. That room is the limit one level up, minus what the other accounts at the same level already use.
 	room, held := sum, p.held
 	for _, b := range slices.Backward(h.balances[:h.count]) {
 		limit := (room - held + b.held) * p.Shares.of(b.level) / 100
-		// An account's only hold may exceed the share if request sizes are bounded elsewhere.
+		// If h is all that the account holds, it may exceed the account's share, unless the resource is Unbounded.
 		if b.held+n > limit && (b.held > h.n || p.Unbounded) {
 			return b, false
 		}
@@ -188,8 +190,9 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	return nil, p.held+n <= sum
 }
 
-// findVictim selects a hold to evict in favor of h, or returns nil. full is the account whose share is exhausted, or
-// nil if the whole pool is. The victim belongs to the largest consumer within that account or pool.
+// findVictim selects a Hold to evict to make room for h, or returns nil if there is none. full is the account whose
+// share is exhausted, or nil if the whole pool is exhausted. The victim belongs to the caller that uses the most within
+// that account or pool.
 func (p *Pool) findVictim(h *Hold, full *balance) *Hold {
 	if h.count == 0 {
 		return nil
@@ -210,10 +213,11 @@ func (p *Pool) findVictim(h *Hold, full *balance) *Hold {
 	return victim
 }
 
-// countsIn reports whether h is charged to b. The caller holds the pool's lock.
+// countsIn reports whether h is charged to the account b. The caller must have locked the pool.
 func (h *Hold) countsIn(b *balance) bool { return slices.Contains(h.balances[:h.count], b) }
 
-// drop removes a hold from all accounts. The caller holds p.mu.
+// drop releases h and subtracts its amount from the pool and from each of its accounts. The caller must have locked
+// p.mu.
 func (p *Pool) drop(h *Hold) {
 	if h.released {
 		return

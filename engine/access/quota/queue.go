@@ -26,8 +26,8 @@ type waiter struct {
 	granted      chan struct{}
 }
 
-// NewQueue returns a queue with the given limits on memory and concurrent calls. Each queued or running call holds one
-// unit of r.
+// NewQueue returns a queue whose running calls are limited to the given total memory and number. Each queued or running
+// call also uses one unit of the resource r, which limits the length of the queue.
 func NewQueue(r Resource, memory, calls int64) *Queue {
 	return &Queue{slots: NewPool(r), memory: memory, calls: calls, lastGrant: map[account]uint64{},
 		active: map[account]int{}}
@@ -58,12 +58,12 @@ func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end fun
 		if i := slices.Index(q.waiting, t); i >= 0 {
 			q.waiting = slices.Delete(q.waiting, i, i+1)
 			q.untrack(t)
-			q.dispatch() // it may have been blocking calls that need less memory
+			q.dispatch() // this call may have been blocking calls that need less memory
 			q.mu.Unlock()
 			place.Release()
 			return nil, ctx.Err()
 		}
-		q.mu.Unlock() // granted concurrently with the cancellation
+		q.mu.Unlock() // the call's turn came just as ctx was canceled
 	}
 	return func() {
 		q.mu.Lock()
@@ -125,7 +125,7 @@ func (q *Queue) untrack(t *waiter) {
 
 type callerKey struct{}
 
-// WithCaller returns a context that carries the caller to be charged.
+// WithCaller returns a context that identifies the caller whose quota is charged for work done under that context.
 func WithCaller(ctx context.Context, caller Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, &caller)
 }

@@ -3,29 +3,31 @@ package quota
 // This file defines a node's limited resources and their default capacities. appliance/docs/reference/limits.md
 // documents them.
 
-// fairShares lets an unauthenticated network use 50% of the free capacity and a tenant 80%. The applications of one
-// creator may use 80% of the tenant's limit, and one application 50% of the creator's. A lone application can therefore
-// use about a third of the total.
+// fairShares are the default per-caller limits, as percentages of the free capacity. An unauthenticated network may use
+// 50% and a tenant 80%. All applications created by one user may use 80% of their tenant's limit, and one application
+// 50% of that. A lone application can therefore use about a third of the total.
 var fairShares = Shares{Network: 50, Subject: 50, Creator: 80, Tenant: 80}
 
 // Connections limits open API connections, including idle ones and those in a TLS handshake.
 func Connections() Resource { return Resource{Name: "connections", Capacity: 4096, Preemptive: true} }
 
-// RequestMemory limits the memory held by requests: RequestBytes each, plus the body received so far and the response
-// not yet read by the client.
+// RequestMemory limits the memory held by requests. Each request is charged RequestBytes, plus the part of its body
+// received so far, plus the part of its response that the client has not yet read.
 func RequestMemory() Resource {
 	return Resource{Name: "request memory", Unit: "bytes", Capacity: 192 << 20, Reserved: 16 << 20, Shares: fairShares}
 }
 
-// Rejections limits the error responses being written to callers that were denied request memory.
+// Rejections limits the number of error responses being written concurrently to callers whose requests were rejected
+// for lack of RequestMemory.
 func Rejections() Resource {
 	return Resource{Name: "error response slots", Capacity: 512, Shares: fairShares}
 }
 
-// RequestBytes is the fixed cost of a request: its goroutine, headers and small buffers.
+// RequestBytes is the fixed amount of memory charged for each request, covering its goroutine, headers and small
+// buffers.
 const RequestBytes = 32 << 10
 
-// Streams limits concurrent streaming requests. Each uses about 200 KiB.
+// Streams limits concurrent streaming requests. Each uses about 200 KiB of memory.
 func Streams() Resource { return Resource{Name: "streams", Capacity: 256, Shares: fairShares} }
 
 // PasswordWork limits queued and running password hashing operations for applications.
@@ -48,12 +50,13 @@ func SlowWork() Resource {
 	return Resource{Name: "slow signature queue slots", Capacity: 256, Shares: fairShares}
 }
 
-// Spool limits the disk space that buffers stream input while the client is not yet reading the response.
+// Spool limits the disk space used to buffer the input of streams whose client has not yet started to read the response.
 func Spool() Resource {
 	return Resource{Name: "stream spool space", Unit: "bytes", Capacity: 16 << 30, Shares: fairShares, Unbounded: true}
 }
 
-// WithCapacity returns r with a new capacity and a proportionally scaled reserve.
+// WithCapacity returns a copy of r with a new capacity. The part reserved for administrators and operators is scaled in
+// proportion.
 func (r Resource) WithCapacity(sum int64) Resource {
 	if sum != r.Capacity {
 		r.Reserved = int64(float64(r.Reserved) / float64(r.Capacity) * float64(sum))

@@ -58,13 +58,13 @@ var (
 	ListAlgorithms = define("algorithm.list", allUsers|anyApp, 0, NoConfirm, EventRead)
 	ReadFIPS       = define("system.fips", allUsers|anyApp, 0, NoConfirm, EventRead)
 	ReadOverview   = define("system.overview", allUsers|anyApp, 0, NoConfirm, EventRead)
-	// PlanAction previews another action, and also requires the permission for that action.
+	// PlanAction previews the effects of another action. The caller also needs permission for the previewed action.
 	PlanAction = define("act.plan", allUsers, 0, NoConfirm, EventRead)
-	// ProveAudit returns the inclusion proof of a record whose hash the caller knows.
+	// ProveAudit returns the inclusion proof of an audit record whose hash the caller knows.
 	ProveAudit = define("audit.prove", allUsers|anyApp, 0, NoConfirm, EventRead)
 )
 
-// Reading the records of a tenant.
+// Reading a tenant's contexts, keys, policies, settings, applications and approvals.
 var (
 	ListContexts = define("context.list", readers|anyApp, 0, NoConfirm, EventRead)
 	// ExplainContext shows which requirements and algorithm a data classification would yield, without creating a
@@ -225,7 +225,8 @@ var (
 	ReplayPolicy = define("policy.replay", admins|auditor, 0, NoConfirm, EventRead)
 )
 
-// Legal holds. Operators may only list them, because an investigation may concern an operator.
+// Legal holds, which preserve audit records beyond the retention period. Operators may list holds but not set or
+// release them, because an investigation may concern an operator.
 var (
 	ListAuditHolds   = define("audit.hold-list", owner|operator|auditor, 0, NoConfirm, EventRead)
 	SetAuditHold     = define("audit.hold-set", owner|auditor, mutating, NoConfirm, EventUpdate)
@@ -258,7 +259,7 @@ var (
 	AcceptInvitation   = define("invitation.accept", noRole, mutating|signIn, NoConfirm, EventLogon)
 )
 
-// Joining a cluster. The new node presents a join code and is not a subject.
+// Joining a cluster. The new node is not an authenticated user or application; it presents a join code instead.
 var (
 	RequestJoin  = define("cluster.join", noRole, mutating, NoConfirm, EventCreate)
 	ReadJoin     = define("cluster.join-read", noRole, 0, NoConfirm, EventRead)
@@ -269,10 +270,11 @@ var (
 var (
 	// ForceNewCluster creates a single-node cluster after a permanent quorum loss.
 	ForceNewCluster = define("cluster.force-new", noRole, mutating, NoConfirm, EventUpdate)
-	// ResumeCluster resumes a cluster that stopped because it could not rule out a rollback.
+	// ResumeCluster resumes a cluster that stopped serving because it could not rule out that its data had been rolled
+	// back to an older copy.
 	ResumeCluster = define("cluster.resume", noRole, mutating, NoConfirm, EventResume)
 	RecoverAccess = define("access.recover", appliance, mutating, NoConfirm, EventUpdate)
-	// SetCustodians is also part of the initial setup.
+	// SetCustodians sets the key custodians for disaster recovery. It also runs during initial setup.
 	SetCustodians = define("cluster.custodians", appliance, mutating, NoConfirm, EventUpdate)
 	UnsealNode    = define("node.unseal", noRole, mutating, NoConfirm, EventUpdate)
 	ChangePIN     = define("node.pin", noRole, mutating, NoConfirm, EventUpdate)
@@ -291,5 +293,5 @@ var (
 	RemoveAudit       = define("audit.remove", noRole, mutating, NoConfirm, EventDelete)
 )
 
-// Request stands for a request that was rejected before its action was known.
+// Request is the action in the audit record of a request that was rejected before its real action was known.
 var Request = define("request", noRole, 0, NoConfirm, EventUse)

@@ -41,21 +41,22 @@ type Subject struct {
 	Kind   SubjectKind
 	ID     string
 	Tenant string
-	// Creator is the ID of the user who created an application; the two share a resource quota. Privileged is set for
-	// users who may use the quota reserved for administrators and operators.
+	// Creator is the ID of the user who created the application. The user and their applications share a resource
+	// quota. Privileged is set for users who may use the quota reserved for administrators and operators.
 	Creator    string
 	Privileged bool
-	// Credential is the ID of the key that signed an application's token. It must still be the application's current
-	// key.
+	// Credential is the ID of the key that signed an application's access token. The token is accepted only while that
+	// key is still the application's current key.
 	Credential string
 	// Session is the hash of a user's session token.
 	Session [32]byte
-	// IssuedAt is when an application's token was issued, in Unix seconds. ByCertificate is set if the application used
-	// a client certificate instead, which is verified on every connection.
+	// IssuedAt is when an application's access token was issued, in Unix seconds. ByCertificate is set if the
+	// application authenticated with a client certificate instead of a token. The certificate is verified on every
+	// connection.
 	IssuedAt      int64
 	ByCertificate bool
-	// Token is the SHA-256 hash of the access token, and Family is the refresh token family that issued it. Either can
-	// be revoked.
+	// Token is the SHA-256 hash of the access token. Family is the ID of the refresh token family (a chain of rotated
+	// refresh tokens) through which it was issued. Revoking either one invalidates the access token.
 	Token  [32]byte
 	Family string
 	// AllowedContexts, if not nil, restricts an application to these contexts, regardless of its grants.
@@ -63,8 +64,9 @@ type Subject struct {
 	Expires         time.Time
 }
 
-// ApplicationMay reports whether an application may perform an action in a context of its tenant. It must have the
-// required grant, and its token must not exclude the context. context is empty for actions that have none.
+// ApplicationMay reports whether an application may perform an action in a context of its tenant. The application must
+// have the required grant, and its access token must not exclude the context. context is empty for actions that do not
+// involve a context.
 func ApplicationMay(s *Subject, app *directory.Application, a Action, context string) bool {
 	need := rows[a].allowed & applications
 	if need == anyApp {
@@ -91,8 +93,8 @@ func ApplicationMay(s *Subject, app *directory.Application, a Action, context st
 	}
 }
 
-// CheckAlgorithm reports whether a context's algorithm policy allows an algorithm. If the policy is violated but only
-// warns, it also returns the warning.
+// CheckAlgorithm reports whether a context's algorithm policy allows an algorithm. If the algorithm violates a policy
+// whose enforcement level is warn, it is allowed and warning describes the violation.
 func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed bool) {
 	var violation string
 	switch {
@@ -119,8 +121,8 @@ func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed
 	}
 }
 
-// policyListsAlgorithm reports whether a context's list of allowed algorithms admits name. An empty list admits every
-// algorithm if the policy restricts ciphers or modes instead, and none otherwise.
+// policyListsAlgorithm reports whether a context's list of allowed algorithms admits name. If that list is empty, the
+// result is true only if the context restricts algorithms by cipher or mode instead.
 func policyListsAlgorithm(c *directory.Context, name algs.Name) bool {
 	if len(c.Allowed) == 0 {
 		return len(c.Ciphers)+len(c.Modes) != 0

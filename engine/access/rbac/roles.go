@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// principalsOf returns the principals that a user with these roles acts as. An unknown role adds none.
+// principalsOf converts a user's roles to the bit set used in the action table. Unknown roles are ignored.
 func principalsOf(roles ...directory.Role) (p principals) {
 	for _, r := range roles {
 		switch r {
@@ -41,7 +41,7 @@ func Privileged(roles []directory.Role) bool {
 	})
 }
 
-// OnlyOwnApplications reports whether the roles allow the action only for records that the user created.
+// OnlyOwnApplications reports whether the roles allow the action only on applications that the user created.
 func OnlyOwnApplications(roles []directory.Role, a Action) bool {
 	return rows[a].allowed&principalsOf(roles...) == creator
 }
@@ -78,8 +78,8 @@ func MayAssign(roles []directory.Role, r directory.Role) bool {
 	}
 }
 
-// listedLast names, for each role, the actions that GET /api/v1/roles lists after all others instead of in table order.
-// It keeps the response order the same as in released versions.
+// listedLast lists, for some roles, the actions that GET /api/v1/roles returns at the end instead of in table order.
+// This keeps the order of the response the same as in earlier releases.
 var listedLast = map[directory.Role][]Action{
 	directory.Auditor: {ReadCluster, ListJoins, ReadDigest, ReadMasterKeys},
 	directory.Backup:  {CreateBackup, ReadBackup},

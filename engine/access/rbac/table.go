@@ -9,7 +9,7 @@ import (
 // Action is an operation that a subject may be allowed to perform. Its value is the name in the audit log.
 type Action string
 
-// row holds the attributes of one action. The zero row, which an unknown action has, allows nothing.
+// row holds the attributes of one action. An unknown action gets the zero row, which allows nothing.
 type row struct {
 	allowed      principals
 	traits       traits
@@ -17,7 +17,7 @@ type row struct {
 	event        Event
 }
 
-// principals is the set of subjects that may perform an action.
+// principals is a bit set of the user roles and application grants that allow an action.
 type principals uint16
 
 const (
@@ -30,7 +30,8 @@ const (
 	auditor
 	backup
 
-	// An application needs the stated grant in the context of the request. A row has at most one of these.
+	// These values allow an application to perform the action if it has the stated grant (encrypt, decrypt, either or
+	// both) for the request's context. An action has at most one of them.
 	appEncrypt
 	appDecrypt
 	appEither // for using a public key, or reading a key's record
@@ -39,8 +40,8 @@ const (
 
 	appliance // the appliance itself
 
-	// noRole marks an action that no subject is authorized for. Its use case checks a credential in the request, or it
-	// is available only on the host of a node.
+	// noRole marks an action that no role or grant allows. Either the code that handles the action checks a credential
+	// in the request itself, or the action is available only on a node's host.
 	noRole principals = 0
 
 	admins       = admin | owner
@@ -53,30 +54,33 @@ const (
 type traits uint8
 
 const (
-	// mutating actions are returned by an audit search for changes. Key use, reads, logins and routine writes, such as
-	// token refreshes and scheduled backups, do not have this trait.
+	// mutating marks the actions that an audit search returns when it is restricted to changes. Key use, reads, logins
+	// and routine writes, such as token refreshes and scheduled backups, do not have this trait.
 	mutating traits = 1 << iota
 	// signIn actions create a user session.
 	signIn
-	// protects and processes mark the actions that use a key, by their keys.Class.
+	// protects marks actions that use a key on new data, such as encrypting or signing. processes marks actions that
+	// use a key on existing data, such as decrypting or verifying. See keys.Class.
 	protects
 	processes
-	// repairsSettings actions are needed to change a tenant's settings. The configured rate limits do not apply to
-	// them, so that a wrong limit can be corrected.
+	// repairsSettings marks the actions that are needed to change a tenant's settings. The configured rate limits do
+	// not apply to them, so that a rate limit that was set too low can be corrected.
 	repairsSettings
-	// beforePasskey actions are available to a session that has yet to present a required passkey.
+	// beforePasskey marks the actions that a user may perform after logging in but before presenting a required passkey.
 	beforePasskey
 )
 
-// Confirmation says how a user must confirm an action. The API sends its numeric value, and plan digests include it.
-// For every action above NoConfirm, package impact has an entry that describes its effects. The entry may cover only
-// the destructive form of the action, such as revoking a grant for ChangeApplication.
+// Confirmation is the level of confirmation that a user must give for an action. The API sends its numeric value, and
+// it is part of the digest that the user confirms.
+//
+// For every action above NoConfirm, package impact has an entry that describes the action's effects. The entry may
+// cover only the destructive uses of the action. For example, the entry for ChangeApplication covers revoking a grant.
 type Confirmation uint8
 
 // The confirmation levels.
 const (
 	NoConfirm       Confirmation = iota // easy to undo
-	ConfirmPlan                         // the user must confirm a plan
+	ConfirmPlan                         // the user must confirm a preview of the effects
 	ConfirmName                         // the user must also type the target's name
 	ConfirmApproval                     // dual control may apply, and a waiting period allows cancellation
 )
@@ -144,7 +148,8 @@ func ClassOf(a Action) keys.Class {
 	}
 }
 
-// AllowedBeforePasskey reports whether a session that has yet to present a required passkey may perform the action.
+// AllowedBeforePasskey reports whether a user may perform the action after logging in but before presenting a required
+// passkey.
 func AllowedBeforePasskey(a Action) bool { return rows[a].traits&beforePasskey != 0 }
 
 // KeyActions returns the actions that use a key, sorted by name.
@@ -153,7 +158,7 @@ func KeyActions() []Action { return slices.Sorted(slices.Values(withTrait(protec
 // SettingsActions returns the actions that are needed to change a tenant's settings.
 func SettingsActions() []Action { return withTrait(repairsSettings) }
 
-// MutatingNames returns the names of the mutating actions.
+// MutatingNames returns the names of the actions that an audit search treats as changes.
 func MutatingNames() []string { return names(withTrait(mutating)) }
 
 // SignInNames returns the names of the actions that create a user session.

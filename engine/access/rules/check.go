@@ -17,7 +17,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// maxMessage is the maximum number of characters quoted from a CEL error, some of which list every expected token.
+// maxMessage is the maximum number of characters quoted from a CEL error. Some syntax errors are long because they list
+// every token that the parser expected.
 const maxMessage = 160
 
 func compileError(detail string) *fault.Error {
@@ -81,7 +82,7 @@ func quotedAfter(message, beginning string) (string, bool) {
 	return before, found
 }
 
-// selectedField returns the name of the field selected from the node with this ID, or "".
+// selectedField returns "f" if the AST node with this ID is the operand x of an expression x.f, and "" otherwise.
 func selectedField(id int64, parsed *ast.AST) string {
 	field := ""
 	if parsed != nil {
@@ -108,8 +109,8 @@ func sanitize(message string) string {
 	return message
 }
 
-// checkShape enforces structural limits on a parsed rule. It must run before type inference, because maps used as map
-// keys can square the size of a type at each step.
+// checkShape enforces structural limits on a parsed rule. It must run before type checking, because a rule that uses
+// maps as map keys can make the inferred types grow exponentially.
 func checkShape(parsed *ast.AST) error {
 	var err error
 	loops := 0
@@ -177,8 +178,9 @@ func checkPattern(call ast.CallExpr) string {
 	return ""
 }
 
-// instructions returns the size of a compiled regular expression, which bounds the matching cost per character. The
-// equivalent limit in cel-go v0.32.0 panics on counted repetitions, because it does not simplify them first.
+// instructions returns the number of instructions in a compiled regular expression, which bounds the matching cost per
+// character. cel-go v0.32.0 has its own limit for this, but it panics on counted repetitions such as x{3}, because it
+// does not simplify the pattern first.
 func instructions(pattern string) (int, error) {
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -192,8 +194,8 @@ func instructions(pattern string) (int, error) {
 }
 
 // checkTypes restricts a rule to scalars and to lists and maps of scalars. Nested lists can reference the same list
-// many times, making comparisons far more expensive than CEL estimates: eight references at each of ten levels take
-// 2^30 comparisons.
+// many times, which makes comparing them far more expensive than CEL estimates. For example, ten levels with eight
+// references each take 2^30 comparisons.
 func checkTypes(checked *ast.AST) error {
 	var err error
 	ast.PreOrderVisit(checked.Expr(), ast.NewExprVisitor(func(e ast.Expr) {

@@ -16,8 +16,9 @@ type Default struct {
 	Expression  string
 }
 
-// Defaults returns the built-in policy templates in display order. They apply only to protecting new data, so existing
-// data stays readable. Key size requirements apply to data encryption; other algorithms are judged by security_bits.
+// Defaults returns the built-in policy templates in display order. They restrict only operations on new data, such as
+// encryption and signing, so existing data stays readable. Their key size requirements apply only to algorithms that
+// use a symmetric cipher. Other algorithms are checked by algorithm.security_bits.
 func Defaults() []Default {
 	return []Default{
 		{

@@ -36,14 +36,15 @@
 // Rules may use operators, conditionals, `in`, indexing, and list and map literals; the functions size, contains,
 // startsWith, endsWith and matches; conversions to int, double, string, timestamp and duration; UTC timestamp and
 // duration accessors; and the macros all, exists, exists_one, map and filter. Numbers of different types can be
-// ordered, but not tested for equality. Time zones are excluded because they are loaded from files; dyn, type and
-// messages are excluded because they bypass the checks.
+// ordered, but not tested for equality. Time zones are excluded because they are loaded from files. The functions dyn
+// and type, and protobuf message literals, are excluded because they bypass the compile-time checks.
 //
 // # Limits
 //
-// A rule must not be able to cause a denial of service. It is limited to 4 KiB, 1000 nodes, a depth of 40 and 8 loops,
-// nested at most 2 deep; a loop over the result of another loop counts as nested. Lists and maps hold only scalars and
-// map keys are constants, so types and values cannot grow exponentially. Patterns must be constants that compile to at
-// most 128 instructions. CostLimit is enforced twice: at compile time, as an estimate for the longest inputs, and
-// during evaluation. One cost unit is about 50 ns by CEL's measure.
+// A rule must not be able to cause a denial of service. It is limited to 4 KiB of text, 1000 syntax tree nodes and a
+// nesting depth of 40. It may have 8 loops, nested at most 2 deep; a loop over the result of another loop counts as
+// nested. Lists and maps hold only scalars and map keys are constants, so types and values cannot grow exponentially.
+// Regular expressions must be constants that compile to at most 128 instructions. CostLimit is enforced twice: at
+// compile time, as an estimate for the longest inputs, and during evaluation. One cost unit is about 50 ns by CEL's
+// measure.
 package rules

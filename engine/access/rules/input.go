@@ -76,7 +76,8 @@ var modes = []struct{ ending, mode string }{
 	{"-GCM-SIV", "gcm-siv"}, {"-GCM", "gcm"}, {"-CCM", "ccm"}, {"-CTR", "ctr"}, {"-CBC", "cbc"}, {"-XTS", "xts"},
 }
 
-// cipherOf extracts the symmetric cipher and mode from an algorithm name. Hybrid names join them to KEM names with "+".
+// cipherOf extracts the symmetric cipher and mode from an algorithm name. In a hybrid algorithm's name, the cipher is
+// one of several parts separated by "+".
 func cipherOf(name algs.Name) (cipher, mode string) {
 	for part := range strings.SplitSeq(string(name), "+") {
 		switch {
@@ -173,7 +174,8 @@ func boolVariable(name string, get func(*Input) bool) variable {
 	return variable{name, cel.BoolType, func(in *Input) ref.Val { return types.Bool(get(in)) }}
 }
 
-// fields returns the suffixes of the variables named root.*, in table order.
+// fields returns the field names of the variables that start with root and a dot, in the order of the variables table.
+// For example, fields("context") includes "name".
 func fields(root string) []string {
 	var all []string
 	for i := range variables {

@@ -16,15 +16,15 @@ import (
 
 // Limits on a rule.
 const (
-	MaxBytes  = 4 << 10 // source length
+	MaxBytes  = 4 << 10 // length of the rule's text
 	CostLimit = 10_000  // in CEL cost units
 
 	maxNodes       = 1000
 	maxDepth       = 40
 	maxLoops       = 8
 	maxNestedLoops = 2
-	maxPattern     = 128 // instructions
-	maxPatternText = 256 // bytes
+	maxPattern     = 128 // instructions in a compiled regular expression
+	maxPatternText = 256 // bytes in a regular expression
 )
 
 // functions lists the functions that rules may call, with their allowed overloads. Nil allows all overloads.
@@ -92,8 +92,9 @@ func newProgram(e *cel.Env, checked *cel.Ast, further ...cel.EvalOption) (cel.Pr
 		))
 }
 
-// matchCost charges one unit per input character. CEL's default is based on pattern length, which underestimates
-// patterns such as `(.{50}){2}`. Patterns are constants of at most maxPattern instructions, so only the input can grow.
+// matchCost returns the CEL cost of a regular expression match: one unit per input character. CEL's default cost is
+// based on the pattern's length, which underestimates patterns such as `(.{50}){2}`. The pattern can be ignored here
+// because it is a constant of at most maxPattern instructions.
 func matchCost(args []ref.Val, _ ref.Val) *uint64 {
 	cost := uint64(1)
 	if s, ok := args[0].(traits.Sizer); ok {

@@ -68,7 +68,8 @@ func (r *Partial) EvalWithout(in *Input, unknown []string) (pass bool, missingIn
 	return false, missingInputs, nil
 }
 
-// Fields returns the full names of the variables named root.*.
+// Fields returns the full names of the variables that start with root and a dot. For example, Fields("context")
+// includes "context.name".
 func Fields(root string) []string {
 	names := fields(root)
 	for i := range names {

@@ -28,7 +28,7 @@ func Compile(text string) (*Rule, error) {
 }
 
 // recoverCompile converts a panic in the CEL library to an error. Every node compiles every stored rule, so a panic
-// would crash the whole cluster, again at each restart.
+// would crash all nodes, and would do so again after each restart.
 func recoverCompile[R any](compile func() (*R, error)) (r *R, err error) {
 	defer func() {
 		if v := recover(); v != nil {
