@@ -139,7 +139,7 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 	}
 	if pair.Protection != o.Protection {
 		return fault.New(fault.Conflict, "engine.import",
-			"the key's protection must match the import's, which is "+pair.Protection.String())
+			"the key must have the same protection as the import, which was started with protection "+pair.Protection.String())
 	}
 	v.Imported = true
 	if o.Protection == keys.HSM {

@@ -158,7 +158,8 @@ func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, contex
 	case p.strict():
 		return nil, messageKeysDenied("strict consistency requires authorizing every message")
 	case p.budget.Records > 0 || p.budget.Bytes > 0:
-		return nil, messageKeysDenied("the application has a decryption budget")
+		return nil, messageKeysDenied("the application has a decryption budget, which cannot be enforced for " +
+			"client-side decryption")
 	case p.context.Format != 4:
 		return nil, algorithmDisallowed("message keys require a format 4 context")
 	}

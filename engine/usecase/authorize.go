@@ -33,7 +33,7 @@ func PermissionDenied(s *rbac.Subject, action rbac.Action, scope string) error {
 	case s.Kind == rbac.KindAppliance:
 		caller = "the appliance"
 	case s.Kind == rbac.KindApplication && usesKey:
-		fix = "; check the name and the application's grants"
+		fix = "; check the context or key name and the application's grants"
 	case s.Kind == rbac.KindApplication:
 		fix = "; log in as a user with a role that allows it"
 	case strings.HasPrefix(string(action), "crypto."):

@@ -15,8 +15,8 @@ import (
 var clusterOperations = []Operation{
 	{Action: rbac.RemoveMember, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
-			effect("The node stops serving permanently; its host can rejoin only as a new node. Its HSM keeps the " +
-				"keys until it is cleared."),
+			effect("The node stops serving permanently; its host can rejoin only as a new node. The cluster's " +
+				"keys remain in the node's HSM until the HSM is cleared."),
 			f.quorumWithout(m.ID, true),
 		}
 	})},
@@ -56,7 +56,7 @@ var clusterOperations = []Operation{
 		return newPlan("the clock",
 			volatileEffect(f.Now.UTC().Format(time.DateOnly), "The node's clock reads %s. Confirm it only if that is correct.",
 				f.Now.UTC().Format(time.RFC3339)),
-			effect("Audit records and backups that are past retention by this clock are deleted. "+
+			effect("Audit records and backups whose retention period is over according to this clock are deleted. "+
 				"Scheduled key and tenant deletions keep their remaining waiting time."),
 		), nil
 	}},
@@ -142,10 +142,11 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 	}
 	p := newPlan("master key "+target, effect("Every node permanently deletes the master key from its HSM. "+
 		"Backups that need it can no longer be restored."),
-		effect("If you abandon the key instead, nothing is deleted, and the nodes stop waiting for it."))
+		effect("If you abandon the master key instead, it is retired but not deleted, and the nodes stop "+
+			"waiting for it."))
 	if needed > 0 {
-		p.Effects = append(p.Effects, effect("The request will be rejected unless the key is lost and you abandon "+
-			"it: %s.", plural(needed, "record still depends on it", "records still depend on it")))
+		p.Effects = append(p.Effects, effect("The request will be rejected because %s. If the master key is lost, "+
+			"abandon it instead.", plural(needed, "record still depends on this master key", "records still depend on this master key")))
 	}
 	return f.requireSecondOperator(p), nil
 }
@@ -159,12 +160,12 @@ func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 	}
 	rehearsed := slices.ContainsFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && r.Rehearse && r.Succeeded() })
 	p := newPlan(id,
-		volatileEffect("undone", "All changes made %s are reverted, for all tenants. Newer keys and stricter "+
-			"permissions are kept.", when),
+		volatileEffect("undone", "All changes made %s are reverted, for all tenants. Keys created and permissions "+
+			"restricted since then are kept.", when),
 		effect("The current state is backed up first."))
 	if !rehearsed {
-		p.Effects = append(p.Effects, effect("This backup has not been rehearsed. Run a rehearsal first; it "+
-			"changes nothing."))
+		p.Effects = append(p.Effects, effect("This backup has not been rehearsed. Run a rehearsal first; it tests "+
+			"the backup and changes nothing."))
 	}
 	return f.requireSecondOperator(p), nil
 }

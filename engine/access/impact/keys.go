@@ -48,8 +48,8 @@ var keyOperations = []Operation{
 	{Action: rbac.CompromiseVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		exempt := f.grantedApplications(v.Context, func(g directory.Grant) bool { return g.Decrypt && g.Compromised })
 		return slices.Concat([]Effect{
-			effect("Only applications that may use compromised versions can still decrypt or verify its data: %s. "+
-				"This cannot be undone.",
+			effect("Only applications that are allowed to use compromised versions can still decrypt or verify "+
+				"data with this version: %s. This cannot be undone.",
 				countAndList(exempt, "application", "applications")),
 		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
 	})},
@@ -101,7 +101,7 @@ func (f *Facts) usageEffects(v *keys.Version) []Effect {
 	if u.Protected+u.Processed == 0 {
 		return []Effect{effect("This version has never been used.")}
 	}
-	text := fmt.Sprintf("This version has protected %s and decrypted or verified %s.", plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
+	text := fmt.Sprintf("This version has protected %s, and has decrypted or verified %s.", plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
 	list := []Effect{volatileEffect("used "+f.recency(u.LastProcess), "%s%s", text, f.lastDecryptText(u.LastProcess))}
 	if f.Callers == nil {
 		return list
@@ -114,7 +114,7 @@ func (f *Facts) usageEffects(v *keys.Version) []Effect {
 		if c.More {
 			calls += " or more"
 		}
-		list = append(list, volatileEffect("", "%s used it in the last 30 days: %s, most recently %s.", c.Name, calls, f.ago(c.Last)))
+		list = append(list, volatileEffect("", "%s used this version in the last 30 days: %s, most recently %s.", c.Name, calls, f.ago(c.Last)))
 	}
 	return list
 }
@@ -152,9 +152,9 @@ func (f *Facts) lastUseEffects(versions []*keys.Version) []Effect {
 		last = max(last, u.LastProtect, u.LastProcess)
 	}
 	if last == 0 {
-		return []Effect{effect("It has never been used.")}
+		return []Effect{effect("The key has never been used.")}
 	}
-	return []Effect{volatileEffect("used "+f.recency(last), "It was last used %s.", f.ago(time.UnixMilli(last)))}
+	return []Effect{volatileEffect("used "+f.recency(last), "The key was last used %s.", f.ago(time.UnixMilli(last)))}
 }
 
 // minimumVersionEffects describes the effects of raising a key's minimum version. It lists the older versions that
@@ -199,10 +199,10 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 // destructionEffects describes the data loss from destroying a key version.
 func (f *Facts) destructionEffects(protected uint64) []Effect {
 	return []Effect{
-		effect("The version is blocked immediately, so that any remaining use is noticed. It is destroyed after "+
-			"%s; you can cancel until then.",
+		effect("The version is blocked immediately, so that any application that still needs it fails visibly. "+
+			"The version is destroyed after %s; you can cancel until then.",
 			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
-		volatileEffect("lost", "After that, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages")),
+		volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages")),
 	}
 }
 
@@ -220,10 +220,11 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 		}
 	}
 	return newPlan("master key "+target,
-		effect("Its keys stop decrypting immediately. It is destroyed after %s; you can cancel until then.",
+		effect("The keys imported with this master key stop decrypting immediately. They are destroyed after %s; "+
+			"you can cancel until then.",
 			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
-		effect("After that, data that has not been rewrapped is unrecoverable in %s.", countAndList(contexts, "context", "contexts")),
-		volatileEffect("used "+f.recency(use.LastProcess), "Its keys have decrypted %s since the import.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
+		effect("After destruction, data that has not been rewrapped is unrecoverable in %s.", countAndList(contexts, "context", "contexts")),
+		volatileEffect("used "+f.recency(use.LastProcess), "The imported keys have decrypted %s since the import.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
 	), nil
 }
 

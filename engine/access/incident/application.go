@@ -27,7 +27,7 @@ func Application(tenant Tenant, a *directory.Application, disable bool, now int6
 		p.FollowUps = append(p.FollowUps, textItem("issue new tokens so that the application can resume", rotate)...)
 	} else if len(a.PublicKey) > 0 {
 		p.Unchanged = append(p.Unchanged, textItem("the application's self-managed key, which can sign new tokens", "")...)
-		p.FollowUps = append(p.FollowUps, textItem("if the key was also stolen, register a new one", rotate+" --public-key FILE")...)
+		p.FollowUps = append(p.FollowUps, textItem("if the application's private key was also stolen, register a new key", rotate+" --public-key FILE")...)
 	}
 	if len(a.Certificate) > 0 {
 		p.Unchanged = append(p.Unchanged, textItem("the application's client certificate, which works without a token", "")...)

@@ -32,14 +32,14 @@ func Node(cluster Cluster, m *directory.Member, now int64) *Plan {
 	others := namesWhere(cluster.Members(), func(o *directory.Member) bool { return o.ID != m.ID && o.Status == directory.MemberActive },
 		func(o *directory.Member) string { return o.Name + " (" + o.ID + ")" })
 	p.FollowUps = slices.Concat(
-		textItem("first, revoke the node's HSM access and change the HSM PIN; until then, a node that shares an "+
-			"HSM with other nodes can impersonate them", ""),
+		textItem("first, revoke the node's HSM access and change the HSM PIN; until then, the compromised node "+
+			"can impersonate any node that shares its HSM", ""),
 		listItem("verify that every remaining node is yours, because the attacker could have added nodes", others, "cryptoserve incident node NODE-ID"),
 		textItem("have every user who logged in through the node change their password, and log in again yourself", "cryptoserve passwd"),
 		textItem("replace the secrets in the node's configuration: backup target credentials and identity "+
 			"provider secrets", ""),
 		textItem("have each tenant's administrators rotate application keys and tokens, because the node could "+
-			"decrypt the signing keys",
+			"decrypt the applications' signing keys",
 			"cryptoserve app rotate APP-ID"),
 		textItem("rotate the master key, which the node's HSM holds, along with all contexts and named keys",
 			"cryptoserve cluster rotate-master-key --rotate-keys"),

@@ -36,8 +36,8 @@ func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c
 			"cryptoserve app rotate APP-ID")...)
 	}
 	own := func(a *directory.Application) bool { return createdByUser(a) && len(a.SealedKey) == 0 }
-	p.FollowUps = append(p.FollowUps, listItem("register new keys for these applications if the user had access "+
-		"to their self-managed keys",
+	p.FollowUps = append(p.FollowUps, listItem("these applications manage their own private keys; if the user had "+
+		"access to those keys, register new ones",
 		namesWhere(tenant.Applications(), own, applicationLabel), "cryptoserve app rotate APP-ID --public-key FILE")...)
 	switch {
 	case len(created) == 0:
