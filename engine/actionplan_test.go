@@ -66,7 +66,7 @@ func TestActionPlans(t *testing.T) {
 		"user.password-reset": {bob.Subject.ID, "1 session"}, "user.passkeys-remove": {bob.Subject.ID, "0 passkeys"}, "passkey.remove": {"", "created with it are revoked"},
 		"tenant.disable": {"acme", "0 users"}, "tenant.delete": {"acme", "0 messages"},
 		"cluster.remove": {member(1), "No other node"}, "node.seal": {"", "No other node"}, "cluster.seal": {"", "(currently 1)"}, "node.upgrade": {"", "transfers leadership"},
-		"cluster.shutdown": {"", "(currently 1)"}, "cluster.confirm-clock": {"", "past retention"},
+		"cluster.shutdown": {"", "(currently 1)"}, "cluster.confirm-clock": {"", "retention period"},
 		"cluster.transfer": {"", "Writes pause"}, "cluster.finalise": {"", "roll back"}, "cluster.master-key-rotate": {"", "keeps serving"},
 		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "reverted"}, "settings.change": {"", "application"},
 	}
@@ -99,7 +99,7 @@ func TestActionPlans(t *testing.T) {
 			t.Errorf("%s is told to who may not do it: %v", a.Name, err)
 		}
 	}
-	if p, err := w.engine.PlanAct(ctx, callOf(owner.Subject), "key.suspend", version); err != nil || !strings.Contains(effects(p), w.app.Name+" used it in the last 30 days: 3 calls") {
+	if p, err := w.engine.PlanAct(ctx, callOf(owner.Subject), "key.suspend", version); err != nil || !strings.Contains(effects(p), w.app.Name+" used this version in the last 30 days: 3 calls") {
 		t.Errorf("%v: %+v", err, p)
 	}
 }
