@@ -6,9 +6,9 @@ import (
 	"fmt"
 )
 
-// Chain verifies the hash chain of exported lines, in the order that Log.Lines returns them. Segment headers are not
-// needed, because they can be recomputed from the preceding line. The zero Chain accepts any record of any node as its
-// first line. A Chain is not safe for concurrent use.
+// Chain verifies the hash chain of exported audit lines, in the order that Log.Lines returns them. An export omits the
+// header line of each segment file, so Chain recomputes the header from the preceding record. The zero Chain accepts
+// any record of any node as its first line. A Chain is not safe for concurrent use.
 type Chain struct {
 	node string
 	next uint64          // 0 before the first line
@@ -26,7 +26,7 @@ type Line struct {
 	// Withheld reports that the caller may not see the record, so the line holds only its sequence number and hash.
 	// Chain cannot verify that hash; it must be checked against the Merkle tree.
 	Withheld bool
-	// Time and Action are the raw field values of the record. They alias the line.
+	// Time and Action are the raw field values of the record. They share memory with the input line.
 	Time, Action []byte
 }
 
@@ -66,7 +66,7 @@ func (c *Chain) Next(b []byte) (Line, error) {
 // NextSequence returns the expected sequence number of the next record, or 0 before the first record.
 func (c *Chain) NextSequence() uint64 { return c.next }
 
-// header returns the hash that a segment header would have at the current position.
+// header returns the hash of the segment header that would precede the next record if that record started a new segment.
 func (c *Chain) header(node string) [HashBytes]byte {
 	prev := hexOf(c.prev)
 	_, hash := appendHash(appendHeaderStart(nil, node, c.next, &prev), 0, new([hashHex]byte))

@@ -17,7 +17,8 @@ const (
 	// scratchName is the file into which the next segment is compressed. It is preallocated so that compression works
 	// on a full disk.
 	scratchName = "audit-packing"
-	// scratchDivisor is the ratio of the segment size to the scratch file size. Records compress to about one eighth.
+	// The scratch file is preallocated with 1/scratchDivisor of the segment size. That is enough, because records
+	// compress to about one eighth of their size.
 	scratchDivisor = 4
 	// compressRetryDelay is the wait before retrying a segment that could not be compressed.
 	compressRetryDelay = 5 * time.Minute
@@ -136,7 +137,8 @@ func (k *RetentionWorker) verifyCompressed(ctx context.Context, path string, siz
 	return errors.Join(err, file.Close())
 }
 
-// preallocateScratch allocates the scratch file if it does not exist. Without it, compression requires free disk space.
+// preallocateScratch creates the scratch file that compression writes to, if it does not exist. Reserving this space in
+// advance lets compression work when the disk is full.
 func (k *RetentionWorker) preallocateScratch(ctx context.Context) {
 	path := filepath.Join(k.dir, scratchName)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

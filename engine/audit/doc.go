@@ -39,10 +39,10 @@
 //
 // with trailing empty strings omitted. An empty code means success. The key ID is omitted if it equals the record's.
 //
-// Encoded strings are limited to 256 bytes, except user_agent, policies and an item's key ID (128) and an item's code
-// and cause (64). Longer values are truncated at a character boundary and end with "…". A line is at most 4608 bytes
-// without items and 311,618 bytes with them. Control characters, line separators, and bidirectional and joining
-// controls are escaped as \uXXXX. Invalid UTF-8 becomes U+FFFD.
+// Encoded strings are limited to 256 bytes. The limit is 128 bytes for user_agent, policies and an item's key ID, and
+// 64 bytes for an item's code and cause. Longer values are truncated at a character boundary and end with "…". A line
+// is at most 4608 bytes without items and 311,618 bytes with them. Control characters, line separators, and
+// bidirectional and joining controls are escaped as \uXXXX. Invalid UTF-8 becomes U+FFFD.
 //
 // # Hash chain
 //
@@ -58,18 +58,21 @@
 // records.
 //
 // After a write or sync error, the log rejects all records until it is reopened, because a second sync of the same file
-// can succeed even though the data was lost. If the next segment cannot be preallocated, as on a full disk, ordinary
-// records are rejected once only the reserve is left, long records first. Administrative records may use the reserve.
-// Preallocation is retried, and service resumes automatically when it succeeds. A line never spans segments: a line
-// that does not fit starts the next segment, and the minimum segment size has room for the longest line in addition to
-// the largest reserve.
+// can succeed even though the data was lost.
 //
-// synced is the highest sequence number that was durable when the line was written. Open uses it to distinguish a torn
-// write from corruption. A torn write leaves either a partial line or, because disks reorder sector writes, zeroed
-// sectors followed by lines that do not claim the missing records as durable. None of those records was acknowledged as
-// durable, so Open zeroes them and continues. Anything else, such as a line that does not match its hash or a hole that
-// a later line claims as durable, means that the log was modified or the disk lost acknowledged data, and Open fails. A
-// record found after a failure shows only that the operation was attempted; its caller may have received an error.
+// The end of the active segment is a reserve for administrative records. If the next segment cannot be preallocated, as
+// on a full disk, other records are rejected once they would extend into the reserve. Preallocation is retried, and
+// service resumes automatically when it succeeds. A line never spans segments: a line that does not fit starts the next
+// segment. The minimum segment size has room for the longest line in addition to the largest reserve.
+//
+// The synced field is the highest sequence number that was durable when the line was written. Open uses it to
+// distinguish a torn write from corruption. A torn write leaves either a partial line or, because disks reorder sector
+// writes, zeroed sectors followed by further lines. The synced field of those lines shows that the missing records were
+// not yet durable, so Open zeroes the torn write and continues.
+//
+// Any other damage means that the log was modified or the disk lost acknowledged data, and Open fails. Examples are a
+// line that does not match its hash, and missing records that a later line reports as durable. A record found after a
+// failure shows only that the operation was attempted; its caller may have received an error.
 //
 // # Retention
 //
@@ -89,11 +92,11 @@
 //
 // Records that are still needed, such as those not yet forwarded to a collector, are kept beyond the retention period.
 //
-// To remove a segment, the worker verifies it, writes an audit record announcing the removal, signs a statement that
-// covers it, deletes the file, and writes a record confirming the removal. Absent records up to the position in the
-// statement were removed legitimately; any other absent record is reported as missing. A second copy of the statement
-// is stored outside the directory so that an emptied directory is detected, in which case sequence numbers resume after
-// a gap.
+// To remove a segment, the worker verifies it, writes an audit record announcing the removal, stores a signed statement
+// that lists the segment as removed, deletes the file, and writes a record confirming the removal. Absent records up to
+// the removed sequence number in the statement were removed legitimately; any other absent record is reported as
+// missing. A second copy of the statement is stored outside the log directory, so that the node can detect that the
+// directory was emptied. In that case, sequence numbers resume after a gap.
 //
 // # Index
 //
@@ -113,7 +116,8 @@
 //
 // # Limitations
 //
-// A hash chain alone does not reveal truncation, and an attacker with write access to the files can rewrite it from any
-// record onward. The statement reveals both, up to the last closed segment. For later records, only external evidence
-// does: the receipts returned to callers, and the checkpoints that package notary submits for cosigning.
+// A hash chain alone does not reveal truncation, and an attacker with write access to the files can rewrite the chain
+// from any record onward. The signed retention statement reveals both attacks, up to the last closed segment. Later
+// records are protected only by external evidence: the receipts returned to callers, and the checkpoints that package
+// notary submits for cosigning.
 package audit

@@ -14,27 +14,30 @@ const HashBytes = sha256.Size
 const (
 	hashHex = 2 * HashBytes
 
-	// maxString bounds a string value in the line, in bytes after escaping and without the quotes.
+	// maxString is the maximum length of a string value in a record line, in bytes after escaping and without the
+	// quotes.
 	maxString = 256
-	// maxPolicies and maxUserAgent bound the policies and user_agent values in the same way.
+	// maxPolicies and maxUserAgent are the maximum lengths of the policies and user_agent values, in bytes after
+	// escaping.
 	maxPolicies  = 128
 	maxUserAgent = 128
-	// ellipsis terminates a truncated value. Its bytes count toward the bound.
+	// ellipsis is appended to a truncated value. Its bytes count toward the value's maximum length.
 	ellipsis = "…"
 
-	// shortLine bounds a line without items, including its newline: twelve strings of maxString, two shorter strings
-	// and the surrounding JSON.
+	// shortLine is the maximum length in bytes of a record line that has no items field. It allows for twelve strings
+	// of maxString bytes, the policies and user_agent values, the surrounding JSON and the newline.
 	shortLine = 4608
-	// maxLine bounds any line, with its newline.
+	// maxLine is the maximum length in bytes of any line, including its newline.
 	maxLine = shortLine + maxItems
-	// minLineBytes is a lower bound on the length of a record line.
+	// minLineBytes is a lower bound on the length in bytes of a record line.
 	minLineBytes = 250
-	// maxHeader bounds a segment's header line.
+	// maxHeader is the maximum length in bytes of a segment's header line.
 	maxHeader = 512
-	// maxNode bounds a node's name.
+	// maxNode is the maximum length in bytes of a node name.
 	maxNode = 64
 
-	// chainOverhead bounds what the log adds to a record's body: sequence numbers, both hashes and the newline.
+	// chainOverhead is the maximum number of bytes that the log adds to a record's body to form a line: the sequence
+	// numbers, the previous and current hashes, and the newline.
 	chainOverhead = 256
 )
 
@@ -49,16 +52,16 @@ const (
 	headerFirst = `","first":`
 )
 
-// body is the part of a record line that does not depend on its position in the hash chain: the fields from time
-// through latency_us. It is encoded outside the log's lock. A body is reused for successive records, and encodes the
-// sharedFields again only when they change.
+// body is the part of a record line that does not depend on the record's position in the hash chain: the fields from
+// time through latency_us. It can therefore be encoded without holding the log's lock. A body is reused for successive
+// records. It caches the encoding of the sharedFields and redoes it only when they change.
 type body struct {
 	text       []byte
 	shared     sharedFields
 	sharedText []byte
 }
 
-// sharedFields are the fields that most records of a caller have in common.
+// sharedFields are the record fields that usually stay the same from one request of a caller to the next.
 type sharedFields struct {
 	tenant, subject, kind, source, userAgent, action, resource, context, keyID, algorithm string
 	format                                                                                int
@@ -126,7 +129,8 @@ func appendRecordStart(b []byte, seq, synced uint64, prev *[hashHex]byte) []byte
 	return append(b, '"')
 }
 
-// appendHeaderStart appends the header line of a segment whose first record is first, up to the hash.
+// appendHeaderStart appends a segment's header line, excluding its final hash field. The argument first is the sequence
+// number of the segment's first record.
 func appendHeaderStart(b []byte, node string, first uint64, prev *[hashHex]byte) []byte {
 	b = append(b, lineStart+headerStart...)
 	b = append(b, node...)

@@ -23,7 +23,7 @@ var warnAtDaysLeft = []int{21, 7, 2, 1}
 // diskUsage is the disk space that a log uses.
 type diskUsage struct {
 	free       int64 // free bytes on the disk
-	plain      int64 // closed segments that can be compressed
+	plain      int64 // bytes in closed segments that can still be compressed
 	compressed int64
 	daily      int64 // uncompressed bytes written per day
 }
@@ -50,7 +50,7 @@ func (k *RetentionWorker) forecast(refs []segmentRef) error {
 		return err
 	}
 	keep := k.Retention
-	if k.held { // segments are held for an unknown time
+	if k.held { // the oldest segment is being kept past its expiry, for an unknown time
 		keep = 0
 	}
 	days := o.daysLeft(keep)
@@ -87,7 +87,8 @@ func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error
 			o.plain += info.Size()
 		}
 	}
-	// Use the higher of two rates: the last day reflects sudden growth, and the last week reflects weekday load.
+	// Use the higher of two growth rates. The last day's average catches sudden growth. The last week's average
+	// includes working days even if the last day was quiet.
 	for _, window := range []time.Duration{oneDay, 7 * oneDay} {
 		daily, err := k.dailyGrowth(refs, window)
 		if err != nil {

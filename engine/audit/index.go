@@ -17,30 +17,33 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// The index of a closed segment maps field values to the blocks that may contain them, and holds the segment's usage
-// totals. It is stored in audit-<first sequence>.index:
+// The index of a closed segment maps record field values to the blocks (ranges of lines) that may contain them. It also
+// holds the segment's usage totals. It is stored in audit-<first sequence>.index with this layout:
 //
 //	magic, root length (4 bytes), root, signature length (2 bytes), signature, pages, usage totals
 //
-// Fixed-length integers are big-endian; all others are varints. The root contains the SHA-256 of each page and of the
-// usage totals, and is signed with the node's key in the HSM. An attacker with write access to the files therefore
-// cannot hide a record from searches without modifying the record itself, which Verify detects.
+// Fixed-length integers are big-endian; all others are varints. The pages hold the lookup table. The root describes the
+// blocks, contains the SHA-256 of each page and of the usage totals, and is signed with the node's key in the HSM. An
+// attacker with write access to the files therefore cannot hide a record from searches without modifying the record
+// itself, which Verify detects.
 
 const (
 	indexSuffix = ".index"
 	indexMagic  = "cryptoserve audit index 1\n"
-	// indexReadAhead is the size of the first read from an index file. It covers the root of a 64 MiB segment.
+	// indexReadAhead is the size in bytes of the first read from an index file. For a 64 MiB segment, that one read
+	// includes the whole signed root of the index.
 	indexReadAhead = 16 << 10
 	maxRoot        = 16 << 20
 
-	// defaultBlockBytes is the approximate size of a block, which holds a few hundred records.
+	// defaultBlockBytes is the approximate size of a block, the smallest part of a segment that an index can point to.
+	// A block holds a few hundred records.
 	defaultBlockBytes = 256 << 10
 	maxBlocks         = 1 << 16
 	// maxBlockTerms limits the terms (hashed field values) indexed per block. A block with more terms is treated as a
 	// possible match for every term.
 	maxBlockTerms = 4096
-	// pageTerms is the approximate number of terms per page. A page is the part of an index file that is read to look
-	// up one term.
+	// pageTerms is the approximate number of terms (hashed field values) per page of an index file. Looking up a term
+	// reads only one page.
 	pageTerms = 1500
 )
 
@@ -52,16 +55,16 @@ type index struct {
 	size     int64  // total length of the segment's lines
 	lastLine int64  // length of the last line
 	last     Hash   // hash of the last line
-	sum      uint64 // XXH64 of all lines; a compressed segment ends with its low 32 bits
+	sum      uint64 // XXH64 of all lines; its low 32 bits are the Zstandard checksum
 	began    time.Time
 	blocks   []block
 	actions  []posting
-	overflow bitmap // blocks with too many terms
+	overflow bitmap // blocks with more than maxBlockTerms terms
 	pages    []section
 	usage    section
 }
 
-// block is a run of complete lines in a segment.
+// block is a range of complete lines in a segment. It is the smallest unit that an index can point to.
 type block struct {
 	start    int64  // offset in the segment
 	first    uint64 // sequence number of its first record
@@ -74,13 +77,14 @@ type posting struct {
 	in   bitmap
 }
 
-// section describes a page or the usage totals, which follow the signed root in the file.
+// section holds the length and hash of a part of the index file that follows the signed root: either a page of the
+// lookup table or the usage totals.
 type section struct {
 	length int64
 	hash   Hash
 }
 
-// bitmap has a bit for each block.
+// bitmap is a set of the blocks in a segment, with one bit per block.
 type bitmap []byte
 
 func newBitmap(blocks int) bitmap { return make(bitmap, (blocks+7)/8) }
@@ -99,7 +103,7 @@ func (m bitmap) intersect(o bitmap) {
 	}
 }
 
-// termKind identifies the record field that a term comes from.
+// termKind identifies the record field from which an index term (a hashed field value) was computed.
 type termKind uint8
 
 const (
@@ -110,30 +114,32 @@ const (
 	inAction
 	inResult
 	inCode
-	inKey // key ID, resource, or the last string of an item
+	inKey // key ID, resource, or a batch item's key ID
 )
 
-// termBits selects the high bits of a term, which hold the hash of a field value. The remaining low bits hold the
+// termBits masks the high bits of an index term, which hold the hash of a field value. The remaining low bits hold the
 // number of a block that contains the value.
 const termBits = ^uint64(maxBlocks - 1)
 
-// termOf hashes a field value to a term. A collision only causes a search to scan a block needlessly.
+// termOf returns the index term (a hash) for a field value. A hash collision only causes a search to scan a block
+// needlessly.
 func termOf(kind termKind, text []byte) uint64 {
 	return (xxhash.Sum64(text) + uint64(kind)*0x9e3779b97f4a7c15) & termBits
 }
 
-// pageOf returns which of n pages holds a term.
+// pageOf returns the number of the index page that holds a term, given that the index has n pages.
 func pageOf(term uint64, n int) int {
 	page, _ := bits.Mul64(term, uint64(n)) // #nosec G115 -- a length
 	return int(page)                       // #nosec G115 -- less than n
 }
 
-// termTag returns the tag that identifies a term within its page: the low three bytes of its hash bits.
+// termTag returns the bytes that identify a term within its index page: the low three bytes of the term's hash.
 func termTag(term uint64) []byte { return binary.BigEndian.AppendUint64(nil, term)[3 : 3+termTagBytes] }
 
 const termTagBytes = 3
 
-// encodePages encodes a sorted list of terms, each combined with a block number, into pages.
+// encodePages encodes the lookup table of an index as a list of pages. The terms must be sorted, and each must have a
+// block number in its low bits.
 func encodePages(terms []uint64, blocks int) [][]byte {
 	if len(terms) == 0 {
 		return nil
@@ -152,8 +158,9 @@ func encodePages(terms []uint64, blocks int) [][]byte {
 	return pages
 }
 
-// appendBlocks appends the set of blocks that contain a term, either as a count followed by deltas or, if that would be
-// longer, as 0 followed by a bitmap.
+// appendBlocks appends the set of blocks that contain a term. It writes the number of blocks followed by the
+// differences between successive block numbers. If a bitmap would be shorter, it writes 0 followed by the bitmap
+// instead.
 func appendBlocks(b []byte, terms []uint64, blocks int) []byte {
 	if all := newBitmap(blocks); len(terms) > len(all) {
 		for _, t := range terms {
@@ -170,7 +177,7 @@ func appendBlocks(b []byte, terms []uint64, blocks int) []byte {
 	return b
 }
 
-// findTerm looks up a term in a page and adds its blocks to the bitmap to.
+// findTerm looks up a term in an index page and sets the bits of the blocks that contain it in the bitmap to.
 func findTerm(page []byte, term uint64, to bitmap, blocks int) error {
 	r, mark := fieldReader{b: page}, termTag(term)
 	for len(r.b) > 0 && !r.bad {
@@ -193,7 +200,7 @@ func findTerm(page []byte, term uint64, to bitmap, blocks int) error {
 	return r.err()
 }
 
-// encode returns the on-disk encoding of the root.
+// encode returns the on-disk encoding of the index root, which is the signed part of the index file.
 func (x *index) encode() []byte {
 	b := appendText(nil, x.node)
 	b = binary.AppendUvarint(b, x.first)
@@ -343,7 +350,7 @@ type indexFile struct {
 	*index
 
 	file  *os.File
-	after int64 // offset of the first section
+	after int64 // file offset of the first section after the signed root
 }
 
 // indexPath returns the path of a segment's index, which is the same whether or not the segment is compressed.
@@ -351,9 +358,9 @@ func (s segmentRef) indexPath() string {
 	return strings.TrimSuffix(strings.TrimSuffix(s.path, compressedSuffix), segmentSuffix) + indexSuffix
 }
 
-// openIndex opens an index file and returns it with the hash of its root. It verifies the root's signature with key,
-// unless the root's hash equals trusted, the hash of a root that was verified earlier. A corrupt index yields a
-// damagedError.
+// openIndex opens an index file and returns it with the hash of its root, the signed part of the file. It verifies the
+// root's signature with key. It skips that check if the hash equals trusted, the hash of a root that was verified
+// earlier. A corrupt index yields a damagedError.
 func openIndex(path string, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -381,7 +388,7 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 		return nil, Hash{}, errIndex
 	}
 	signed := head + length + 2
-	if n == len(start) && signed+maxSignature > n { // the root exceeds the read-ahead
+	if n == len(start) && signed+maxSignature > n { // the first read did not include the whole root
 		start = make([]byte, signed+maxSignature)
 		if n, err = f.ReadAt(start, 0); err != nil && !errors.Is(err, io.EOF) {
 			return nil, Hash{}, err
@@ -405,7 +412,8 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 // maxSignature is an upper bound on the length of a DER-encoded ECDSA P-256 signature.
 const maxSignature = 128
 
-// section reads and verifies the section at the given offset from the first section.
+// section reads one section of the index file (a page or the usage totals) and verifies its hash. The offset is
+// relative to the first section.
 func (x *indexFile) section(offset int64, s section) ([]byte, error) {
 	if s.length > maxRoot {
 		return nil, damaged(errIndex)
@@ -420,7 +428,7 @@ func (x *indexFile) section(offset int64, s section) ([]byte, error) {
 	return b, nil
 }
 
-// find adds the blocks that may contain a term to the bitmap to.
+// find sets, in the bitmap to, the bits of the blocks that may contain a term.
 func (x *indexFile) find(term uint64, to bitmap) error {
 	if len(x.pages) == 0 {
 		return nil

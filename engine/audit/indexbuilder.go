@@ -18,8 +18,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// indexBuilder builds a segment's index block by block and can be searched while it does. It uses at most maxBlockTerms
-// 8-byte terms per block, plus one usage entry per application and operation.
+// indexBuilder builds a segment's index in memory, one block of lines at a time. The index can be searched while it is
+// being built. Its memory use is at most 8*maxBlockTerms bytes per block, plus one usage entry per application and
+// operation.
 type indexBuilder struct {
 	ref  segmentRef
 	node string
@@ -41,8 +42,9 @@ func newIndexBuilder(ref segmentRef, node string) *indexBuilder {
 	return &indexBuilder{ref: ref, node: node, root: index{node: node, first: ref.first}, usage: usageTotals{}, sum: xxhash.New()}
 }
 
-// extend indexes the newly written data in complete blocks of about blockBytes. If closed is set, the segment is final
-// and its last block may be shorter. It calls rest after each block, without holding the lock.
+// extend adds the segment's newly written lines to the index, in complete blocks of about blockBytes bytes. If closed
+// is set, the segment is final, and a shorter last block is indexed too. After each block, extend calls rest without
+// holding the lock, so that the caller can throttle the work.
 func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed bool, rest func() error) error {
 	buffer := make([]byte, 0, blockBytes+shortLine)
 	for off := x.root.size; off < size; off = x.root.size {
@@ -65,7 +67,8 @@ func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed b
 	if !closed {
 		return nil
 	}
-	// Reject data after the last line, because an unindexed search would find it and an indexed search would not.
+	// Treat data after the last complete line as corruption. Otherwise a full scan would find that data but an indexed
+	// search would not.
 	s := scan{file: file, size: size}
 	if end, err := s.lastByte(x.root.size); err != nil || end > x.root.size {
 		return errors.Join(err, errSegmentCorrupt)
@@ -204,7 +207,7 @@ func (x *index) addAction(action []byte, number int) {
 	x.actions[i].in.set(number)
 }
 
-// find adds the blocks that may contain a term to the bitmap to. The caller must hold x.mu.
+// find sets, in the bitmap to, the bits of the blocks that may contain a term. The caller must hold x.mu.
 func (x *indexBuilder) find(term uint64, to bitmap) error {
 	for _, t := range x.terms {
 		if t&termBits == term {

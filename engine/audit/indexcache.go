@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// indexCache tracks the verified indexes of a log. No index file is used until a RetentionWorker supplies the node's
-// public key.
+// indexCache tracks which of a log's index files have been verified. No index file is used until a RetentionWorker
+// supplies the node's public key, which is needed to verify their signatures.
 type indexCache struct {
 	node string
 	key  atomic.Pointer[ecdsa.PublicKey]
@@ -48,9 +48,9 @@ func (x *indexCache) has(first uint64) bool {
 	return x.known[first].segment != nil
 }
 
-// invalidate discards the cached result for a segment's index, so that the index is verified again. The reason why may
-// be nil. If why is a damagedError, the index is rebuilt instead, because the damage may be in a section that
-// verification does not read.
+// invalidate discards the cached verification result for a segment's index, so that the index is verified again on its
+// next use. The argument why is the error that prompted this, or nil. If it is a damagedError, the index is rebuilt
+// instead, because the damage may be in a part of the file that verification does not read.
 func (x *indexCache) invalidate(first uint64, why error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -152,8 +152,8 @@ type candidates struct {
 	end    int64       // offset at which the indexed data ends
 }
 
-// candidates returns the blocks that may contain records matching the search. find adds the blocks that contain a term
-// to a bitmap.
+// candidates uses the index x to find the blocks that may contain records matching the search. The find function must
+// set, in its bitmap argument, the bits of the blocks that contain a term.
 func (s *search) candidates(x *index, find func(uint64, bitmap) error) (*candidates, error) {
 	c := &candidates{began: x.began, end: x.size}
 	in := newBitmap(len(x.blocks))
@@ -194,7 +194,7 @@ func (s *search) candidates(x *index, find func(uint64, bitmap) error) (*candida
 	return c, nil
 }
 
-// lookup returns the candidate blocks of a segment, or nil if the segment has no valid index.
+// lookup returns the blocks of a segment that may contain records matching s, or nil if the segment has no valid index.
 func (x *indexCache) lookup(ref segmentRef, s *search) *candidates {
 	if x == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// indexInterval is how often new records are indexed. Until then, searches scan them line by line.
+	// indexInterval is how often new records are indexed. Searches scan records that are not indexed yet line by line.
 	indexInterval = 2 * time.Second
 	// indexTempName is the temporary file to which an index is written before it is renamed.
 	indexTempName = "audit-indexing"
@@ -46,8 +46,8 @@ func (x *indexer) run(ctx context.Context) {
 	}
 }
 
-// next runs one round and reports whether another should follow immediately. It logs only the first of consecutive
-// errors, since missing indexes merely slow down searches.
+// next does one round of indexing and reports whether more work is waiting. It logs only the first in a series of
+// errors, because a missing index only slows down searches.
 func (x *indexer) next(ctx context.Context) (more bool) {
 	more, err := x.round(ctx)
 	if err != nil && ctx.Err() == nil && !x.errorLogged {
@@ -94,7 +94,7 @@ func (x *indexer) round(ctx context.Context) (more bool, err error) {
 		if err = x.indexClosed(ctx, ref); err != nil {
 			wait := compressRetryDelay
 			if errors.Is(err, errSegmentCorrupt) {
-				wait, err = recheckDelay, nil // reported by Verify, and by the retention worker on expiry
+				wait, err = recheckDelay, nil // Verify and the retention worker report the corruption
 			}
 			x.retryAt[ref.first] = now.Add(wait)
 		} else {
@@ -179,7 +179,7 @@ func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
 	return file.file.Close()
 }
 
-// errLowDiskSpace postpones indexing so that records get the remaining space.
+// errLowDiskSpace means that indexing was postponed to leave the remaining disk space for audit records.
 var errLowDiskSpace = errors.New("the disk is nearly full")
 
 // write stores an index next to its segment. It does not sync, because an index damaged by a power failure is detected

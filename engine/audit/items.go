@@ -10,25 +10,28 @@ import (
 const MaxItems = 1000
 
 const (
-	// maxItemWord bounds an item's code and cause, and maxItemKey its key ID, in encoded bytes without the quotes.
+	// maxItemWord is the maximum length of a batch item's code and of its cause. maxItemKey is the maximum length of
+	// its key ID. Both are in bytes after escaping, without the quotes.
 	maxItemWord = 64
 	maxItemKey  = 128
 
-	// maxDigits is the number of digits in the largest size, 2^63-1.
+	// maxDigits is the number of decimal digits in the largest byte count, 2^63-1.
 	maxDigits = 19
 
 	itemsStart = `,"items":[`
-	// maxItem bounds one item and the comma after it: [IN,OUT,"CODE","CAUSE","KEY_ID"],
+	// maxItem is the maximum length in bytes of one encoded batch item, including the comma after it:
+	// [IN,OUT,"CODE","CAUSE","KEY_ID"],
 	maxItem = len(`[,,"","",""],`) + 2*maxDigits + 2*maxItemWord + maxItemKey
-	// maxItems bounds the entire items member. The closing bracket replaces the last comma.
+	// maxItems is the maximum length in bytes of a record's items field. The closing bracket takes the place of the
+	// last item's comma.
 	maxItems = len(itemsStart) + MaxItems*maxItem
 )
 
 // itemText holds the size limits of an item's strings, in order: code, cause, key ID.
 var itemText = [...]int{maxItemWord, maxItemWord, maxItemKey}
 
-// appendItems appends the items member of a batch record. It omits an item's trailing empty strings, and its key ID if
-// that equals the record's.
+// appendItems appends the items field of a batch record. It omits each item's trailing empty strings. It also omits an
+// item's key ID if that is the same as the record's key ID.
 func appendItems(b []byte, r *Record) []byte {
 	if len(r.Items) == 0 {
 		return b
@@ -55,8 +58,9 @@ func appendItems(b []byte, r *Record) []byte {
 	return b
 }
 
-// appendItemText appends an item's strings up to the last non-empty one. The key ID is omitted if its encoding equals
-// keyID, which can happen for distinct IDs after truncation.
+// appendItemText appends an item's code, cause and key ID, omitting trailing empty strings. It also omits the item's
+// key ID if its encoding equals keyID, the encoded key ID of the record. Two different IDs can have the same encoding
+// after truncation.
 func appendItemText(b []byte, text [len(itemText)]string, keyID []byte) []byte {
 	end := len(b)
 	for i, s := range text {
@@ -91,8 +95,8 @@ func (c *cursor) items(l *line) {
 	c.literal(`]`)
 }
 
-// lastTexts calls f with the last string of each batch item that has one. That string is the item's key ID if it
-// differs from the record's.
+// lastTexts calls f with the last string of each batch item that has any strings. If an item has a key ID of its own,
+// that ID is its last string, so this is how item key IDs get indexed.
 func lastTexts(batch []byte, f func([]byte)) {
 	for c := (cursor{b: batch}); !c.stopped(); c.i++ { // skip the comma
 		if text := c.item(nil); len(text) > 0 {

@@ -17,7 +17,7 @@ const LinesBytes = 1 << 20
 type LinesQuery struct {
 	After uint64 `json:"after,omitempty"` // exclusive lower bound
 	Last  uint64 `json:"last,omitempty"`  // inclusive upper bound; 0 means none
-	// Tenant and Appliance restrict visibility, as in Query.
+	// Tenant restricts the visible records to one tenant, and Appliance also makes the appliance-level records visible.
 	Tenant    string `json:"tenant,omitempty"`
 	Appliance bool   `json:"appliance,omitempty"`
 }
@@ -123,8 +123,9 @@ func (l *Log) Extent(ctx context.Context, from, to time.Time) (Extent, error) {
 	return e, err
 }
 
-// firstSince returns the sequence number of the first record at or after from, or 0 if there is none. If the deadline
-// end passes, it returns the first record that was not searched.
+// firstSince returns the sequence number of the first record at or after the time from, or 0 if there is none. If the
+// deadline (end) passes before it finds one, it returns the sequence number of the first record that it has not
+// searched.
 func (l *Log) firstSince(end, from time.Time) (uint64, error) {
 	refs, err := listSegments(l.cfg.Dir)
 	if err != nil {

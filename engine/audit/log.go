@@ -31,14 +31,14 @@ const (
 	// rounded up to a multiple of 64 KiB. Any line therefore fits in a new segment.
 	minSegmentBytes = int64(2*(maxHeader+maxLine)+64<<10-1) >> 16 << 16
 
-	// One part in retentionReserveDivisor of Config.ReserveBytes is set aside for the audit records of segment
+	// 1/retentionReserveDivisor of Config.ReserveBytes is set aside for the audit records that document segment
 	// removals, so that the retention worker can still free space on a full disk.
 	retentionReserveDivisor = 32
 
-	// maxQueued bounds the bytes waiting to be written. Append blocks when it is reached.
+	// maxQueued is the maximum number of bytes waiting to be written. Append blocks while the queue is at this limit.
 	maxQueued = 4 << 20
-	// maxBody is the size of the largest body buffer that is reused. It is enough for a batch of MaxItems items with
-	// short strings.
+	// maxBody is the size in bytes of the largest record encoding buffer that is kept for reuse. It is enough for a
+	// batch record of MaxItems items with short strings.
 	maxBody = 32 << 10
 )
 
@@ -64,7 +64,7 @@ type Config struct {
 	Log *slog.Logger
 
 	storage    storage       // nil means the disk
-	retry      time.Duration // initial backoff for allocating a spare; zero means 1 s
+	retry      time.Duration // initial retry delay for preallocating a segment; zero means 1 s
 	minSegment int64         // zero means minSegmentBytes; for tests without long lines
 	blockBytes int64         // index block size; zero means defaultBlockBytes
 }
@@ -129,11 +129,11 @@ type Log struct {
 
 	seq  uint64        // last assigned sequence number
 	head [hashHex]byte // hash of the last line, in hex
-	seg  *segment      // segment that receives the next line, at off
+	seg  *segment      // the active segment; the next line is written at offset off
 	off  int64
 
 	spare        *segment
-	spareMissing bool // the last attempt to allocate the spare failed
+	spareMissing bool // the last attempt to preallocate the next segment failed
 	spareReason  string
 
 	queue   []*batch // batches waiting for the writer, in order
@@ -150,7 +150,7 @@ type Log struct {
 
 	lastWritten time.Time // time of the last record before Open; zero if none
 
-	failure error // latched error; all appends fail until the log is reopened
+	failure error // first write or sync error; appends fail until the log is reopened
 	closing bool
 
 	// want is the number of unsynced records that the writer goroutine is waiting for before it writes a batch. Append
@@ -158,16 +158,17 @@ type Log struct {
 	want uint64
 	full chan struct{}
 
-	wake      chan struct{} // the queue is no longer empty
-	wantSpare chan struct{} // the spare's file name is free again
+	wake      chan struct{} // signaled when the queue is no longer empty
+	wantSpare chan struct{} // signaled when another segment should be preallocated
 	stop      chan struct{} // closed by Close
 	closeOnce sync.Once
 	closeErr  error
 	workers   sync.WaitGroup
-	writing   *segment // owned by the writer goroutine
+	writing   *segment // the segment being written; used only by the writer goroutine
 }
 
-// batch is a group of lines written to one segment with a single write. Its appenders wait on done.
+// batch is a group of lines that are written to one segment with a single write. With Strict durability, the Append
+// calls for those lines wait on the done channel.
 type batch struct {
 	seg    *segment
 	off    int64
@@ -221,10 +222,12 @@ func open(cfg Config) (*Log, error) {
 
 var bodies = sync.Pool{New: func() any { return new(body) }}
 
-// Append adds a record to the hash chain and returns once the log's Durability is satisfied. It does not retain r. It
-// returns fault.AuditUnavailable if the record cannot be written, and fault.Internal if the record has no result, more
-// than MaxItems items or a year outside 0 to 9999. After a disk error, the record may still have been written; it then
-// shows only that the operation was attempted.
+// Append adds a record to the hash chain. With Strict durability it returns once the record is synced to disk, and with
+// Relaxed durability once it is queued. It does not retain r.
+//
+// It returns fault.AuditUnavailable if the record cannot be written. After a disk error, the record may still be in the
+// log; it then shows only that the operation was attempted. It returns fault.Internal if the record has no result, more
+// than MaxItems items or a year outside 0 to 9999.
 func (l *Log) Append(r *Record) (Receipt, error) {
 	if r.Result < Success || r.Result > Started {
 		return Receipt{}, fault.New(fault.Internal, "audit.Append", "the record has no result")
@@ -377,8 +380,8 @@ type Status struct {
 	// SpareMissing reports that the next segment cannot be allocated, for example because the disk is full. The log
 	// keeps retrying.
 	SpareMissing bool
-	// BytesLeft is the preallocated space available to ordinary records. While SpareMissing is set, records that need
-	// more are rejected. Batch records can be much larger than other records.
+	// BytesLeft is the preallocated space available to non-administrative records. While SpareMissing is set, a record
+	// that does not fit in this space is rejected. Batch records can be much larger than other records.
 	BytesLeft int64
 	// BytesQueued is the number of bytes waiting to be written.
 	BytesQueued int

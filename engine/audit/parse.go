@@ -22,7 +22,7 @@ const (
 // segment's first record.
 type line struct {
 	header bool
-	node   []byte // aliases the input, like all byte slices here
+	node   []byte // like all byte slices here, shares memory with the input
 	time   []byte // without quotes
 	keyID  []byte // still escaped, without quotes; nil if absent
 	items  int
@@ -152,8 +152,8 @@ func (c *cursor) header(l *line) {
 	}
 }
 
-// cursor is the parser's position in a line. It sets bad if the input is invalid, and short if the input ends in the
-// middle of a valid line. Once either is set, all methods do nothing.
+// cursor is the parser's position in a line. The bad field is set if the input is invalid, and the short field if the
+// input ends in the middle of an otherwise valid line. Once either is set, all methods do nothing.
 type cursor struct {
 	b     []byte
 	i     int
@@ -171,7 +171,7 @@ func (c *cursor) fail() {
 
 func (c *cursor) rest() []byte { return c.b[c.i:] }
 
-// peek returns the next byte. At the end of the input, it sets short.
+// peek returns the next byte without consuming it. At the end of the input, it sets c.short and returns false.
 func (c *cursor) peek() (byte, bool) {
 	if c.stopped() {
 		return 0, false

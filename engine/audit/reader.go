@@ -19,7 +19,7 @@ type Reader struct {
 	size     int64
 	off      int64
 	window   []byte
-	afterGap bool // the segment does not chain to a previous one
+	afterGap bool // the open segment does not chain to a previous segment
 }
 
 // Run is a sequence of complete record lines from one segment.
@@ -27,7 +27,7 @@ type Run struct {
 	First, Last   uint64 // sequence numbers
 	Text          []byte // newline-terminated lines; valid until the next call
 	StartsSegment bool   // the first line chains to a segment header
-	// AfterGap reports that the log restarted at First after a gap in which an unknown number of records was lost.
+	// AfterGap reports that the log lost an unknown number of records and resumed its numbering at First.
 	AfterGap bool
 }
 
@@ -43,9 +43,9 @@ func (l *Log) Oldest() (uint64, error) {
 	return refs[0].first, nil
 }
 
-// Next returns about limit bytes of the next records. It blocks until at least one record is available or ctx is
-// canceled. If First does not directly follow the previous run, the records in between were removed, either by the
-// retention policy or externally.
+// Next returns the next records, about limit bytes of them. It blocks until at least one record is available or ctx is
+// canceled. If the returned Run.First does not directly follow the previous Run.Last, the records in between were
+// removed, either by the retention policy or externally.
 func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 	for {
 		durable, err := r.log.awaitDurable(ctx, r.next)
@@ -136,7 +136,8 @@ func (r *Reader) open(ref segmentRef) error {
 	return nil
 }
 
-// read returns lines from the current offset up to the record last. It returns an empty Run at the end of the segment.
+// read returns lines from the current offset, up to and including the record with sequence number last. It returns an
+// empty Run at the end of the segment.
 func (r *Reader) read(last uint64, limit int) (Run, error) {
 	for r.off < r.size {
 		if cap(r.window) < limit {
@@ -154,7 +155,7 @@ func (r *Reader) read(last uint64, limit int) (Run, error) {
 	return Run{}, nil
 }
 
-// take returns the complete lines in b from record r.next up to the record last, and the number of bytes consumed.
+// take returns the complete lines in b with sequence numbers from r.next through last, and the number of bytes consumed.
 func (r *Reader) take(b []byte, last uint64) (run Run, n int, err error) {
 	start := 0
 	for n < len(b) && b[n] != 0 {

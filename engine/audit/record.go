@@ -11,8 +11,9 @@ import (
 // Record describes one operation, its caller and its outcome. It never contains a payload, key, credential or PIN. The
 // log adds the sequence number, node and chain hashes.
 //
-// Strings may be untrusted. The log escapes them and truncates them to 256 encoded bytes, except UserAgent, Policies
-// and an item's KeyID (128) and an item's other strings (64). Negative numbers are written as 0.
+// Strings may come from untrusted input. The log escapes them and truncates them to 256 bytes after escaping. The limit
+// is 128 bytes for UserAgent, Policies and an item's KeyID, and 64 bytes for an item's other strings. Negative numbers
+// are written as 0.
 type Record struct {
 	Time      time.Time     // when the operation finished; zero means now
 	RequestID string        //
@@ -34,8 +35,8 @@ type Record struct {
 	Cause     string        // fixed reason code such as "tag" or "commitment"; never shown to the caller
 	Policies  string        // comma-separated names of violated policies; truncated to 128 bytes
 	Latency   time.Duration // written in microseconds
-	// Administrative allows the record to use the reserved space when the disk is full. A batch record consumes its
-	// full line length from the reserve.
+	// Administrative allows the record to use the space that is reserved for when the disk is full. A batch record
+	// takes its full line length from that space, like any other record.
 	Administrative bool
 
 	// retention marks a record written by the retention worker. Part of Config.ReserveBytes is set aside for these

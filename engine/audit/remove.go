@@ -52,11 +52,11 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef, n
 		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
 		return false, err
 	}
-	if now.Sub(removal.To) <= k.Retention { // its last records are newer than the start of the next segment
+	if now.Sub(removal.To) <= k.Retention { // some of the segment's records have not expired yet
 		k.recheckAt, k.removalErr = removal.To.Add(k.Retention), nil
 		return false, nil
 	}
-	if k.Needed(span, k.diskNearlyFull()) { // check again: time has passed, and the span may have widened
+	if k.Needed(span, k.diskNearlyFull()) { // check again; time has passed and span may have grown
 		k.recheckAt, k.removalErr = now.Add(recheckDelay), nil
 		return false, nil
 	}
@@ -82,9 +82,9 @@ func (k *RetentionWorker) endTime(later []segmentRef, now clock.Reading) (at tim
 	return at, err
 }
 
-// prepareRemoval verifies the oldest segment, widens span to cover the timestamps of all its records, and returns the
-// Removal to sign. It fails if the segment does not verify. A future-dated record is treated as written at the end of
-// the span.
+// prepareRemoval verifies the oldest segment and returns the Removal to put in the signed retention statement. It fails
+// if the segment does not verify. It also widens span to include the timestamps of all records in the segment. A record
+// with a timestamp in the future is treated as if it was written at span.To.
 func (k *RetentionWorker) prepareRemoval(
 	ctx context.Context, ref segmentRef, from chainPos, span *Span, now clock.Reading,
 ) (*Removal, error) {
@@ -192,7 +192,7 @@ func (k *RetentionWorker) removeSegment(ref segmentRef, removal *Removal) error 
 	return k.recordRemoval(ref, removal, Success)
 }
 
-// recordRemoval writes the audit record of a removal and waits until it is durable.
+// recordRemoval writes the audit record for the removal of a segment and waits until that record is durable.
 func (k *RetentionWorker) recordRemoval(ref segmentRef, removal *Removal, result Result) error {
 	if err := k.beforeStep("record " + result.String()); err != nil {
 		return err

@@ -122,8 +122,9 @@ func (l *Log) continueAt(s *scan, file segmentFile) error {
 	return nil
 }
 
-// startAfterGap starts a log in a directory that has no writable segment. If segments existed before, numbering resumes
-// above any sequence number that the missing segments could have used, so that the gap is evident.
+// startAfterGap starts a log in a directory that has no writable segment. If the log had segments before, its newest
+// ones were lost. Numbering then resumes above any sequence number that the lost segments could have used, so that the
+// loss is evident as a gap.
 func (l *Log) startAfterGap(refs []segmentRef) error {
 	statement, err := l.latestStatement()
 	if err != nil {
@@ -146,7 +147,7 @@ func (l *Log) startAfterGap(refs []segmentRef) error {
 	}
 	gap := uint64(protectedSegments * l.cfg.SegmentBytes / minLineBytes) // #nosec G115 -- a size
 	if begun := l.readGapMarker(); begun > 0 {
-		last = max(last, begun+gap) // the statement may predate the last gap
+		last = max(last, begun+gap) // the statement may be older than the previous gap
 	}
 	l.seq = last + gap
 	l.durable = l.seq
@@ -158,8 +159,8 @@ func (l *Log) startAfterGap(refs []segmentRef) error {
 	return l.create()
 }
 
-// gapMarkerFile holds the sequence number at which the log last resumed after a gap. It is stored next to
-// Config.StatementCopy.
+// gapMarkerFile is the file that holds the sequence number at which the log last resumed after losing segments. It is
+// stored in the same directory as Config.StatementCopy.
 const gapMarkerFile = "audit-begun"
 
 func (l *Log) readGapMarker() uint64 {

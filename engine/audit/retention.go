@@ -23,13 +23,14 @@ const (
 	// full.
 	retentionInterval = time.Minute
 	lowSpaceInterval  = 2 * time.Second
-	// throttleFactor is the ratio of sleep time to work time. It limits retention work to 1% of one CPU.
+	// throttleFactor is how many times longer the retention worker sleeps than it works. It limits the worker to 1% of
+	// one CPU.
 	throttleFactor = 99
 	// protectedSegments is the number of newest segments that are never compressed or removed. Open reads the last two
 	// segments at startup, and earlier releases cannot read compressed segments.
 	protectedSegments = 2
-	// If the free disk space is less than nearlyFullSegments segments, the retention worker runs without throttling. If
-	// less than 1/lowSpaceFraction of the disk is free, it compresses segments regardless of their age.
+	// If the disk has room for fewer than nearlyFullSegments more segments, the retention worker runs without
+	// throttling. If less than 1/lowSpaceFraction of the disk is free, it compresses segments regardless of their age.
 	nearlyFullSegments = 4
 	lowSpaceFraction   = 10
 )
@@ -63,7 +64,7 @@ type RetentionConfig struct {
 // Span is the range of sequence numbers and times in a closed segment.
 type Span struct {
 	First, Last uint64    // sequence numbers
-	From, To    time.Time // start of this segment and of the next; widened after a clock step
+	From, To    time.Time // start of this segment and of the next; wider if the clock stepped
 }
 
 func (c *RetentionConfig) validate() error {
@@ -163,8 +164,8 @@ func (k *RetentionWorker) logOnce(err error) {
 	k.lastLogged = text
 }
 
-// runOnce performs the retention work that is due. It removes nothing until it has signed a statement with the node's
-// key, which requires the HSM.
+// runOnce compresses and removes the segments that are due. It removes nothing until it has signed a retention
+// statement with the node's key, which requires the HSM.
 func (k *RetentionWorker) runOnce(ctx context.Context) error {
 	for {
 		refs, err := listSegments(k.dir)
@@ -172,7 +173,7 @@ func (k *RetentionWorker) runOnce(ctx context.Context) error {
 			return err
 		}
 		err = errors.Join(k.forecast(refs), k.updateStatement(refs))
-		err = errors.Join(err, k.chainErr) // a forked log is evidence, so nothing is removed from it
+		err = errors.Join(err, k.chainErr) // keep a log that contradicts its statement as evidence
 		closed := max(0, len(refs)-protectedSegments)
 		if closed > 0 {
 			k.preallocateScratch(ctx)
@@ -191,7 +192,8 @@ func (k *RetentionWorker) runOnce(ctx context.Context) error {
 	}
 }
 
-// updateStatement signs a new statement if another segment has been closed or a statement file is missing.
+// updateStatement signs a new retention statement if another segment has been closed or a copy of the statement file is
+// missing.
 func (k *RetentionWorker) updateStatement(refs []segmentRef) error {
 	if k.statement == nil {
 		if err := k.loadStatement(refs); err != nil {
@@ -232,8 +234,8 @@ func (k *RetentionWorker) updateStatement(refs []segmentRef) error {
 	return k.signAndStore(next, func() error { return nil })
 }
 
-// loadStatement loads the latest stored statement. It accepts only statements signed with this node's key, because a
-// statement determines which segments are removed.
+// loadStatement loads the latest stored retention statement. It accepts only statements signed with this node's key,
+// because the worker deletes any segment that the statement lists as removed.
 func (k *RetentionWorker) loadStatement(refs []segmentRef) error {
 	own, err := x509.MarshalPKIXPublicKey(k.Key.Public())
 	if err != nil {
@@ -277,7 +279,7 @@ func (k *RetentionWorker) checkContinuity(refs []segmentRef, closed Mark) error 
 		case err != nil:
 			return err
 		case header.prev == Hash{}:
-			return nil // the log restarted after a gap, which the chain itself shows
+			return nil // the log restarted after a gap, which is evident from the chain
 		case header.seq == closed.Sequence+1 && header.prev == closed.Hash:
 			return nil
 		}
@@ -292,8 +294,8 @@ func (k *RetentionWorker) forkedLogError(closed Mark) error {
 		"and restart the node", closed.Sequence, k.dir)
 }
 
-// signAndStore signs a statement, calls record, and then writes the statement to the log directory and to its second
-// copy.
+// signAndStore signs a retention statement and writes it to the log directory and to Config.StatementCopy. Between
+// signing and writing, it calls record, which lets the caller audit the change first.
 func (k *RetentionWorker) signAndStore(next Statement, record func() error) error {
 	next.Version, next.Format, next.Node = 1, statementFormat, k.Log.cfg.Node
 	next.Revision++
@@ -332,7 +334,8 @@ func (k *RetentionWorker) throttle(ctx context.Context, worked time.Duration) er
 	}
 }
 
-// diskNearlyFull reports whether freeing space takes priority over serving requests.
+// diskNearlyFull reports whether the disk is so full that the worker should free space at full speed, even if that
+// slows down requests.
 func (k *RetentionWorker) diskNearlyFull() bool {
 	free, _, err := k.space(k.dir)
 	return err == nil && free < nearlyFullSegments*k.Log.cfg.SegmentBytes || k.Log.Status().SpareMissing

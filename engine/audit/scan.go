@@ -12,7 +12,8 @@ const (
 	sectorBytes = 512
 	// windowBytes is how much of a segment is read at a time.
 	windowBytes = 256 << 10
-	// maxFindings limits the findings per segment. The rest of the segment is skipped once it is reached.
+	// maxFindings limits the number of integrity violations reported per segment. Once the limit is reached, the rest
+	// of the segment is not verified.
 	maxFindings = 100
 )
 
@@ -23,7 +24,7 @@ var zeros [windowBytes / 4]byte
 type chainPos struct {
 	next    uint64          // sequence number of the next record
 	prev    [HashBytes]byte // hash of the previous line
-	unknown bool            // accept any position from the next line
+	unknown bool            // the position is not known; accept whatever the next line has
 }
 
 // scan verifies the lines of one segment. Open and Verify both use it, so they apply the same rules.
@@ -268,7 +269,7 @@ func (s *scan) changed(off int64, before []byte) (bool, error) {
 	if !s.live {
 		return false, nil
 	}
-	before = slices.Clone(before) // before aliases the window
+	before = slices.Clone(before) // before shares memory with s.window
 	s.window = s.window[:0]
 	b, err := s.bytes(off, len(before))
 	if err != nil {
@@ -277,7 +278,8 @@ func (s *scan) changed(off int64, before []byte) (bool, error) {
 	return !bytes.HasPrefix(b, before), nil
 }
 
-// skip returns the offset at which to resume after damage at off: the next line or the next edge of a hole.
+// skip returns the offset at which to resume scanning after invalid data at off. That is the start of the next line, or
+// the next boundary between zero and nonzero bytes if that comes first.
 func (s *scan) skip(off int64) (int64, error) {
 	hole := false
 	for start := off; off < s.size; {

@@ -20,8 +20,8 @@ type Query struct {
 	Before uint64 `json:"before,omitempty"`
 	// Sequence selects a single record.
 	Sequence uint64 `json:"sequence,omitempty"`
-	// Hash is the required hash of the selected record, in hex. The hash is recomputed, so a modified record does not
-	// match even if its line claims this hash.
+	// Hash is the hash, in hex, that the record selected by Sequence must have. The search recomputes the record's
+	// hash, so a modified record does not match even if its line claims this hash.
 	Hash string    `json:"hash,omitempty"`
 	From time.Time `json:"from,omitzero"` // inclusive
 	To   time.Time `json:"to,omitzero"`   // exclusive
@@ -37,8 +37,8 @@ type Query struct {
 	KeyID     string `json:"key_id,omitempty"` // also matches batch items
 	Result    string `json:"result,omitempty"`
 	Code      string `json:"code,omitempty"`
-	// Actions matches any of the listed actions, and Except excludes one subject. Earlier releases ignore both fields;
-	// see SearchResult.Filter.
+	// Actions selects records with any of the listed actions. Except excludes the records of one subject. Nodes that
+	// run an earlier release ignore both fields, so pass their results through SearchResult.Filter.
 	Actions []string `json:"actions,omitempty"`
 	Except  string   `json:"except,omitempty"`
 	Limit   int      `json:"limit"` // maximum number of records, at least 1; see also maxResultBytes
@@ -105,16 +105,16 @@ type Entry struct {
 // excluded, because a user's search terms belong to the user's tenant.
 var applianceActionPrefixes = []string{"access.", "audit.remove", "backup.", "cluster.", "node.", "tenant."}
 
-// search holds the state of one query. It matches lines by substring, which is safe because the canonical encoding
-// prevents a string value from looking like a field.
+// search holds the state of one query. It matches lines by substring instead of decoding them. That is safe because
+// quotes in string values are escaped, so a value cannot be mistaken for a field name.
 type search struct {
 	*Query
 
 	needles   [][]byte // substrings that a match must all contain, rarest first
-	terms     []uint64 // index terms for the needles
+	terms     []uint64 // hashes of the needles, for index lookups
 	actions   map[string]bool
 	except    []byte
-	keyID     [][]byte // a match must contain one of these
+	keyID     [][]byte // a match must contain one of these forms of the key ID
 	tenant    []byte
 	remaining int      // number of matches still needed
 	found     [][]byte // newest matches in the current segment, oldest first
@@ -178,8 +178,8 @@ func (l *Log) Search(ctx context.Context, q Query) (SearchResult, error) {
 	return searchUntil(ctx, end, l.cfg.Dir, &l.indexes, q)
 }
 
-// acquireSearch waits for a search slot and for pending records to be written. The caller must call done to release the
-// slot.
+// acquireSearch waits until fewer than maxSearches searches are running and all appended records have been written. The
+// caller must call done when its search has finished.
 func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), err error) {
 	wait, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
@@ -284,7 +284,7 @@ func earliest(records []Entry) (first time.Time) {
 const searchBytes = 1 << 20
 
 // segment appends the matches in one segment to the result and returns the time of the segment's first record. It scans
-// the candidate blocks from the index, or the whole segment if index is nil.
+// only the blocks that the index lookup selected, or the whole segment if index is nil.
 func (s *search) segment(ref segmentRef, index *candidates, to *SearchResult) (began time.Time, err error) {
 	if index == nil {
 		index = new(candidates)

@@ -27,7 +27,7 @@ func (l *Log) maintainSpare(ctx context.Context) {
 			if ctx.Err() == nil {
 				l.setSpare(seg, err)
 			} else if seg != nil {
-				_ = seg.file.Close() // unused; the next startup reuses the file
+				_ = seg.file.Close() // shutting down; the next startup reuses the file
 			}
 			if err == nil {
 				break
@@ -80,8 +80,8 @@ func (l *Log) createSpare(ctx context.Context) (*segment, error) {
 	return &segment{file: file, size: l.cfg.SegmentBytes}, nil
 }
 
-// reuseSpare opens an existing spare. If the file has the wrong size or is not all zeros, reuseSpare removes it and
-// returns nil.
+// reuseSpare opens the preallocated segment file that a previous run left behind. If the file has the wrong size or is
+// not all zeros, reuseSpare removes it and returns nil.
 func (l *Log) reuseSpare(path string) (*segment, error) {
 	file, err := l.cfg.storage.open(path)
 	if err != nil {

@@ -37,13 +37,14 @@ const (
 	statementSignature = `,"signature":"`
 )
 
-// Statement is a node's signed retention statement. It attests to two facts that the hash chain cannot: which records
-// the retention policy removed, and how far the log had advanced.
+// Statement is a node's signed retention statement. It attests to two facts that the hash chain cannot prove: which of
+// the oldest records the retention policy removed, and which record the log had reached. This makes it possible to
+// detect records that were deleted from either end of the log.
 type Statement struct {
 	Version  int       `json:"v"`
 	Format   string    `json:"statement"`
 	Node     string    `json:"node"`
-	Revision uint64    `json:"revision"` // the highest revision wins
+	Revision uint64    `json:"revision"` // incremented for each new statement
 	Time     time.Time `json:"time"`
 	// Closed is the end of the last closed segment.
 	Closed Mark `json:"closed"`
@@ -63,7 +64,7 @@ type Mark struct {
 // Removal attests that the retention policy removed all records up to and including Mark.
 type Removal struct {
 	Mark
-	// Missing is the number of those records that had already been removed by other means.
+	// Missing is the number of records up to Mark that were already absent when the retention policy reached them.
 	Missing uint64 `json:"missing,omitempty"`
 	// From and To are the earliest and latest timestamps of the removed records.
 	From time.Time `json:"from"`
@@ -189,8 +190,8 @@ func (e foreignKeyError) Error() string {
 }
 
 // readStatement returns the latest statement in a file that is signed by key, or by any key if key is nil. It returns
-// nil if the file does not exist, and a damagedError if the file holds only invalid statements. If any slot is signed
-// by a different key, it returns a foreignKeyError along with the result.
+// nil if the file does not exist, and a damagedError if the file holds only invalid statements. If either of the file's
+// two statements is signed by a different key, it returns a foreignKeyError in addition to the result.
 func readStatement(path string, key []byte) (*Statement, error) {
 	b, err := os.ReadFile(path) // #nosec G304 -- in the configured directory
 	if errors.Is(err, fs.ErrNotExist) {
@@ -261,7 +262,7 @@ func (l *Log) Removed() *Removal {
 	return nil
 }
 
-// writeStatement durably writes a signed statement over the older of the two slots.
+// writeStatement durably writes a signed statement. The file holds two statements, and the older one is overwritten.
 func writeStatement(path string, revision uint64, signed []byte) error {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600) // #nosec G304 -- as above
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 
 // storage abstracts the file system so that tests can inject failures.
 type storage interface {
-	// open opens an existing segment for reading and writing. It ensures that reads reflect the disk rather than the
-	// page cache, and that writes need no new space.
+	// open opens an existing segment for reading and writing. It evicts the file from the page cache, so that reads
+	// show what is actually on disk. It also allocates all of the file's blocks, so that writes cannot fail for lack of
+	// space.
 	open(path string) (segmentFile, error)
 	// create creates a file of the given size, filled with zeros and synced. It removes the file on failure.
 	create(ctx context.Context, path string, size int64) (segmentFile, error)
@@ -99,7 +100,8 @@ func (d *disk) create(ctx context.Context, path string, size int64) (segmentFile
 // fill writes size zeros and syncs them. Writing real zeros, rather than leaving a hole or unwritten extents, means
 // that later syncs have no metadata to flush.
 func fill(ctx context.Context, f *os.File, size int64) error {
-	// Allocate first, so that a full disk fails early instead of having its last free space consumed.
+	// Allocate the space before writing. If the disk is too full, this fails immediately instead of using up the
+	// remaining free space.
 	if err := allocate(f, size); err != nil {
 		return err
 	}

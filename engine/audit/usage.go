@@ -16,7 +16,7 @@ type UsageQuery struct {
 	// Whole sums over all subjects of each tenant and leaves Subject empty in the rows.
 	Whole bool     `json:"whole,omitempty"`
 	Month string   `json:"month,omitempty"` // such as 2026-12; empty means all months
-	After UsageKey `json:"after"`           // return only keys that sort after this one
+	After UsageKey `json:"after"`           // return only rows that sort after this UsageKey
 	Limit int      `json:"limit"`
 }
 
@@ -26,7 +26,7 @@ type UsageRow struct {
 	UsageCounts
 }
 
-// Usage is one page of a log's usage totals, sorted by key.
+// Usage is one page of a log's usage totals, sorted by UsageKey.
 type Usage struct {
 	Rows []UsageRow `json:"rows"`
 	// Since is the time of the oldest counted record. Before reports that there were older records that were not
@@ -35,7 +35,8 @@ type Usage struct {
 	Before bool      `json:"before,omitempty"`
 }
 
-// Usage returns the log's usage totals, reading those of closed segments from their indexes. It occupies a search slot.
+// Usage returns the log's usage totals. It reads the totals of closed segments from their indexes. A call counts toward
+// the limit on concurrent searches.
 func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 	end := searchDeadline(ctx)
 	done, err := l.acquireSearch(ctx, end)
@@ -104,7 +105,7 @@ func (w *usagePage) add(part usageTotals) {
 		}
 	}
 	if len(w.usageTotals) > 4*w.q.Limit {
-		// A key that is past the limit now can never move back within it.
+		// Drop the rows that sort after the first Limit rows. Adding more rows can never bring them back onto the page.
 		for _, work := range w.order()[w.q.Limit:] {
 			delete(w.usageTotals, work)
 		}

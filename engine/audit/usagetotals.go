@@ -57,8 +57,8 @@ func (s usageTotals) add(l *line) {
 	s[w] = s[w].Plus(one)
 }
 
-// encode serializes the totals in key order. Each string is stored as the length of the prefix it shares with the
-// previous row, followed by the remainder.
+// encode serializes the totals, sorted by UsageKey. Each string is stored as the length of the prefix that it shares
+// with the same field of the previous row, followed by the rest of the string.
 func (s usageTotals) encode() []byte {
 	b := appendCount(nil, len(s))
 	var last [4]string

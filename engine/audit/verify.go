@@ -37,8 +37,8 @@ type Report struct {
 	First, Last uint64
 	LastHash    [HashBytes]byte
 	// Unfinished is the length in bytes of an incomplete write at the end of the log, starting at offset UnfinishedAt
-	// in UnfinishedFile. It is not a finding: a running node or an interrupted write causes it, and none of its records
-	// was acknowledged as durable.
+	// in UnfinishedFile. Such a write is not an integrity violation. It occurs if the node is running or was
+	// interrupted, and none of its records was acknowledged as durable.
 	Unfinished     int64
 	UnfinishedFile string
 	UnfinishedAt   int64

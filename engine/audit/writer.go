@@ -11,8 +11,8 @@ import (
 
 const (
 	// groupCommitDelay is how long the writer collects records before writing them. In Relaxed mode it always waits,
-	// because one write per record would dominate CPU time. In Strict mode it waits only after it has seen concurrent
-	// callers.
+	// because one write per record would dominate CPU time. In Strict mode it waits only if several callers appended
+	// concurrently during the previous write.
 	groupCommitDelay = time.Millisecond
 	// relaxedSyncInterval is how long written records may wait for a sync in Relaxed mode. Including groupCommitDelay
 	// and the sync itself, records are durable within 50 ms unless the disk is slow.
@@ -54,7 +54,7 @@ func (l *Log) writeLoop() {
 				dirty = time.Now()
 			}
 			l.finish(b, err)
-			l.gather(timer) // under load, this fills the queue and avoids waking the writer
+			l.gather(timer) // let records accumulate, so that Append need not wake the writer
 			continue
 		case closing:
 			return
@@ -75,17 +75,17 @@ func (l *Log) writeLoop() {
 	}
 }
 
-// inFlight estimates the number of concurrent callers as the records in b plus those that arrived while b was written.
-// It must be called before b's appenders are released.
+// inFlight estimates the number of concurrent Append callers: the number of records in b plus the number that arrived
+// while b was being written. It must be called before the callers that wait for b are released.
 func (l *Log) inFlight(b *batch) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.seq - b.synced
 }
 
-// awaitGroup delays the next write briefly, until the number of pending records reaches callers, the number of
-// concurrent callers seen during the last write. Those callers are likely to append again soon, and can then share one
-// sync instead of two, which saves CPU time. It does not wait if there was only one caller.
+// awaitGroup delays the next write for up to groupCommitDelay so that more records can share its sync, which saves CPU
+// time. The argument callers is the number of concurrent callers during the last write; they are likely to append again
+// soon. The wait ends as soon as that many records are pending. There is no wait if there was only one caller.
 func (l *Log) awaitGroup(callers uint64, timer *time.Timer) {
 	l.mu.Lock()
 	waiting := l.seq - l.durable
@@ -185,7 +185,7 @@ func (l *Log) sync(last uint64) error {
 	return nil
 }
 
-// finish releases the batch's appenders and recycles its buffer.
+// finish wakes the Append calls that wait for a batch and recycles the batch's buffer.
 func (l *Log) finish(b *batch, err error) {
 	if err != nil {
 		l.latch(err)

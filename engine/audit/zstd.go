@@ -14,8 +14,9 @@ import (
 // a content size and a checksum. It can be read with "zstd -dc".
 
 const (
-	compressWindow = 1 << 20 // accounts for most of the memory used to compress or read
-	// readWindow limits the memory used to read segments that were compressed manually.
+	compressWindow = 1 << 20 // Zstandard window in bytes; it dominates memory use
+	// readWindow is the largest Zstandard window, in bytes, that is accepted for reading. It limits the memory needed
+	// for a segment that an operator compressed with other settings.
 	readWindow = 64 << 20
 )
 
@@ -168,7 +169,8 @@ func compress(w io.Writer, from io.ReaderAt, size int64) error {
 	return errors.Join(err, e.Close())
 }
 
-// compressLevel is the fastest level. Higher levels take two to five times as long and save no space.
+// compressLevel is the fastest Zstandard level. On audit records, higher levels take two to five times as long and save
+// no space.
 const compressLevel = zstd.SpeedFastest
 
 // contentEnd returns the offset just past the last nonzero byte.

@@ -11,7 +11,8 @@ import (
 func ActiveLogs(known []*directory.AuditLog) map[string]*directory.AuditLog {
 	logs, begins := map[string]*directory.AuditLog{}, map[string]uint64{}
 	for _, l := range known {
-		// The state machine accepts only origins that parse.
+		// ParseOrigin is not expected to fail, because the state machine validates every origin before it stores the
+		// log.
 		if _, _, first, err := checkpoint.ParseOrigin(l.Origin); err == nil && first > begins[l.Node] {
 			logs[l.Node], begins[l.Node] = l, first
 		}

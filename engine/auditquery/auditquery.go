@@ -10,18 +10,19 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Config connects Queries to the audit logs of the nodes. A use case whose field is nil fails with fault.Unavailable.
+// Config connects Queries to the audit logs of the nodes. If a function or interface field is nil, the queries that
+// need it fail with fault.Unavailable.
 type Config struct {
 	// Search searches the logs of all nodes, or of a single node if only is not empty. The from map holds the sequence
 	// number at which each node's search resumes.
 	Search func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []NodeResult
 	// Usage returns the usage totals of every node.
 	Usage func(ctx context.Context, q *audit.UsageQuery) []NodeUsage
-	// Extents returns, for every node, the range of records that a time interval covers.
+	// Extents returns, for every node, the range of audit records that were written between from and to.
 	Extents func(ctx context.Context, from, to time.Time) []NodeExtent
 	// Lines reads raw lines from the log of one node. The known result is false if the node is not a member.
 	Lines func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
-	// Signed serves inclusion proofs and the files of the signed logs.
+	// Signed serves inclusion proofs and the checkpoints and tiles of the nodes' audit logs.
 	Signed SignedLogs
 	// Witnesses are the verifier keys of the external witnesses that cosign the log of this node.
 	Witnesses []string
@@ -32,7 +33,7 @@ type Queries struct {
 	base      *usecase.Base
 	config    Config
 	limiter   searchLimiter
-	proofLock *usecase.KeyedLock // one proof per subject at a time
+	proofLock *usecase.KeyedLock // limits each caller to one proof request at a time
 	reads     readLog
 }
 

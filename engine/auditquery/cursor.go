@@ -9,7 +9,8 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// cursor maps each node ID to the Query.Before value at which the node's search resumes. endOfLog marks a finished node.
+// cursor records where a paged search resumes. It maps each node ID to the Query.Before value for that node's next
+// search, or to endOfLog if the node has no more records.
 type cursor map[string]uint64
 
 const endOfLog = 1

@@ -121,7 +121,8 @@ func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 	return nil, nil //nolint:nilnil // no hold applies
 }
 
-// holdResource describes a hold for the audit log, which is the only record of the hold once it has been released.
+// holdResource describes a legal hold for an audit record. It includes the time range, because nothing else records
+// that range once the hold is released.
 func holdResource(h *directory.AuditHold) string {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	end := "on"

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// searchLimiter allows one search per subject and maxSearches in total.
+// searchLimiter limits concurrent audit searches to one per caller and maxSearches in total.
 type searchLimiter struct {
 	bySubject *usecase.KeyedLock
 	running   chan struct{} // semaphore with one slot per search
@@ -16,9 +16,9 @@ func newSearchLimiter() searchLimiter {
 	return searchLimiter{bySubject: usecase.NewKeyedLock(), running: make(chan struct{}, maxSearches)}
 }
 
-// begin waits up to searchWait for a search slot, so that a user who requests the next page before the previous one has
-// arrived is not rejected. The returned context carries the search deadline. The caller must call done when the search
-// has finished.
+// begin acquires a search slot. It waits up to searchWait rather than failing immediately, because a user may request
+// the next page before the previous one has arrived. The returned context carries the search deadline. The caller must
+// call done when the search has finished.
 func (s *searchLimiter) begin(ctx context.Context, subject string) (searching context.Context, done func(), err error) {
 	waiting, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()

@@ -64,9 +64,9 @@ func (s *Queries) auditExtents(ctx context.Context, c *usecase.Call, from, to ti
 	return parts, s.base.RecheckUser(c, rbac.SearchAudit)
 }
 
-// AuditLines returns raw lines from one node's log (see audit.Log.Lines) to a caller with search permission. Exporting
-// a whole log takes thousands of calls, so only the first call is audited, with the full requested range. Further calls
-// within that range are not audited for one hour.
+// AuditLines returns raw lines from one node's audit log (see audit.Log.Lines) to a caller with search permission.
+// Exporting a whole log takes thousands of calls, so only the first call is audited, with the full requested range. For
+// the next hour, the same caller's reads within that range are not audited.
 func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = req.resource()

@@ -74,9 +74,9 @@ func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	return proof, s.base.RecheckKeyless(ctx, c, rbac.ProveAudit) // permissions may have changed during the wait
 }
 
-// AuditPolicy returns the trust policy (c2sp.org/tlog-policy) for the audit logs. Any authenticated subject may call
-// it. The policy is sufficient to verify a proof offline. It also lists closed logs, such as those of removed nodes.
-// Every active member is listed as a cosigner.
+// AuditPolicy returns the trust policy (c2sp.org/tlog-policy) for the audit logs, which is sufficient to verify an
+// inclusion proof offline. The policy lists every active member as a cosigner. It also includes the keys of logs that
+// are no longer written, such as those of removed nodes. Any authenticated subject may call AuditPolicy.
 func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, error) {
 	r := c.Begin(rbac.ProveAudit)
 	r.Resource = "policy"
@@ -111,7 +111,7 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 	}
 	for _, id := range active {
 		l := grow[id]
-		if l == nil { // omitting the node would lower the threshold
+		if l == nil { // omitting the node would lower the cosignature threshold
 			return nil, errPolicyNotReady
 		}
 		nodes = append(nodes, checkpoint.Node{Log: l.Keys, Witness: l.Witness})
@@ -134,8 +134,8 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 	return checkpoint.ClusterPolicy(nodes, outside, former...)
 }
 
-// AuditFile returns a file of a node's signed log to a caller with search permission. As with AuditLines, repeated
-// reads are audited once per hour.
+// AuditFile returns the checkpoint or a tile of a node's audit log to a caller with search permission. As with
+// AuditLines, repeated reads are audited once per hour.
 func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "signed files of " + node

@@ -24,15 +24,15 @@ const (
 const (
 	// searchTimeout bounds the search on each node. Older records can be fetched with the next page.
 	searchTimeout = 4 * time.Second
-	// searchWait is how long a search waits for an earlier search to finish. It exceeds searchTimeout, which limits the
-	// earlier search. The wait and the search together still fit within the request timeout.
+	// searchWait is how long a search waits for an earlier search to finish. It is longer than searchTimeout, so that
+	// the earlier search can finish in time. The wait and the search together still fit within the request timeout.
 	searchWait = searchTimeout + time.Second
-	// maxSearches limits the concurrent cluster-wide searches started by this node. Each search occupies one of the
-	// limited RPC slots to every peer.
+	// maxSearches limits the concurrent cluster-wide searches started by this node, because each search uses one of the
+	// limited number of concurrent RPCs that this node may send to each peer.
 	maxSearches = 2
 )
 
-// ProblemBusy is the Problem of a node that is busy with other searches.
+// ProblemBusy is reported in NodeResult.Problem when a node is busy with other searches.
 const ProblemBusy = "the node is busy with other audit log searches; retry in a few seconds"
 
 // NodeResult is the search result from one node.
@@ -69,8 +69,8 @@ type SearchRequest struct {
 
 	Receipt string
 	After   string // the Next cursor of a previous result
-	// Changes selects mutating actions, by default only successful ones. Missed selects the changes that other subjects
-	// have made since the start of the caller's previous session.
+	// Changes restricts the search to mutating actions, by default only successful ones. Missed restricts it further,
+	// to changes that other subjects have made since the start of the caller's previous session.
 	Changes, Missed bool
 }
 

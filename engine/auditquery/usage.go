@@ -36,7 +36,7 @@ type UsageRow struct {
 type UsageResult struct {
 	Rows []UsageRow // sorted by month, tenant, subject and action
 	Next string
-	// Since is the time from which the counts are complete.
+	// Since is the start of the period that the counts cover completely.
 	Since   time.Time
 	Missing []NodeResult // nodes that could not be queried
 }
@@ -121,8 +121,8 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	return result, nil
 }
 
-// mergeUsage sums the nodes' rows by key and returns the first limit rows. Every node returns its own first rows in the
-// same key order, at least limit of them if it has that many, so no returned sum is missing a node's share.
+// mergeUsage sums the nodes' rows by UsageKey and returns the first limit rows. Every node sorts its rows in the same
+// order and returns at least its first limit rows, so each returned sum includes the counts of all nodes that responded.
 func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.UsageKey]audit.UsageCounts{}
 	whole := true
@@ -135,8 +135,8 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 		for _, row := range p.Rows {
 			sums[row.UsageKey] = sums[row.UsageKey].Plus(row.UsageCounts)
 		}
-		// If any log has older records that were not counted, Since is the latest start time among those logs.
-		// Otherwise it is the start time of the oldest log.
+		// If some logs have older records that were not counted, the counts are complete only from the latest start
+		// time among those logs. Otherwise they are complete from the start of the oldest log.
 		switch {
 		case p.Before && (whole || p.Since.After(result.Since)):
 			result.Since, whole = p.Since, false

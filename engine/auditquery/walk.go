@@ -10,9 +10,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// WalkAudit calls fn for each record in the caller's tenant that matches q, newest first. It is for use cases that
-// write their own audit record. It stops when fn returns false or after about searchTimeout. The result contains no
-// records; its Next cursor resumes the walk.
+// WalkAudit calls fn for each audit record in the caller's tenant that matches q, newest first. It writes no audit
+// record, so the calling use case must write its own. It stops when fn returns false or after about searchTimeout. The
+// result contains no records, only a Next cursor that resumes the walk.
 //
 // An unreachable node is skipped for the rest of the walk, so that it does not delay every page.
 func (s *Queries) WalkAudit(
@@ -64,8 +64,8 @@ func (s *Queries) WalkAudit(
 	return walked, nil
 }
 
-// visit passes the records of a page to fn until fn returns false or the deadline passes, and updates next and Reached.
-// It always visits at least one record of a non-empty page.
+// visit passes the records of a page to fn until fn returns false or the deadline passes. It then updates the page's
+// cursor and Reached time to where it stopped. It always visits at least one record of a non-empty page.
 func (a *SearchResult) visit(fn func(*audit.Entry) bool, end time.Time) (more bool) {
 	shown := 0
 	for more = true; more && shown < len(a.Records); shown++ {

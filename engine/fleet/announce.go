@@ -11,8 +11,8 @@ import (
 )
 
 // AnnounceMember creates or updates this node's member record at startup. The first node of a cluster adds itself; any
-// other node updates its existing record. Nothing is proposed if the record is current. It returns fault.Forbidden if
-// the node was removed or never joined.
+// other node updates its existing record. If the record is already up to date, nothing is written to the Raft log.
+// AnnounceMember returns fault.Forbidden if the node was removed or never joined.
 func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self directory.Member) error {
 	view := f.replica.View()
 	before := view.Member(self.ID)

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	checkTimeout = 10 * time.Minute // for one check, which may read a whole backup
+	checkTimeout = 10 * time.Minute // for one check of the targets, which may read a whole backup
 	listTimeout  = 30 * time.Second // for listing one target
-	// maxCheckReads is how many backups one check tries to read before it gives up.
+	// maxCheckReads is how many backups, newest first, one check tries before it stops looking for a retrievable one.
 	maxCheckReads = 3
 	// A status request can start a check of the backup targets. refreshInterval is the minimum time between two such
 	// checks, and refreshWait is how long the request waits for the result.
@@ -30,7 +30,7 @@ const (
 // checkResult is the result of this node's most recent check of the backup targets. It is immutable.
 type checkResult struct {
 	expected *directory.BackupRun // the latest backup according to the recorded runs
-	problem  error                // why expected cannot be retrieved
+	problem  error                // why the expected backup cannot be retrieved
 	latest   *directory.BackupRun // the latest backup that can be retrieved; nil if there is none
 	keys     keys.Inventory       // the keys in the latest retrievable backup
 	// skipped is set if only other nodes can reach the backup target. onHost is set if the target is a directory on
@@ -66,16 +66,17 @@ type backupChecker struct {
 	written atomic.Pointer[writtenBackup]
 	listing sync.Map // names of the targets with a List call that has not returned
 
-	running chan struct{} // held during a check
+	running chan struct{} // semaphore, held while a check runs
 	read    map[fileVersion]readResult
 
 	mu        sync.Mutex
-	refreshed time.Time     // when the last refresh started
-	refresh   chan struct{} // closed when the last refresh has finished
+	refreshed time.Time     // when RefreshBackupStatus last started a check
+	refresh   chan struct{} // closed when that check has finished
 }
 
-// expectedBackups returns the successful runs whose backups should be retrievable, newest first. If a schedule is
-// active, only runs to its target are included. Backups that this cluster was restored from come last.
+// expectedBackups returns the records of the successful backup runs, newest first. Their backups should be retrievable.
+// If a schedule is active, only runs that used the schedule's target are included. Backups that this cluster was
+// restored from come last.
 func (f *Fleet) expectedBackups() []*directory.BackupRun {
 	var created, restored []*directory.BackupRun
 	s := f.activeSchedule()
@@ -142,7 +143,7 @@ func (f *Fleet) checkBackups(ctx context.Context, limit time.Duration) {
 	p.remoteTargets = sync.OnceValue(func() []BackupTarget { return f.remoteTargets(ctx) })
 	result, err := p.run(ctx)
 	if err != nil || f.backups.ctx.Err() != nil || ctx.Err() != nil && limit < checkTimeout {
-		return // inconclusive; an HSM outage is reported separately
+		return // the check was inconclusive; an HSM outage is reported separately
 	}
 	c.read = p.read
 	if before := c.result.Swap(result); result.problem != nil && (before == nil || before.problem == nil) {
@@ -183,7 +184,7 @@ func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
 			if result.skipped = errors.Is(err, errOtherTarget); result.skipped {
 				break
 			}
-			if !run.Restore { // a restored backup may have come from a file
+			if !run.Restore { // a backup used for a restore may never have been in a target
 				result.problem = err
 			}
 		}
@@ -198,7 +199,8 @@ func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
 	return result, nil
 }
 
-// retrieve returns the keys in a run's backup, from this node's target or from the directory of another node.
+// retrieve returns the inventory of keys in the backup of the given run. It looks in this node's target first, and then
+// in the backup directory of the node that wrote the backup.
 func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (keys.Inventory, error) {
 	var failed error
 	own, err := p.f.target(run.Target)
@@ -238,7 +240,8 @@ func indexOf(items []backup.Item, id string) int {
 	return slices.IndexFunc(items, func(item backup.Item) bool { return item.Name == name })
 }
 
-// list lists a target in a separate goroutine, because calls to an unresponsive network share cannot be canceled.
+// list returns the backups in a target. It calls the target from a separate goroutine, because calls to an unresponsive
+// network share cannot be canceled.
 func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 	l, ok := p.listed[t.Name]
 	if ok {

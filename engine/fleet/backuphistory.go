@@ -41,7 +41,7 @@ func isRun(r *directory.BackupRun, rehearse bool) bool { return r.Rehearse == re
 // runHistory summarizes the recorded backup runs or rehearsal runs. Times are Unix milliseconds; 0 means never.
 type runHistory struct {
 	first       int64 // start of the oldest run
-	lastSuccess int64 // last success; triggered runs do not replace scheduled ones
+	lastSuccess int64 // last successful run, excluding triggered runs
 	lastAttempt int64 // last run, excluding successful triggered runs
 	triggered   int64 // last triggered run
 	pending     int64 // last run still in progress
@@ -90,8 +90,8 @@ func since(milliseconds int64, now time.Time) time.Duration {
 	return now.Sub(time.UnixMilli(milliseconds))
 }
 
-// due reports whether a scheduled run is due: the interval has elapsed since the last success, the retry delay has
-// elapsed since the last attempt, and no run is in progress.
+// due reports whether a scheduled run is due. That is the case if the schedule's interval has elapsed since the last
+// success, the retry delay has elapsed since the last attempt, and no run is in progress.
 func (h runHistory) due(minutes uint32, now time.Time) bool {
 	every := time.Duration(minutes) * time.Minute
 	return minutes > 0 && since(h.lastSuccess, now) >= every && since(h.lastAttempt, now) >= min(h.retryDelay, every) &&
@@ -101,8 +101,8 @@ func (h runHistory) due(minutes uint32, now time.Time) bool {
 // triggerDue reports whether an unscheduled backup is due, either because some keys in use are not in any retrievable
 // backup or because the latest backup was lost or failed.
 func (f *Fleet) triggerDue(h runHistory, now time.Time) bool {
-	// Wait for cluster protocol version 4, because earlier releases cannot read the manifest or the run record of a
-	// triggered backup.
+	// Triggered backups start only once the cluster uses protocol version 4, because earlier releases cannot read their
+	// manifests or run records.
 	if f.activeSchedule() == nil || !f.replica.View().Cluster().Since4() || since(h.triggered, now) < triggerInterval ||
 		since(h.pending, now) < backupTimeout {
 		return false

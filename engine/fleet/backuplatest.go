@@ -100,9 +100,10 @@ func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string
 	return dest, id, err
 }
 
-// ownManifests returns the manifests that have the same first master key as a backup that this node could authenticate,
-// or all manifests if it could authenticate none. The result includes backups that the HSM cannot decrypt, so that the
-// restore reports the missing master key.
+// ownManifests filters out the backups of unrelated clusters. It finds a backup that this node could authenticate and
+// returns all manifests with the same generation 1 master key. If no backup could be authenticated, it returns all
+// manifests. The result may include backups that the HSM cannot decrypt, so that the restore reports the missing master
+// key.
 func ownManifests(all []BackupInfo) (list []*backup.Manifest) {
 	own := slices.IndexFunc(all, func(b BackupInfo) bool { return b.Manifest != nil && b.Manifest.Authentic })
 	for _, b := range all {
@@ -115,14 +116,14 @@ func ownManifests(all []BackupInfo) (list []*backup.Manifest) {
 
 const hiddenProblem = "the backup is hidden by a delete marker (see operate/backups.md)"
 
-// hiddenIn returns the backups hidden by delete markers, if the target is a bucket whose object versions this node may
-// list.
+// hiddenIn returns the backups in an S3 target that are hidden by delete markers. It returns nil for other targets, and
+// if this node cannot list the bucket's object versions.
 func hiddenIn(ctx context.Context, t *BackupTarget) (list []BackupInfo) {
 	bucket, ok := t.Storage.(*backup.S3)
 	if !ok {
 		return nil
 	}
-	ids, _ := bucket.Hidden(ctx) // the permission and versioning are both optional
+	ids, _ := bucket.Hidden(ctx) // the bucket may be unversioned or deny listing versions
 	for _, id := range ids {
 		list = append(list, BackupInfo{ID: id, Target: t.Name, Problem: hiddenProblem})
 	}

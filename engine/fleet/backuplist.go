@@ -23,9 +23,9 @@ type BackupInfo struct {
 	Node     string // the node that stores the backup; empty for this node's targets
 	Bytes    int64
 	Stored   time.Time
-	Manifest *backup.Manifest // nil if unreadable; see Manifest.Authentic
+	Manifest *backup.Manifest // nil if unreadable; verified only if Manifest.Authentic is set
 	Problem  string           // why this node cannot restore the backup
-	// Rehearsed is the most recent recorded rehearsal of the backup.
+	// Rehearsed is the most recent restore rehearsal (a trial restore that changes nothing) of the backup.
 	Rehearsed *directory.BackupRun
 }
 
@@ -105,7 +105,7 @@ type dedupedTarget struct {
 	known []BackupInfo
 }
 
-// List returns the backups that are not in u.known.
+// List returns the target's backups, except those that were already listed.
 func (u dedupedTarget) List(ctx context.Context) ([]backup.Item, error) {
 	items, err := u.Target.List(ctx)
 	return slices.DeleteFunc(slices.Clone(items), func(item backup.Item) bool {
@@ -123,7 +123,7 @@ func rehearsalOf(runs []*directory.BackupRun, id string) (found *directory.Backu
 	return found
 }
 
-// listTarget reads the manifests of a target, in order of name.
+// listTarget returns the backups in a target with their manifests, sorted by file name.
 func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.Bytes) ([]BackupInfo, error) {
 	items, err := t.Storage.List(ctx)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxKeysListed limits the number of key names reported for one missing generation.
+// maxKeysListed limits how many dependent keys are named in the report on a missing master key generation.
 const maxKeysListed = 100
 
 // missingMasterKeys describes each master key generation of a backup that this node's HSM lacks, with its tenant and

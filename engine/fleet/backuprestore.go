@@ -21,7 +21,7 @@ type Rehearsal struct {
 	Run           *directory.BackupRun
 	Manifest      backup.Manifest
 	Report        StateReport
-	HSMRedundancy string // see Fleet.HSMRedundancy
+	HSMRedundancy string // summary of which HSMs can decrypt the backups
 }
 
 // RehearseBackup reads and verifies an entire backup, as a restore would, without restoring it.
@@ -120,7 +120,7 @@ type RestoreSpec struct {
 	Target string
 	// Force restores a backup even if the current state is newer, the backup was restored before, or its records are inconsistent.
 	Force bool
-	// NewCluster allows restoring the backup of another cluster, which must no longer exist.
+	// NewCluster allows restoring a backup that another cluster created. Set it only if that cluster no longer exists.
 	NewCluster bool
 	Reason     string // written to the node's log
 }

@@ -34,17 +34,19 @@ const (
 // backupState ensures that a node runs only one backup, rehearsal or restore at a time.
 type backupState struct {
 	busy       chan struct{} // held during a backup, rehearsal or restore
-	scheduling atomic.Bool   // set during a round of RunBackupSchedule
+	scheduling atomic.Bool   // set while RunBackupSchedule is working
 	claimed    atomic.Value  // ID of the last automatic run that this process started
 	ctx        context.Context
 	cancel     context.CancelFunc
 	// dueSince records when this node first noticed that a scheduled run was due. The map key is true for a rehearsal
-	// and false for a backup. It needs no lock because only RunBackupSchedule uses it, one round at a time.
+	// and false for a backup. The map needs no lock, because only RunBackupSchedule uses it and never does so
+	// concurrently.
 	dueSince map[bool]time.Time
 }
 
-// exclusively calls work, or fails if a backup, rehearsal or restore is running on this node. If the running operation
-// is automatic, it waits up to scheduledRunWait first, since the caller could not have anticipated the conflict.
+// exclusively calls work, unless a backup, rehearsal or restore is already running on this node, in which case it
+// fails. If the scheduler started the running operation, exclusively waits up to scheduledRunWait before it fails,
+// because the caller could not have anticipated the conflict.
 func (f *Fleet) exclusively(work func() error) error {
 	var wait time.Duration
 	if f.backups.scheduling.Load() {
@@ -117,7 +119,8 @@ func (f *Fleet) backUp(ctx context.Context, dest *BackupTarget, run *directory.B
 	return run, err
 }
 
-// finishRun records the outcome of a run. A failure to record it is logged and does not fail the run.
+// finishRun records the outcome of a backup, rehearsal or restore in the replicated state. If the outcome cannot be
+// recorded, finishRun logs the error but does not fail the run.
 func (f *Fleet) finishRun(ctx context.Context, run *directory.BackupRun, err error) error {
 	err = storageFault(err)
 	run.Pending, run.Took = false, max(1, f.now().UnixMilli()-run.At)
@@ -215,7 +218,7 @@ func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *direct
 var errNoCluster = fault.New(fault.Unavailable, opBackup, "this node has not received the cluster state yet; retry shortly")
 
 // ReadBackup streams an encrypted backup file for off-site storage. It calls begin with the file size to obtain the
-// destination. If it returns an error, the copy is incomplete.
+// destination. If ReadBackup returns an error, the copy is incomplete.
 func (f *Fleet) ReadBackup(ctx context.Context, c *usecase.Call, id, target string, begin func(bytes int64) (io.Writer, error)) error {
 	r := c.Begin(rbac.ReadBackup)
 	r.Resource = id

@@ -16,12 +16,15 @@ import (
 )
 
 const (
-	// backupRetry is the delay after a failed scheduled run. It doubles with each further failure, up to maxBackupRetry.
+	// backupRetry is the delay before a failed scheduled backup or rehearsal is retried. It doubles with each further
+	// failure, up to maxBackupRetry.
 	backupRetry    = 5 * time.Minute
 	maxBackupRetry = time.Hour
-	// backupTimeout bounds a scheduled run. If a run is pending for longer, its node is assumed to have stopped.
+	// backupTimeout is the time limit for a scheduled backup or rehearsal. If a run is still recorded as pending after
+	// this time, the node that started it is assumed to have stopped.
 	backupTimeout = 2 * time.Hour
-	// takeoverDelay is how long followers wait for the leader to start a due run before they start it themselves.
+	// takeoverDelay is how long followers wait for the leader to start a due backup or rehearsal before they start it
+	// themselves.
 	takeoverDelay = 2 * time.Minute
 )
 
@@ -71,9 +74,9 @@ func (f *Fleet) runSchedule(s *directory.BackupSchedule, now time.Time, leads bo
 	}
 }
 
-// shouldStartRun reports whether it is this node's turn to start a run that is due. Followers wait longer than the
-// leader, and a node waits longer still if it lacks the backup target or its own last attempt failed. A leader without
-// the target starts the run only to record the failure.
+// shouldStartRun reports whether it is this node's turn to start a backup or rehearsal that is due. The leader goes
+// first, and followers wait for takeoverDelay. A node waits longer if it lacks the backup target or if its own last
+// attempt failed. A leader that lacks the target eventually starts the run, but only to record the failure.
 func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, leads, hasTarget bool) bool {
 	view := f.replica.View()
 	if !due {
@@ -97,7 +100,8 @@ func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, 
 	return (hasTarget || leads) && now.Sub(f.backups.dueSince[rehearse]) >= delay
 }
 
-// recordMissingTarget records a run that failed because no node has the target.
+// recordMissingTarget records a scheduled backup or rehearsal as failed because no node has its backup target
+// configured.
 func (f *Fleet) recordMissingTarget(ctx context.Context, target string, rehearse bool) {
 	run := f.newRun(&BackupTarget{Name: target})
 	action := rbac.CreateBackup
@@ -140,7 +144,7 @@ func (f *Fleet) runScheduled(
 	c := f.base.PeriodicCall("")
 	r := c.Begin(action)
 	r.Resource = run.Backup
-	c.SkipLease() // internal calls rely on no revocable permission
+	c.SkipLease() // an internal call has no permission that could be revoked
 	if err := f.base.AuditBeforeAndAfter(c, &r, func() error { return work(&r) }); err != nil {
 		f.log.Error("scheduled backup or rehearsal failed", "action", string(action), "error", err)
 	}
@@ -220,7 +224,7 @@ func (f *Fleet) schedule() *directory.BackupSchedule {
 	return nil
 }
 
-// activeSchedule returns the schedule if it creates backups, and otherwise nil.
+// activeSchedule returns the backup schedule, or nil if there is none or its backup interval is zero.
 func (f *Fleet) activeSchedule() *directory.BackupSchedule {
 	if s := f.schedule(); s != nil && s.EveryMinutes > 0 {
 		return s

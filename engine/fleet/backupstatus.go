@@ -15,7 +15,8 @@ const (
 	// the work that unauthenticated status requests can cause.
 	manyKeys    = 2000
 	keyCountTTL = 10 * time.Second
-	// futureAlertDuration is how long a future-dated backup is still reported after a correctly dated one has followed it.
+	// futureAlertDuration is how long the warning about a backup with a timestamp in the future remains after the next
+	// correctly dated backup.
 	futureAlertDuration = 24 * time.Hour
 )
 
@@ -23,7 +24,8 @@ const (
 type BackupStatus struct {
 	Scheduled bool // backups are created automatically
 	Expected  bool // a backup has been recorded
-	// Checked is false until the target has been checked, and on a node that cannot reach it.
+	// Checked reports whether this node has checked the backup target. It stays false if only other nodes have the
+	// target configured.
 	Checked bool
 	Latest  time.Time // time of the latest retrievable backup; zero if none
 	OnHost  bool      // the target is a directory on the host's own disk
@@ -32,7 +34,8 @@ type BackupStatus struct {
 	Warnings []Problem
 }
 
-// BackupStatus compares the result of the last check with the current keys. It does not contact other nodes or targets.
+// BackupStatus reports the result of the last check of the backup targets, and warns if keys in use are missing from
+// the latest backup. It does not contact other nodes or targets.
 func (f *Fleet) BackupStatus() BackupStatus {
 	result := f.lastCheck()
 	s := BackupStatus{Scheduled: f.activeSchedule() != nil, Expected: result == nil || result.expected != nil}

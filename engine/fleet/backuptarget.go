@@ -14,8 +14,9 @@ import (
 type BackupTarget struct {
 	Name    string
 	Storage backup.Target
-	Node    string // the node that owns this read-only directory; empty if local
-	// Problem is set if the other node's backups could not be listed. Storage must not be used in that case.
+	Node    string // set if this is a read-only directory on another node
+	// Problem is set if the target belongs to another node and its backups could not be listed. Storage must not be
+	// used in that case.
 	Problem string
 }
 
@@ -25,7 +26,8 @@ var errNoBackupTarget = fault.New(fault.Unavailable, opBackup,
 var errNoBackup = fault.New(fault.NotFound, opBackup,
 	"backup not found in this node's targets or in the backup directories of reachable nodes")
 
-// target returns the target with the given name. An empty name selects the only target, or else the schedule's target.
+// target returns the backup target with the given name. If name is empty, it returns the only configured target or, if
+// there are several, the target of the backup schedule.
 func (f *Fleet) target(name string) (*BackupTarget, error) {
 	if f.config.Archive == nil || len(f.config.Targets) == 0 {
 		return nil, errNoBackupTarget

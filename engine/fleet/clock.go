@@ -17,9 +17,10 @@ import (
 
 const (
 	opClock = "engine.clock"
-	// maxWaitingPeriod is an upper bound on the waiting period of any scheduled deletion. The reference time is the
-	// clock guard's estimate of the current time, which ignores jumps of the system clock. A deletion that is due more
-	// than maxWaitingPeriod after the reference time must have been scheduled after the jump.
+	// maxWaitingPeriod is an upper bound on the waiting period of any scheduled deletion. ConfirmClock uses it after a
+	// forward jump of the system clock to find the deletions that were scheduled before the jump. A deletion that is
+	// due more than maxWaitingPeriod after the reference time (an estimate of the current time that ignores the jump)
+	// must have been scheduled after the jump.
 	maxWaitingPeriod = 366*24*time.Hour + clock.MaxGap
 )
 
@@ -44,8 +45,8 @@ func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
 // ConfirmClock marks this node's system clock as trusted after a jump. Other nodes whose clocks agree adopt the
 // confirmation through SyncClock. If the clock is already trusted, nothing changes.
 //
-// After a forward jump, scheduled deletions are postponed so that they keep their remaining waiting time. The clock may
-// have been behind when they were scheduled.
+// After a forward jump, scheduled deletions are postponed by the size of the jump. Otherwise, a deletion that was
+// scheduled while the clock was behind would lose part of its waiting period.
 func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	r := c.Begin(rbac.ConfirmClock)
 	r.Resource = f.config.NodeID
@@ -78,8 +79,8 @@ func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	})
 }
 
-// postponeDeletions delays scheduled deletions by the size of a forward clock jump, which is the amount by which the
-// system clock is ahead of the clock guard's reference time.
+// postponeDeletions delays scheduled deletions by the size of a forward jump of the system clock, so that they keep
+// their remaining waiting time.
 func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *directory.User, now clock.Reading) error {
 	if err := f.replica.Barrier(ctx); err != nil {
 		return err

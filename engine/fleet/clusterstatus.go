@@ -38,7 +38,7 @@ type ClusterStatus struct {
 	Quorum  Quorum
 	// FaultTolerance describes how many node failures the cluster can tolerate, and any action to take.
 	FaultTolerance string
-	// Upgrade describes an unfinalized upgrade. It is nil if there is none.
+	// Upgrade describes a cluster protocol upgrade that has not been finalized yet. It is nil if there is none.
 	Upgrade *Upgrade
 	// Notices lists conditions that require operator action.
 	Notices       []Notice
@@ -174,8 +174,8 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 // Agreement is the result of comparing the nodes' state digests.
 type Agreement string
 
-// Agreement values. Unknown means that no difference was found, but some nodes were unreachable or at different Raft
-// indexes.
+// Results of comparing the nodes' state digests. Unknown means that no difference was found, but some nodes were
+// unreachable or at different Raft indexes.
 const (
 	Agree   Agreement = "equal"
 	Differ  Agreement = "different"

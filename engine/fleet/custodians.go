@@ -16,8 +16,8 @@ import (
 
 const opCustodians = "engine.custodians"
 
-// RecoveryBlob is the name of the blob in a backup manifest that holds the master keys wrapped for the key custodians.
-// Its data is a directory.Custodians, encoded with command.Marshal.
+// RecoveryBlob is the name of the backup manifest entry that holds the master keys, wrapped under the key custodians'
+// recovery key. The entry's data is a directory.Custodians, encoded with command.Marshal.
 const RecoveryBlob = "custodians"
 
 // SetCustodians replaces the key custodians, who hold shares of the recovery key from a key ceremony. The HSM wraps the
@@ -50,8 +50,8 @@ func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *director
 	return &next, nil
 }
 
-// wrapForCustodians wraps the keys of generation 1 and of every active, unretired generation under the custodians'
-// public key.
+// wrapForCustodians wraps the master keys under the custodians' public recovery key. It includes generation 1 and every
+// later generation that has been activated and not retired.
 func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians) ([]directory.CustodianKeys, error) {
 	if f.config.Keys == nil {
 		return nil, errClusterUnavailable
@@ -83,8 +83,9 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	return list, nil
 }
 
-// addCustodianProof returns the wrapped keys t of master key generation m, with a proof that they were wrapped by a
-// node that holds generation 1. It fails if the check values in t differ from those that the cluster recorded for m.
+// addCustodianProof takes t, the wrapped keys of master key generation m, and adds a proof that the node that wrapped
+// them also holds the generation 1 master key. It fails if the check values in t differ from those that the cluster
+// recorded for m.
 func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
 	if !t.Check.Equal(&m.Check) {
 		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("master key generation %d in "+

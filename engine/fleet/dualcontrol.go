@@ -32,7 +32,8 @@ func dualControl(view usecase.View, at int64) directory.DualControl {
 	return p
 }
 
-// secondApproverError denies an operation under dual control and lists the operators who can approve it.
+// secondApproverError returns the error for an operation that needs a second approver. The error lists the operators
+// who can approve it.
 func secondApproverError(p directory.DualControl, u *directory.User, what, next string) error {
 	var names []string
 	for _, o := range p.SecondApprovers(u) {
@@ -61,7 +62,7 @@ func (f *Fleet) requireRestoreApproval(ctx context.Context, u *directory.User, r
 		switch {
 		case !r.Restore || r.Backup != run.Backup:
 		case r.Succeeded():
-			since = r.At // the earlier request has been used
+			since = r.At // earlier requests were used up by this restore
 		case r.AskedBy != "" && r.Forced == forced:
 			asked = append(asked, r)
 		}

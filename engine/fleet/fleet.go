@@ -42,7 +42,8 @@ type Config struct {
 	// Nodes and Keys are required for other nodes to join the cluster.
 	Nodes Nodes
 	Keys  KeyExporter
-	// Standalone returns the member record of a node without a cluster port. It is nil on any other node.
+	// Standalone returns the member record of a standalone node, which has no port for peer connections. The field is
+	// nil on any other node.
 	Standalone func() directory.Member
 	// MasterKeys is required for master key rotation.
 	MasterKeys MasterKeyStore
@@ -52,18 +53,18 @@ type Config struct {
 	Targets []BackupTarget
 	Version string
 	// NodeInfo collects the node-local status of every active member, including this node. Unreachable members are
-	// omitted. It may be nil.
+	// omitted. NodeInfo may be nil.
 	NodeInfo func(ctx context.Context) []NodeInfo
-	// Authority returns the current DER certificate of the cluster CA, which is renewed outside the Raft log. If it is
-	// nil, the certificate in the cluster record is used.
+	// Authority returns the current DER certificate of the cluster CA. That certificate is renewed outside the Raft
+	// log, so the copy in the cluster record may be older. If Authority is nil, the copy in the cluster record is used.
 	Authority func() []byte
 	// NewAuthority creates a new CA for API certificates. It is required for CA rotation.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
 	// RemoteTargets returns the backup directories of the other nodes as read-only targets. A node that could not be
-	// queried has an entry with Problem set. It may be nil.
+	// queried has an entry with Problem set. RemoteTargets may be nil.
 	RemoteTargets func(ctx context.Context) []BackupTarget
-	// Seal seals the given nodes on behalf of the user with ID by. It returns one error per node, which is nil on
-	// success.
+	// Seal makes the given nodes log out of their HSMs and zeroize their keys. The argument by is the ID of the
+	// requesting user. Seal returns one error per node, which is nil on success.
 	Seal func(ctx context.Context, ids []string, by string) []error
 	// Shutdown stops nodes as part of a cluster shutdown. It has the same arguments and results as Seal.
 	Shutdown func(ctx context.Context, ids []string, by string) []error

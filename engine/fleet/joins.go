@@ -20,7 +20,8 @@ import (
 // JoinLifetime is how long a join request remains valid, including the wait for approval and the key transfer.
 const JoinLifetime = 24 * time.Hour
 
-// minFingerprint is the minimum number of fingerprint hex digits (64 bits) that an operator must provide.
+// minFingerprint is how many hex digits of a joining node's fingerprint an operator must provide to approve the join.
+// Sixteen digits are 64 bits.
 const minFingerprint = 16
 
 // joinPollRate limits how often a node may poll the status of its join request.
@@ -321,7 +322,7 @@ func (f *Fleet) decidedJoin(id string, err error) (JoinInfo, error) {
 	}
 	j := f.replica.View().Join(id)
 	if j == nil {
-		return JoinInfo{}, errNoJoin // expired and since removed by a later request
+		return JoinInfo{}, errNoJoin // the request has expired and been removed
 	}
 	return joinInfo(j), nil
 }

@@ -17,7 +17,8 @@ import (
 type MasterKeys struct {
 	Active uint32          // the cluster's active generation
 	List   []MasterKeyInfo // sorted by generation
-	// NextStep describes the required operator action or the nodes being waited for. It is empty if nothing is pending.
+	// NextStep tells the operator what to do, or which nodes a rotation is waiting for. It is empty if nothing is
+	// pending.
 	NextStep string
 }
 
@@ -30,23 +31,25 @@ type MasterKeyInfo struct {
 	Check             []byte // key check value; empty until the key is generated
 	BeganAt, ActiveAt int64
 	RetiredAt         int64 // 0 unless the generation is retired
-	Abandoned         bool  // retired without deleting its keys
+	Abandoned         bool  // retired without deleting its keys from the HSMs
 	Nodes             []MasterKeyNode
-	// Versions is the number of key versions that depend on the generation. Needs counts all dependent records by kind.
+	// Versions is the number of key versions that depend on this master key generation. Needs counts all dependent
+	// records by kind.
 	Versions int
 	Needs    []MasterNeed
-	// Removed lists the removed nodes whose HSMs may still hold the generation.
+	// Removed lists the removed nodes whose HSMs may still hold this master key generation.
 	Removed []string
 }
 
-// MasterNeed counts the records of one kind that depend on a generation.
+// MasterNeed counts the records of one kind that depend on a master key generation.
 type MasterNeed struct {
 	keys.Need
 
 	Count int
 }
 
-// needsOf returns the dependents of a generation, sorted by kind and state, and the number of key versions among them.
+// needsOf returns the counts of the records that depend on a master key generation, sorted by kind and state. It also
+// returns how many of those records are key versions.
 func needsOf(found map[keys.Need]int) (list []MasterNeed, versions int) {
 	for need, count := range found {
 		list = append(list, MasterNeed{need, count})
@@ -58,7 +61,8 @@ func needsOf(found map[keys.Need]int) (list []MasterNeed, versions int) {
 	return list, versions
 }
 
-// MasterKeyNode reports whether an active member holds a generation. Trouble is the node's error, if any.
+// MasterKeyNode reports whether an active member's HSM holds a master key generation. Trouble is the node's error, if
+// any.
 type MasterKeyNode struct {
 	ID, Name string
 	Holds    bool
@@ -103,7 +107,7 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 				continue
 			}
 			one := MasterKeyNode{ID: member.ID, Name: name, Holds: m == first || m.Held(member.ID)}
-			if member.ID == f.config.NodeID && m.Live() && f.lacksMasterKey(m) { // the loss may not be recorded yet
+			if member.ID == f.config.NodeID && m.Live() && f.lacksMasterKey(m) { // the key's loss may not be recorded yet
 				one.Holds = false
 			}
 			if i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == member.ID }); i >= 0 {
@@ -131,7 +135,7 @@ func (k *MasterKeys) nextStep() string {
 			return step
 		}
 	}
-	if _, failures := k.List[0].progress(); len(failures) > 0 { // every generation lists a node's failed steps
+	if _, failures := k.List[0].progress(); len(failures) > 0 { // all generations list the same failures
 		return strings.Join(failures, ". ")
 	}
 	for i := range k.List { // report only the first match
@@ -143,7 +147,7 @@ func (k *MasterKeys) nextStep() string {
 	return ""
 }
 
-// progress returns the names of the nodes that lack the generation, and the failures that nodes report.
+// progress returns the names of the nodes that lack this master key generation, and the errors that nodes report.
 func (m *MasterKeyInfo) progress() (waiting, failures []string) {
 	for _, n := range m.Nodes {
 		if !n.Holds {

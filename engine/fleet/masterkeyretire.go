@@ -18,9 +18,10 @@ import (
 
 // RetirementSpec holds the options for retiring a master key generation.
 type RetirementSpec struct {
-	// LoseBackups proceeds even if backups depend, or may depend, on the generation.
+	// LoseBackups retires the master key generation even if backups depend, or may depend, on it.
 	LoseBackups bool
-	// DeleteInherited confirms the deletion of keys that another cluster created or may have created.
+	// DeleteInherited confirms that the generation's keys may be deleted from the HSM even if another cluster created
+	// them or may have created them.
 	DeleteInherited bool
 	// Abandon retires the generation without deleting its keys from the HSMs. If no node holds the generation anymore,
 	// it can be abandoned even while records depend on it.
@@ -75,7 +76,8 @@ func (f *Fleet) RetireMasterKey(
 	return f.masterKeys(ctx), nil
 }
 
-// checkRetirement rejects the retirement of a generation that is still in use, with an error that lists its dependents.
+// checkRetirement returns an error if a master key generation cannot be retired. If records still depend on the
+// generation, the error lists them.
 func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*directory.MasterKey, error) {
 	view := f.replica.View()
 	conflict := func(format string, args ...any) (*directory.MasterKey, error) {
@@ -151,9 +153,9 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 		"retire the key without deleting it, or --delete-inherited if that cluster no longer exists", m.Generation))
 }
 
-// inherited reports whether master key generation m came from another cluster's backup. Member records are never
-// deleted, and a restore does not bring them over. The generation is therefore inherited exactly if the node that
-// created it has no member record here.
+// inherited reports whether master key generation m came from another cluster's backup. That is the case exactly if the
+// node that created m has no member record in this cluster, because member records are never deleted and a restore does
+// not import them.
 func inherited(view usecase.View, m *directory.MasterKey) bool { return view.Member(m.Maker) == nil }
 
 // String returns the count and kind of the dependents, such as "3 data-key (active)".
@@ -206,11 +208,13 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 		sameKeys := bytes.Equal(b.Manifest.MasterKCV, view.Cluster().MasterKCV)
 		mayHave := m.ActiveAt <= at && at <= left && sameKeys
 		own := b.Manifest.Cluster == view.Cluster().ID
-		// Backups of the cluster that this one was restored from follow a different timeline, so each of them is read.
+		// If this cluster was restored from another one, the timestamps of that cluster's backups do not show which
+		// master keys they need, so the contents of each are checked.
 		unknown := at > left && (readLater || !own) || readAll && !mayHave
 		if !opens && sameKeys && unknown && (own || inherited(view, m)) {
-			// Derived and HSM-protected keys depend on a generation until they are destroyed, which only the contents
-			// of a backup reveal. Once a backup has no such keys, no later backup has any.
+			// Derived and HSM-protected keys depend on a master key generation until they are destroyed. Only the
+			// contents of a backup show whether it still has such keys. Once one backup has none, later backups have
+			// none either and need not be read.
 			var err error
 			if mayHave, err = f.backupNeeds(ctx, b.ID, m.Generation); err != nil {
 				return conflict("backup %s may need this master key but cannot be read: %s; delete the backup", b.ID, errorDetail(err))
@@ -245,7 +249,7 @@ func (f *Fleet) timestampsInOrder(m *directory.MasterKey, list BackupList) bool 
 	return true
 }
 
-// backupNeeds reports whether a backup contains keys that depend on a generation.
+// backupNeeds reports whether a backup contains keys that depend on a master key generation.
 func (f *Fleet) backupNeeds(ctx context.Context, id string, generation uint32) (bool, error) {
 	dest, err := f.locate(ctx, id, "")
 	if err != nil {
@@ -256,15 +260,15 @@ func (f *Fleet) backupNeeds(ctx context.Context, id string, generation uint32) (
 		return false, storageFault(err)
 	}
 	for need := range state.MasterNeeds(manifest.CreatedAt.UnixMilli())[generation] {
-		if need.What != keys.NeedDisk && need.What != keys.NeedImport { // neither survives a restore
+		if need.What != keys.NeedDisk && need.What != keys.NeedImport { // these dependencies do not survive a restore
 			return true, nil
 		}
 	}
 	return false, nil
 }
 
-// replacedAt returns the activation time of the next generation with the same owner (cluster or tenant), or 0 if there
-// is none.
+// replacedAt returns when the given master key generation was replaced, which is the activation time of the next
+// generation with the same owner (cluster or tenant). It returns 0 if there is no such generation.
 func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 {
 	for _, m := range list {
 		if m.Tenant == before.Tenant && m.Generation > before.Generation && m.ActiveAt != 0 {

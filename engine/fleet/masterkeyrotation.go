@@ -20,13 +20,13 @@ type RotationSpec struct {
 	// RotateKeys also creates a new version of every context key and named key after the rotation. If Tenant is set,
 	// only that tenant's keys are rotated.
 	RotateKeys bool
-	// Generation is the number of the new master key generation. If the HSM already has keys with that number that are
-	// not tagged with the cluster that created them, those keys are used. Zero means the next number that no cluster
-	// has used.
+	// Generation is the number of the new master key generation. Zero selects the next number that no cluster has used.
+	// If an operator has already provisioned keys with this number in the HSM (they carry no tag of a creating
+	// cluster), the rotation uses those keys.
 	Generation uint32
 }
 
-// maxSkipped limits how many generation numbers one rotation may skip, because the supply of numbers is finite.
+// maxSkipped limits how many master key generation numbers one rotation may skip, so that the numbers cannot be used up.
 const maxSkipped = 1000
 
 // RotateMasterKey starts a master key rotation. This node's HSM generates the new keys, and ReconcileMasterKeys
@@ -64,7 +64,8 @@ func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotatio
 	return f.masterKeys(ctx), nil
 }
 
-// planRotation returns the number of the new generation, or the reason why this node cannot complete the rotation.
+// planRotation returns the number of the new master key generation, or an error if this node cannot complete the
+// rotation.
 func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected uint32) (uint32, error) {
 	if m := pendingRotation(view); m != nil {
 		return m.Generation, nil // the state machine decides whether the rotation may restart
@@ -104,7 +105,7 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 		return 0, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
 	remoteTargets := f.peerGenerations(ctx)
-	var untagged uint32 // the first generation that needs the operator's decision
+	var untagged uint32 // first number with keys of unknown origin
 	for generation := max(next, selected); generation <= next+maxSkipped; generation++ {
 		creator, err := f.config.MasterKeys.MasterKeyCreator(ctx, generation)
 		if creator == keys.NoObjects && remoteTargets[generation] {
@@ -154,8 +155,8 @@ func needsVersion4(what string) error {
 		"'cryptoserve cluster finalise 4'")
 }
 
-// CancelRotation cancels the rotation in progress. Nothing is encrypted under the new generation yet, so the nodes
-// delete any of its keys that this cluster created.
+// CancelRotation cancels the master key rotation in progress. Nothing is encrypted under the new generation yet, so the
+// nodes delete its keys from their HSMs, provided that this cluster created them.
 func (f *Fleet) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
 	r := c.Begin(rbac.CancelRotation)
 	err := f.base.ChangeAs(ctx, c, &r, rbac.CancelRotation, func(*directory.User) (command.Command, error) {

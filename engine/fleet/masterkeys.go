@@ -22,24 +22,24 @@ import (
 // MasterKeyStore manages the master key generations in this node's HSM. A generation is one numbered version of a
 // master key, together with its wrapping keys.
 type MasterKeyStore interface {
-	// MasterKeys returns the check values of every generation loaded from the HSM. FindMasterKeys searches the HSM for
-	// generations that another node or an operator has added and that are not loaded yet.
+	// MasterKeys returns the check values of every master key generation loaded from the HSM. FindMasterKeys searches
+	// the HSM for generations that are not loaded yet, such as those added by another node or an operator.
 	MasterKeys() map[uint32]directory.KeyCheckValues
 	FindMasterKeys(ctx context.Context) error
-	// GenerateMasterKey generates the keys of a generation, reusing any that already exist.
+	// GenerateMasterKey generates the keys of a master key generation in the HSM, reusing any that already exist.
 	GenerateMasterKey(ctx context.Context, generation uint32) error
-	// RequestMasterKey generates a transfer key pair and returns a request, signed by the node key, for another node to
-	// wrap the generation under its public key.
+	// RequestMasterKey generates a transfer key pair and returns a request that is signed by the node key. The request
+	// asks another node to wrap the master key generation under the public transfer key.
 	RequestMasterKey(ctx context.Context, generation uint32) (directory.MasterRequest, error)
-	// WrapMasterKey wraps a generation under the public key in a request. ReceiveMasterKey unwraps the result into the
-	// requesting node's HSM.
+	// WrapMasterKey wraps the keys of a master key generation under the public key in a request. ReceiveMasterKey
+	// unwraps the result into the requesting node's HSM.
 	WrapMasterKey(ctx context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error)
 	ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error
-	// DropMasterKey deletes a generation that was retired. DiscardMasterKey deletes the keys that this cluster created
-	// for a canceled rotation.
+	// DropMasterKey deletes a retired master key generation from the HSM. DiscardMasterKey deletes the keys that this
+	// cluster created for a canceled rotation.
 	DropMasterKey(ctx context.Context, generation uint32) error
 	DiscardMasterKey(ctx context.Context, generation uint32) error
-	// MasterKeyCreator reports which cluster created the HSM's objects of a generation.
+	// MasterKeyCreator reports which cluster created the keys of a master key generation in the HSM.
 	MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error)
 	// InheritedKeys reports whether the cluster started with another cluster's master key.
 	InheritedKeys() bool
@@ -67,14 +67,15 @@ type masterKeyState struct {
 	stall    atomic.Pointer[rotationStall]     // the last result of WatchRotation
 }
 
-// generationProgress is this node's progress with one generation. Generations fail and retry independently.
+// generationProgress tracks this node's attempts to obtain, distribute or delete one master key generation. Each
+// generation fails and is retried independently.
 type generationProgress struct {
-	beganAt, retiredAt int64 // copied from the record; a change resets the progress
+	beganAt, retiredAt int64 // from the MasterKey record; a change resets this struct
 
 	failure     string
 	failedAt    time.Time
 	searchedAt  time.Time // when the HSM was last searched for the missing keys
-	requestedAt time.Time // when a peer's unserved request was first seen
+	requestedAt time.Time // when a peer's unanswered key request was first seen
 	discarded   bool
 }
 
@@ -82,7 +83,8 @@ type generationProgress struct {
 // that a backward clock step does not extend the delay.
 func (f *Fleet) withinRetryDelay(t time.Time) bool { return f.now().Sub(t).Abs() < masterKeyRetryDelay }
 
-// masterResource returns the audit resource name of a generation, including the owning tenant, if any.
+// masterResource returns the name of a master key generation in audit records. The name includes the owning tenant, if
+// any.
 func masterResource(generation uint32, tenant string) string {
 	if tenant == "" {
 		return fmt.Sprint(generation)
@@ -136,7 +138,7 @@ func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 	f.masters.failures.Store(&failures)
 }
 
-// awaitsTransfer reports whether this node lacks an unretired generation that another member can send.
+// awaitsTransfer reports whether this node lacks the unretired master key generation m and another member can send it.
 func (f *Fleet) awaitsTransfer(m *directory.MasterKey) bool {
 	return m.RetiredAt == 0 && !f.hasMasterKey(m) && f.heldByPeer(f.replica.View(), m)
 }
@@ -182,7 +184,8 @@ func (f *Fleet) proposeStep(
 	return f.base.Change(ctx, c, &r, action, func() (command.Command, error) { return cmd, nil })
 }
 
-// superseded adds errSuperseded to an error from proposeStep if the error indicates a lost race.
+// superseded marks an error from proposeStep with errSuperseded if it indicates that the state or the leader changed
+// before the command was applied.
 func superseded(err error) error {
 	if kind := fault.Of(err); kind == fault.NotLeader || kind == fault.Conflict || kind == fault.NotFound {
 		return errors.Join(errSuperseded, err)
@@ -195,7 +198,7 @@ func isActive(view usecase.View, node string) bool {
 	return member != nil && member.Status == directory.MemberActive
 }
 
-// holdersOf returns the IDs of the active members that have a generation, in order.
+// holdersOf returns the IDs of the active members that hold master key generation m, in the order of m.Holders.
 func holdersOf(view usecase.View, m *directory.MasterKey) (ids []string) {
 	for _, h := range m.Holders {
 		if h.HeldAt != 0 && isActive(view, h.Node) {
@@ -205,12 +208,13 @@ func holdersOf(view usecase.View, m *directory.MasterKey) (ids []string) {
 	return ids
 }
 
-// heldByPeer reports whether another active member has a generation.
+// heldByPeer reports whether another active member holds master key generation m.
 func (f *Fleet) heldByPeer(view usecase.View, m *directory.MasterKey) bool {
 	return slices.ContainsFunc(holdersOf(view, m), func(id string) bool { return id != f.config.NodeID })
 }
 
-// hasMasterKey reports whether this node's HSM has a generation with the recorded check values.
+// hasMasterKey reports whether this node's HSM holds master key generation m, with the check values that the cluster
+// recorded.
 func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
 	check, there := f.config.MasterKeys.MasterKeys()[m.Generation]
 	return there && check.Equal(&m.Check)
@@ -249,7 +253,8 @@ func (f *Fleet) ensureMasterKey(
 	return superseded(f.proposeTransferStep(ctx, m, self, "held", hold))
 }
 
-// fetchMasterKey takes the next step to obtain an existing generation that this node's HSM lacks.
+// fetchMasterKey takes the next step to obtain master key generation m, which was already generated but is missing from
+// this node's HSM.
 func (f *Fleet) fetchMasterKey(
 	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
@@ -276,7 +281,7 @@ func (f *Fleet) fetchMasterKey(
 		err := store.ReceiveMasterKey(ctx, m.Generation, h.Transfer)
 		if kind := fault.Of(err); kind != fault.Malformed && kind != fault.Unavailable {
 			return err
-		} // otherwise it was wrapped for a key pair that the HSM no longer has
+		} // the transfer key pair is no longer in the HSM, so request the key again
 	case h != nil && h.Request != nil:
 		return nil // waiting for another node to wrap the key
 	}
@@ -344,9 +349,9 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 	return superseded(f.proposeStep(ctx, rbac.ActivateMasterKey, masterResource(m.Generation, m.Tenant), "", activate))
 }
 
-// shouldTakeOver reports whether this node should answer the pending requests for an active master key generation. The
-// leader normally does so, but it may lack the keys itself. The nodes that hold the generation take over one after
-// another, masterKeyTakeoverDelay apart.
+// shouldTakeOver reports whether this node should answer other nodes' pending requests for an active master key
+// generation. The leader normally answers them, but it may lack the generation itself. While a request stays
+// unanswered, the nodes that hold the generation step in one after another, at intervals of masterKeyTakeoverDelay.
 func (f *Fleet) shouldTakeOver(view usecase.View, m *directory.MasterKey, s *generationProgress) bool {
 	unanswered := slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
 		return h.Request != nil && h.Transfer == nil && isActive(view, h.Node)
@@ -362,8 +367,8 @@ func (f *Fleet) shouldTakeOver(view usecase.View, m *directory.MasterKey, s *gen
 	return f.now().Sub(s.requestedAt).Abs() >= time.Duration(turn)*masterKeyTakeoverDelay
 }
 
-// wrapMasterForCustodians wraps a generation for the custodians, if any, so that they can also decrypt backups
-// encrypted under it.
+// wrapMasterForCustodians wraps master key generation m for the key custodians, if there are any, so that they can also
+// recover backups that are encrypted under m.
 func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, m *directory.MasterKey, leads bool) error {
 	now := view.Custodians()
 	if now == nil || now.Has(m) || !f.isKeyDistributor(view, m, leads) {
@@ -384,9 +389,9 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	return superseded(f.proposeStep(ctx, rbac.SetCustodians, now.ID, "", set))
 }
 
-// isKeyDistributor reports whether this node is responsible for sending master key generation m to other nodes. Once
-// the generation is active, the leader is responsible. Until then, the node that created it is responsible, or the
-// first node that holds it if the creator was removed.
+// isKeyDistributor reports whether this node is responsible for sending master key generation m to other nodes. Once m
+// is active, the leader is responsible. Until then, the node that created m is responsible. If that node was removed,
+// the first node that holds m takes its place.
 func (f *Fleet) isKeyDistributor(view usecase.View, m *directory.MasterKey, leads bool) bool {
 	switch {
 	case m.ActiveAt != 0:
@@ -397,8 +402,8 @@ func (f *Fleet) isKeyDistributor(view usecase.View, m *directory.MasterKey, lead
 	return slices.Index(holdersOf(view, m), f.config.NodeID) == 0
 }
 
-// verifyMasterRequest rejects a request that is not signed by the member's node key, whose fingerprint was verified
-// when the node joined.
+// verifyMasterRequest rejects a request for a master key unless it is signed by the member's node key. An operator
+// verified the fingerprint of the node key when the node joined.
 func verifyMasterRequest(view usecase.View, member *directory.Member, generation uint32, in *directory.MasterRequest) error {
 	key, err := directory.ParseNodeKey(in.NodeKey)
 	digest := in.Digest(view.Cluster().ID, member.ID, generation)

@@ -13,15 +13,16 @@ import (
 )
 
 const (
-	// rotationNodeWait is how long a rotation waits for an unreachable node before it counts as stalled.
+	// rotationNodeWait is how long a master key rotation waits for an unreachable node before it is reported as stalled.
 	rotationNodeWait = 30 * time.Second
-	// rotationWait is how long a rotation may run without a reported failure before it counts as stalled.
+	// rotationWait is how long a master key rotation may run before it is reported as stalled even though no node
+	// reports a failure.
 	rotationWait = 5 * time.Minute
 
 	stalledAdvice = "Fix the cause and the rotation resumes automatically, or run 'cryptoserve cluster cancel-rotation'."
 )
 
-// lostAdvice returns recovery instructions for a generation that no node holds.
+// lostAdvice returns recovery instructions for a master key generation that no node holds.
 func lostAdvice(generation uint32, protects bool, tenant string) string {
 	advice := "Restore the key from an HSM backup; the nodes find it automatically. If no copy exists, "
 	if protects {
@@ -31,7 +32,8 @@ func lostAdvice(generation uint32, protects bool, tenant string) string {
 	return advice + fmt.Sprintf("run 'cryptoserve cluster retire-master-key %d --abandon --yes'.", generation)
 }
 
-// MasterKeyProblem returns this node's master key reconciliation errors, or "" if there are none.
+// MasterKeyProblem returns the errors that this node encountered while obtaining, sending or deleting master keys, or
+// "" if there are none.
 func (f *Fleet) MasterKeyProblem() string {
 	failures := f.masters.failures.Load()
 	if failures == nil {
@@ -40,7 +42,8 @@ func (f *Fleet) MasterKeyProblem() string {
 	return strings.Join(slices.Compact(slices.Sorted(maps.Values(*failures))), "; ")
 }
 
-// lacksMasterKey reports whether this node's HSM is loaded and does not have a generation.
+// lacksMasterKey reports whether master key generation m is missing from this node's HSM. It returns false if no keys
+// have been loaded from the HSM yet.
 func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
 	return m.Generated() && m.Generation > 1 && f.config.MasterKeys != nil && !f.hasMasterKey(m) &&
 		len(f.config.MasterKeys.MasterKeys()) > 0
@@ -72,7 +75,7 @@ func (f *Fleet) MissingMasterKey() *Problem {
 			urgent = view.Protects(m)
 			tenant := ""
 			if m.Tenant != "" {
-				tenant = "TENANT" // status is public; 'cluster master-key' shows the name
+				tenant = "TENANT" // the status is public, so it must not name the tenant
 			}
 			next = fmt.Sprintf("No node has generation %d. ", m.Generation) + lostAdvice(m.Generation, urgent, tenant)
 		}
@@ -91,7 +94,7 @@ func (f *Fleet) MissingMasterKey() *Problem {
 	}
 }
 
-// pendingRotation returns the generation whose rotation is in progress, or nil.
+// pendingRotation returns the new master key generation of the rotation in progress, or nil.
 func pendingRotation(view usecase.View) *directory.MasterKey {
 	if list := view.MasterKeys(); len(list) > 0 && list[len(list)-1].Pending() {
 		return list[len(list)-1]

@@ -151,7 +151,8 @@ type RemovalSpec struct {
 	Reason string // written to the node's log
 }
 
-// RemoveMember permanently removes a node. It returns once no other node accepts the removed node.
+// RemoveMember permanently removes a node from the cluster. When it returns, the other nodes no longer accept the
+// removed node as a peer.
 func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in RemovalSpec) (*directory.Member, error) {
 	r := c.Begin(rbac.RemoveMember)
 	r.Resource = id
@@ -178,8 +179,8 @@ func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in
 	return f.replica.View().Member(id), nil
 }
 
-// checkRemoval rejects the removal of a non-member, of the last member and, unless forced, of a node that the quorum
-// needs.
+// checkRemoval returns an error if the node is not a member or is the last member. Unless force is set, it also returns
+// an error if the remaining nodes would have no healthy quorum.
 func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	active := 0
 	var found *MemberInfo

@@ -13,7 +13,8 @@ import (
 // NodeInfo is the node-local status that a node reports to its peers. It is not replicated.
 type NodeInfo struct {
 	ID string
-	// HSMID identifies the node's HSM; nodes with the same HSMID share an HSM. Check holds the check values of its keys.
+	// HSMID identifies the node's HSM; nodes with the same HSMID share an HSM. Check holds the check values of the keys
+	// in that HSM.
 	HSMID        string
 	Check        directory.KeyCheckValues
 	Certificates []Certificate
@@ -34,7 +35,7 @@ type NodeInfo struct {
 
 // HSMState is the status of a node's HSM.
 type HSMState struct {
-	Profile     string   `json:"profile"` // profile of the PKCS#11 module
+	Profile     string   `json:"profile"` // name of the HSM vendor profile in use
 	Keys        string   `json:"keys"`    // full or derive-only
 	Responsive  bool     `json:"answers"`
 	Busy        int      `json:"busy"` // PKCS#11 sessions in use

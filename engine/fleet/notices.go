@@ -11,24 +11,24 @@ import (
 // Notice is a condition that requires operator action but does not affect node health.
 type Notice struct {
 	Code string
-	// Detail and NextStep are public. Names lists the affected tenants or users and is shown only to cluster
-	// administrators.
+	// Detail and NextStep may be shown to anyone. Names lists the affected tenants or users and is shown only to
+	// cluster administrators.
 	Detail, NextStep string
 	Names            []string
 }
 
-// noticeCache caches the notices. They are part of the node's status, which is read for every error response and health
-// probe.
+// noticeCache caches the result of Fleet.Notices. The notices are part of the node's status, which is read for every
+// error response and health probe, so they must be cheap to get.
 type noticeCache struct {
 	mu    sync.Mutex
 	list  []Notice
 	epoch uint64
 	at    time.Time
-	dev   bool // see SetDevelopment
+	dev   bool // omit the notices that do not apply to a development node
 }
 
-// The cached notices are recomputed after the replicated state changes, but not before they are noticeMinAge old. They
-// are always recomputed once they are noticeMaxAge old.
+// The cached notices are recomputed when the replicated state has changed, but at most once per noticeMinAge. Without a
+// change, they are recomputed after noticeMaxAge.
 const (
 	noticeMinAge = time.Second
 	noticeMaxAge = time.Minute

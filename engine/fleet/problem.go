@@ -3,7 +3,8 @@ package fleet
 // Problem is a condition that requires operator attention while the node continues to serve requests.
 type Problem struct {
 	Code string // machine-readable identifier
-	// Detail describes the problem and NextStep the fix; both are public. Reason is shown only to operators.
+	// Detail describes the problem and NextStep describes the fix; both may be shown to anyone. Reason is the
+	// underlying error and is shown only to operators.
 	Detail, NextStep, Reason string
 }
 

@@ -21,7 +21,7 @@ type NodeUpgrade struct {
 }
 
 // UpgradeNode restarts a node into the version installed on its host, which may be an older version. An empty id
-// selects this node. Unless interrupt is set, the node rejects the restart if the cluster cannot tolerate its absence.
+// selects this node. Unless interrupt is set, the node rejects the restart if the cluster would lose quorum without it.
 func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, interrupt bool) (*NodeUpgrade, error) {
 	r := c.Begin(rbac.UpgradeNode)
 	if r.Resource = id; id == "" {

@@ -21,7 +21,7 @@ type callStats struct {
 	lastErr   error // most recent failure
 }
 
-// percentile returns a latency percentile.
+// percentile returns the request latency at the given percentile, or 0 if there were no requests.
 func (c *callStats) percentile(percent int) time.Duration {
 	if len(c.latencies) == 0 {
 		return 0
@@ -30,7 +30,8 @@ func (c *callStats) percentile(percent int) time.Duration {
 	return c.latencies[min(len(c.latencies)-1, len(c.latencies)*percent/100)].Round(100 * time.Microsecond)
 }
 
-// runGoodClient encrypts until ctx is canceled, opening a new connection for every tenth request.
+// runGoodClient acts as the well-behaved client. It sends encrypt requests until ctx is canceled, and opens a new
+// connection for every tenth request.
 func runGoodClient(ctx context.Context, n *node) *callStats {
 	var c callStats
 	transport := &http.Transport{TLSClientConfig: n.tls.Clone()}

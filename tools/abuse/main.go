@@ -1,6 +1,7 @@
-// Command abuse starts a node on loopback, overloads it from one address with each scenario in turn, and measures the
-// latency of an authenticated client and the node's memory. It prints a table, and exits with 1 if the node crashed or
-// a request took more than a second.
+// Command abuse tests how a node behaves under overload. For each scenario, it starts a node on loopback and sends it
+// abusive traffic from one address. Meanwhile, it measures the node's memory and the latency of a well-behaved,
+// authenticated client. It prints a table of the results. It exits with status 1 if the node crashed, or if one of the
+// client's requests failed or took more than a second.
 //
 //	abuse -daemon bin/cryptoserved -dir .cache -seconds 60
 package main
@@ -23,7 +24,7 @@ import (
 	"time"
 )
 
-// maxLatency is the longest that an authenticated caller may wait for a response.
+// maxLatency is the longest acceptable response time for the well-behaved client. A slower response fails the scenario.
 const maxLatency = time.Second
 
 func main() {
@@ -101,7 +102,8 @@ func start(daemon, parent string, memory int) (*node, error) {
 		return nil, err
 	}
 	n := &node{dir: dir}
-	// The data limit counts all writable mappings, used or not; the extra 256 MiB are for thread stacks.
+	// The data segment limit (ulimit -d) counts all writable mappings, even unused ones, so allow an extra 256 MiB for
+	// thread stacks.
 	n.cmd = exec.Command("sh", "-c", `ulimit -d "$1"; shift; exec "$@"`, "sh", fmt.Sprint((memory+256)<<10), //nolint:gosec // the binary under test
 		daemon, "dev", "--dir", filepath.Join(dir, "node"), "--listen", "127.0.0.1:0")
 	n.cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%dMiB", memory*3/4))
@@ -157,7 +159,7 @@ func (n *node) peak() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // one list per thread
+	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // each thread lists its own children
 	if err != nil {
 		return 0, err
 	}

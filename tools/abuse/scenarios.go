@@ -34,7 +34,7 @@ var scenarios = []scenario{
 			if err != nil {
 				return nil
 			}
-			_, _ = c.Write([]byte{22, 3, 1, 2, 0, 1}) // the head of a ClientHello of 512 bytes
+			_, _ = c.Write([]byte{22, 3, 1, 2, 0, 1}) // the first bytes of a 512-byte ClientHello record
 			return c
 		})
 	}},
@@ -72,8 +72,8 @@ var scenarios = []scenario{
 	}},
 }
 
-// holdConnections keeps connections to the node open until ctx is canceled, and replaces those that the node closes.
-// The argument most is the maximum number of connections.
+// holdConnections keeps up to most connections to the node open until ctx is canceled. Once it has reached that number,
+// it continually replaces the oldest connections with new ones.
 func holdConnections(ctx context.Context, most int, open func() io.Closer) {
 	var all sync.WaitGroup
 	for range openAtOnce {
@@ -96,7 +96,8 @@ func holdConnections(ctx context.Context, most int, open func() io.Closer) {
 	all.Wait()
 }
 
-// dialAndWrite opens a TLS connection and writes to it, or returns nil if it is rejected.
+// dialAndWrite opens a TLS connection to the node and writes the given data to it. It returns nil if the connection
+// cannot be established.
 func dialAndWrite(n *node, protocol, words string) io.Closer {
 	config := n.tls.Clone()
 	if protocol != "" {
@@ -111,8 +112,8 @@ func dialAndWrite(n *node, protocol, words string) io.Closer {
 	return c
 }
 
-// streams opens an HTTP/2 connection (RFC 9113) with 100 requests and the given flow-control window, and sends part of
-// each body.
+// streams opens an HTTP/2 connection (RFC 9113) with the given initial flow-control window and starts 100 requests on
+// it. If body is positive, it sends that many bytes of each request body and leaves the requests unfinished.
 func streams(n *node, path string, window uint32, body int) io.Closer {
 	var b bytes.Buffer
 	frame := func(kind, flags byte, stream uint32, payload []byte) {

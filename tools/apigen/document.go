@@ -9,11 +9,11 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// node is a value in an OpenAPI document. Mappings keep their order, which becomes the order of struct fields. The
-// methods treat a nil node as empty.
+// node is a YAML value in an OpenAPI document. Mappings keep their key order, which determines the order of the
+// generated struct fields. The methods treat a nil node as empty.
 type node struct {
 	root    *node
-	text    string // of a scalar
+	text    string // value of a scalar
 	items   []*node
 	keys    []string
 	members map[string]*node
@@ -41,7 +41,7 @@ func newNode(value any, root *node) *node {
 		n.members = map[string]*node{}
 		for _, member := range value {
 			key := fmt.Sprint(member.Key)
-			if n.members[key] == nil { // a merge key may have supplied it already
+			if n.members[key] == nil { // a YAML merge key (<<) may have added it already
 				n.keys = append(n.keys, key)
 			}
 			n.members[key] = newNode(member.Value, n.root)
@@ -105,8 +105,8 @@ func (n *node) all() iter.Seq2[string, *node] {
 	}
 }
 
-// resolve follows references within the document. It returns the target, nil if there is none, and the last element
-// of the last reference.
+// resolve follows $ref references within the document. It returns the node that they lead to, or nil if that node does
+// not exist. The name result is the last path element of the last reference, such as a schema name.
 func (n *node) resolve() (target *node, name string) {
 	for n.str("$ref") != "" {
 		path := strings.Split(n.str("$ref"), "/")

@@ -1,8 +1,8 @@
-// Command apigen generates the types of package wire and the plain methods of package client from the OpenAPI
-// documents. Run it with 'go generate ./api/wire'.
+// Command apigen generates the types of package wire and most methods of package client from the OpenAPI documents. Run
+// it with 'go generate ./api/wire'.
 //
-// A new schema or operation needs no configuration. The overrides.yaml files of the two packages record where the Go
-// API departs from the defaults, and explain those defaults.
+// A new schema or operation needs no configuration. Each of the two packages has an overrides.yaml file that explains
+// the default mapping to Go and lists the exceptions to it.
 package main
 
 import (
@@ -51,7 +51,7 @@ func run(dir string) error {
 	return nil
 }
 
-// generate returns the source of the generated files by their paths relative to dir.
+// generate returns the contents of the generated files, keyed by path relative to dir.
 func generate(dir string) (map[string][]byte, error) {
 	types := newTypeSet()
 	methods := &methodSet{types: types}

@@ -16,7 +16,7 @@ const (
 	jsonType  = "application/json"
 )
 
-// methodConfig is client/overrides.yaml, which documents its fields.
+// methodConfig holds the contents of client/overrides.yaml. That file documents the fields.
 type methodConfig struct {
 	Skip          []string                  `yaml:"skip"`
 	Repeatable    []string                  `yaml:"repeatable"`
@@ -33,15 +33,15 @@ type methodOverride struct {
 	Note      string   `yaml:"note"`
 }
 
-// operation is one HTTP method of a path, and the Go methods that are being built for it.
+// operation is an OpenAPI operation (one HTTP method on one path), with the data needed to generate its Go methods.
 type operation struct {
 	*node
 	methodOverride
 	id, verb, path    string
-	request, response *structType // nil without a JSON object that has properties
+	request, response *structType // nil unless the body is a JSON object with properties
 
-	parameters []string // of the Go method, after the context
-	endpoint   string   // Go expression
+	parameters []string // parameters of the Go method, excluding ctx
+	endpoint   string   // Go expression for the request path
 }
 
 // methodSet builds the methods of client.Client.
@@ -76,7 +76,8 @@ func (op *operation) success() *node {
 	return response
 }
 
-// bodyType returns the struct of a request body or response, and notes that role for its doc comment.
+// bodyType returns the struct type of a request or response body. It records which operation uses the type, for the
+// type's doc comment.
 func (s *methodSet) bodyType(op *operation, body *node, suffix, role string) *structType {
 	body, _ = body.resolve()
 	t := s.types.structOf(body.get("content", jsonType, "schema"), exportedName(op.id)+suffix)
@@ -126,7 +127,8 @@ func (op *operation) paged() (paged bool, err error) {
 	for _, parameter := range op.list("parameters") {
 		parameter, _ = parameter.resolve()
 		name := parameter.str("name")
-		// The query of an operation with a JSON body belongs to its streaming form.
+		// If an operation also accepts a binary stream, its query parameters apply only to that streaming form. The
+		// generated method sends JSON and does not need them.
 		if parameter.str("in") != "query" || op.get("requestBody", "content", "application/octet-stream") != nil {
 			continue
 		}
@@ -140,7 +142,7 @@ func (op *operation) paged() (paged bool, err error) {
 
 var pathForm = regexp.MustCompile(`^` + apiPrefix + `([^{]+?)(?:/\{(\w+)\}(?:/([^{]+))?)?$`)
 
-// bindPath sets the endpoint of op and adds the parameter that it needs.
+// bindPath sets op.endpoint. If the path has a parameter, it adds a matching parameter to the Go method.
 func (s *methodSet) bindPath(op *operation) error {
 	m := pathForm.FindStringSubmatch(op.path)
 	if m == nil {
@@ -159,7 +161,8 @@ func (s *methodSet) bindPath(op *operation) error {
 	return nil
 }
 
-// resultField returns the field of the response that the method returns, or nil if it returns all of it.
+// resultField returns the response field that the generated method returns, or nil if the method returns the whole
+// response.
 func (op *operation) resultField(paged bool) (*field, error) {
 	if op.Result == "" && !paged {
 		return nil, nil
@@ -174,7 +177,8 @@ func (op *operation) resultField(paged bool) (*field, error) {
 	return nil, fmt.Errorf("its response lacks %s", cmp.Or(op.Result, "a list"))
 }
 
-// bindBody returns the parameters that make up the request body, the statements that prepare it, and its expression.
+// bindBody returns the Go source that builds the request body: the method's parameters, any statements that prepare the
+// body, and the expression for the body itself.
 func (op *operation) bindBody() (parameters []string, prologue, body string, err error) {
 	if op.request == nil {
 		return nil, "", "", nil
@@ -200,7 +204,7 @@ func (op *operation) bindBody() (parameters []string, prologue, body string, err
 	return parameters, "", goType + "{" + strings.Join(values, ", ") + "}", nil
 }
 
-// addCall writes the method that makes one request.
+// addCall generates the client method that sends a single request for op.
 func (s *methodSet) addCall(op *operation, result *field, paged bool) error {
 	parameters, prologue, body, err := op.bindBody()
 	if err != nil {
@@ -250,7 +254,7 @@ func (s *methodSet) addCall(op *operation, result *field, paged bool) error {
 	return nil
 }
 
-// addIterator writes the method that reads a list page by page.
+// addIterator generates the client method that iterates over a paginated list.
 func (s *methodSet) addIterator(op *operation, items *field) {
 	name, list := "All"+op.Name, qualified(items.goType)
 	doc := comment(op.summary(name), "It calls "+op.verb+" "+op.path+" for each page, as the caller iterates.")
@@ -259,7 +263,8 @@ func (s *methodSet) addIterator(op *operation, items *field) {
 		op.endpoint, qualified(op.response.name), list, items.name))
 }
 
-// summary returns the first sentence of a doc comment. The summary of an operation starts with a verb, as in "Lists".
+// summary returns the first sentence of the doc comment for the named method. It relies on the OpenAPI summary starting
+// with a verb, such as "Lists".
 func (op *operation) summary(name string) string {
 	text := cmp.Or(op.str("summary"), "calls the API")
 	return sentence(name + " " + strings.ToLower(text[:1]) + text[1:])
@@ -272,10 +277,10 @@ func (s *methodSet) write(doc, name string, parameters []string, results, statem
 
 var typeName = regexp.MustCompile(`\b[A-Z]\w*`)
 
-// qualified returns a type of package wire as package client spells it.
+// qualified adds the "wire." prefix to the type names in goType, for use in package client.
 func qualified(goType string) string { return typeName.ReplaceAllString(goType, "wire.$0") }
 
-// check reports the problems that were found, and overrides that no longer apply to anything.
+// check returns the errors collected so far, plus an error for each override that names an unknown operation.
 func (s *methodSet) check() error {
 	for _, id := range slices.Concat(s.config.Skip, s.config.Repeatable, slices.Sorted(maps.Keys(s.config.Methods))) {
 		if !slices.Contains(s.ids, id) {

@@ -11,7 +11,7 @@ const commentWidth = 116
 // initialisms are the words that Go names spell in capitals.
 var initialisms = strings.Fields("api ca fips id jwk jws kcv kdf mac ms oaep pci pem phi pii pin uri url us")
 
-// exportedName converts snake_case or camelCase: key_id becomes KeyID.
+// exportedName converts a snake_case or camelCase name to an exported Go name: key_id becomes KeyID.
 func exportedName(name string) string {
 	var b strings.Builder
 	for _, word := range strings.FieldsFunc(name, func(r rune) bool { return r == '_' || r == '-' }) {
@@ -23,7 +23,7 @@ func exportedName(name string) string {
 	return b.String()
 }
 
-// argumentName converts snake_case: key_id becomes keyID.
+// argumentName converts a snake_case name to a Go parameter name: key_id becomes keyID.
 func argumentName(name string) string {
 	first, rest, _ := strings.Cut(name, "_")
 	name = first + exportedName(rest)
@@ -33,7 +33,7 @@ func argumentName(name string) string {
 	return name
 }
 
-// sentence ends text with a period, unless it is empty.
+// sentence appends a period to text, unless text is empty or already ends with one.
 func sentence(text string) string {
 	if text = strings.TrimSpace(text); text == "" || strings.HasSuffix(text, ".") {
 		return text

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// typeConfig is wire/overrides.yaml, which documents its fields.
+// typeConfig holds the contents of wire/overrides.yaml. That file documents the fields.
 type typeConfig struct {
 	Names       map[string]string            `yaml:"names"`
 	Handwritten map[string][]string          `yaml:"handwritten"`
@@ -22,15 +22,16 @@ type structType struct {
 	name   string
 	schema *node
 	fields []field
-	usedIn string   // the first field of this type, as Type.Field
+	usedIn string   // first field that has this type, as Type.Field
 	roles  []string // such as "the request body of POST /api/v1/keys"
 }
 
-// field is a struct field. An embedded one has only a type, and embedded is set if that type is generated.
+// field is a field of a generated struct. An embedded field has a goType but no name. If the embedded type is also
+// generated, embedded points to it.
 type field struct {
 	name, goType string
 	property     string
-	omit         string // omitempty, omitzero or empty
+	omit         string // JSON tag option: "omitempty", "omitzero" or ""
 	doc          string
 	embedded     *structType
 }
@@ -67,8 +68,8 @@ func (s *typeSet) addSchemas(doc *node) {
 	}
 }
 
-// structOf returns the struct of a schema and defines it on first use. It returns nil for a schema without properties.
-// key names an inline schema, as Type.property.
+// structOf returns the struct type for a schema, defining it on first use. It returns nil for a schema without
+// properties. If the schema is inline and so has no name, key identifies it in the form Type.property.
 func (s *typeSet) structOf(schema *node, key string) *structType {
 	schema, ref := schema.resolve()
 	if schema.get("properties") == nil {
@@ -101,7 +102,8 @@ func (s *typeSet) structOf(schema *node, key string) *structType {
 	return t
 }
 
-// defineFields adds the entries of the type's layout, then the remaining properties in document order.
+// defineFields adds the fields of t. The entries that overrides.yaml lists under "layouts" come first, followed by the
+// remaining properties in document order.
 func (s *typeSet) defineFields(t *structType) {
 	properties, covered := t.schema.get("properties"), map[string]bool{}
 	for _, entry := range s.config.Layouts[t.name] {
@@ -163,7 +165,7 @@ func (s *typeSet) fieldOf(t *structType, property string) field {
 	return f
 }
 
-// goType returns the Go type of a schema. key is that of structOf.
+// goType returns the Go type for a schema. The key argument has the same meaning as in structOf.
 func (s *typeSet) goType(schema *node, key string) string {
 	if t := s.structOf(schema, key); t != nil {
 		return t.name
@@ -211,7 +213,8 @@ func fieldDoc(schema *node) string {
 	return doc
 }
 
-// check reports the problems that were found, and overrides that no longer apply to anything.
+// check returns the errors collected so far, plus an error for each override that names an unknown schema, type or
+// property.
 func (s *typeSet) check() error {
 	for _, key := range slices.Sorted(maps.Keys(s.config.Names)) {
 		if !s.renamed[key] {

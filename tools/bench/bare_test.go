@@ -26,11 +26,12 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// bareCommand is the hidden first argument that makes this program the bare server.
+// bareCommand is the hidden first argument that makes this binary run as the bare server, the baseline for the
+// benchmarks.
 const bareCommand = "bare"
 
-// serveBare runs the server to compare with: it leaves its CA as ca.pem in dir, prints `ready https://ADDR` like the
-// daemon and serves until the context ends.
+// serveBare runs the baseline server until ctx is canceled. Like the daemon, it writes its CA certificate to ca.pem in
+// dir and prints `ready https://ADDR`.
 func serveBare(ctx context.Context, dir string, stdout io.Writer) error {
 	certificate, err := selfSigned(filepath.Join(dir, "ca.pem"))
 	if err != nil {
@@ -51,7 +52,7 @@ func serveBare(ctx context.Context, dir string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve tells
+	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports errors
 	defer stop()
 	if _, err := fmt.Fprintf(stdout, "ready https://%s\n", listener.Addr()); err != nil {
 		return err
@@ -62,7 +63,8 @@ func serveBare(ctx context.Context, dir string, stdout io.Writer) error {
 	return nil
 }
 
-// bareAEAD returns AES-256-GCM under a new key in memory: it seals to nonce(12) || ciphertext || tag(16).
+// bareAEAD returns an AES-256-GCM AEAD with a new in-memory key. Its output is a 12-byte nonce, the ciphertext and a
+// 16-byte tag.
 func bareAEAD() (cipher.AEAD, error) {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // never fails
@@ -73,7 +75,8 @@ func bareAEAD() (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// sealJSON does the product's cryptography and nothing else of it: JSON in, one seal, JSON out.
+// sealJSON returns the baseline encrypt handler. It decodes the JSON request, encrypts the plaintext and encodes the
+// JSON response, without authentication or audit.
 func sealJSON(aead cipher.AEAD) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var req wire.EncryptRequest
@@ -82,7 +85,7 @@ func sealJSON(aead cipher.AEAD) http.Handler {
 			return
 		}
 		body, err := json.Marshal(wire.EncryptResponse{
-			Ciphertext: aead.Seal(nil, nil, req.Plaintext, req.AssociatedData), // this AEAD makes its nonces itself
+			Ciphertext: aead.Seal(nil, nil, req.Plaintext, req.AssociatedData), // the AEAD generates the nonce
 			Algorithm:  "AES-256-GCM",
 			KeyID:      "key_bench_0000000000000001",
 			Format:     4,
@@ -94,11 +97,11 @@ func sealJSON(aead cipher.AEAD) http.Handler {
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-		_, _ = w.Write(body) // the client counts what it got
+		_, _ = w.Write(body) // the client detects a truncated response
 	})
 }
 
-// selfSigned makes a P-256 certificate for 127.0.0.1 and writes it to a file.
+// selfSigned generates a self-signed P-256 certificate for 127.0.0.1 and writes it to file.
 func selfSigned(file string) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -126,15 +129,16 @@ func selfSigned(file string) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }
 
-// The bare server's streams: pieces of pieceBytes of plaintext, the last one shorter, each sealed on its own.
+// The bare server splits a stream into chunks of pieceBytes bytes of plaintext and encrypts each chunk separately. The
+// last chunk may be shorter.
 const (
 	pieceBytes  = 64 << 10
 	streamType  = "application/octet-stream"
 	jsonType    = "application/json"
-	bareExpands = 12 + 16 // nonce and tag of a piece
+	bareExpands = 12 + 16 // bytes of nonce and tag added to each chunk
 )
 
-// byType serves streams and JSON at one path.
+// byType routes a request to the stream handler or the other handler, depending on its Content-Type.
 func byType(other, stream http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Content-Type") == streamType {
@@ -145,33 +149,34 @@ func byType(other, stream http.Handler) http.Handler {
 	})
 }
 
-// sealStream answers with the body's pieces, sealed.
+// sealStream returns a handler that encrypts the request body chunk by chunk.
 func sealStream(aead cipher.AEAD) http.Handler {
 	return pieces(pieceBytes, func(dst, piece []byte) ([]byte, error) {
-		return aead.Seal(dst, nil, piece, nil), nil // this AEAD makes its nonces itself
+		return aead.Seal(dst, nil, piece, nil), nil // the AEAD generates the nonce
 	})
 }
 
-// openStream undoes it.
+// openStream returns a handler that decrypts the output of sealStream.
 func openStream(aead cipher.AEAD) http.Handler {
 	return pieces(pieceBytes+bareExpands, func(dst, piece []byte) ([]byte, error) { return aead.Open(dst, nil, piece, nil) })
 }
 
-// pieces reads a body in pieces of a size and answers with what f makes of them while it still comes.
+// pieces returns a handler that reads the request body in chunks of size bytes, transforms each chunk with f and writes
+// the result. It starts responding while the request body is still arriving.
 func pieces(size int, f func(dst, piece []byte) ([]byte, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/1.1 can
+		_ = http.NewResponseController(w).EnableFullDuplex() // always supported on HTTP/1.1
 		w.Header().Set("Content-Type", streamType)
 		in, out := make([]byte, size), make([]byte, 0, size+bareExpands)
 		for {
 			n, err := io.ReadFull(r.Body, in)
 			if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF) {
-				panic(http.ErrAbortHandler) // the client is gone
+				panic(http.ErrAbortHandler) // the client disconnected
 			}
 			if n > 0 {
 				piece, failed := f(out, in[:n])
 				if failed != nil {
-					panic(http.ErrAbortHandler) // the client misses the end
+					panic(http.ErrAbortHandler) // the client sees a truncated response
 				}
 				if _, failed = w.Write(piece); failed != nil {
 					panic(http.ErrAbortHandler)

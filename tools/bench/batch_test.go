@@ -10,11 +10,11 @@ import (
 const (
 	batchPath  = "/api/v1/crypto/batch/encrypt"
 	batchItems = 100
-	// partRounds bounds the rounds of the comparisons beside the first.
+	// partRounds is the maximum number of rounds in the batch and signature benchmarks.
 	partRounds = 5
 )
 
-// batchLoad asks to encrypt batchItems plaintexts of a size at once.
+// batchLoad returns a load of batch requests that each encrypt batchItems plaintexts of size bytes.
 func batchLoad(tb testing.TB, s *server, size int) *load {
 	in := wire.BatchEncryptRequest{Context: benchContext}
 	for range batchItems {
@@ -33,7 +33,7 @@ func batchLoad(tb testing.TB, s *server, size int) *load {
 	})
 }
 
-// batches compares the items of batches with single calls.
+// batches compares the per-item throughput of batch requests with that of single requests.
 func (s *bench) batches(b *testing.B) {
 	var rows []*row
 	for _, mode := range auditModes {

@@ -1,16 +1,22 @@
-// Package bench measures the appliance's overhead against a bare Go server that does the same cryptography. Run it with
-// `make bench`; the output is in benchstat format.
+// Package bench measures the appliance's overhead relative to a bare Go server that does the same cryptography. Run it
+// with `make bench`; the output is in benchstat format.
 //
-// BenchmarkSideBySide starts three servers: a bare TLS 1.3 server that decodes the same JSON and encrypts with
-// AES-256-GCM, without authentication or audit, and the daemon with relaxed and with strict audit. It loads them in
-// turn from 16 keep-alive connections, so that background load affects all alike, and reports the median of the
-// per-round ratios.
+// BenchmarkSideBySide starts three servers. The bare server uses TLS 1.3, decodes the same JSON and encrypts with
+// AES-256-GCM, but has no authentication or audit. The other two are the daemon in relaxed and in strict audit mode. In
+// each round, the benchmark sends requests to one server after another over 16 keep-alive connections, so that
+// background activity on the host affects all servers equally. It reports the median of the per-round throughput ratios.
 //
-// Streams are compared with the bare server, batches with single requests, signatures with the library's own time, and
-// messages of 1 KiB or more with an optimized handler that scans its JSON and reuses buffers. The benchmarks of hsm and
-// engine/format/envelope measure those parts alone. The final table compares each result with a target and a limit;
-// missing a limit fails the run.
+// Each kind of request has its own baseline:
 //
-// The load generator sends prepared bytes and parses as little as possible. It shares the cores with the servers, so
-// compare ratios between hosts, not requests/s.
+//   - Single requests and streams are compared with the bare server.
+//   - Batches are compared with single requests.
+//   - Sign requests are compared with a direct call to the signing library plus a hash request.
+//   - Messages of 1 KiB or more are compared with an optimized handler that scans the JSON instead of decoding it and
+//     reuses its buffers.
+//
+// The benchmarks in hsm and engine/format/envelope measure those packages in isolation. The final table compares each
+// result with a target and a limit. Missing a target is only reported; missing a limit fails the run.
+//
+// The load generator sends pre-encoded requests and parses as little of each response as possible. It still shares the
+// CPU cores with the servers, so compare ratios rather than requests/s across hosts.
 package bench

@@ -7,13 +7,13 @@ import (
 	"text/tabwriter"
 )
 
-// goal is what one number of the results should reach.
+// goal sets the performance target and limit for one benchmark metric.
 type goal struct {
 	name       string
-	line, unit string  // of the number, as measured has it
-	target     float64 // what is behind it is shown as missed
-	limit      float64 // what is behind it fails the run, on any machine: runs differ by less
-	atMost     bool    // target and limit are the most that is good, not the least
+	line, unit string  // keys of the metric in measured
+	target     float64 // a worse result is reported as missed
+	limit      float64 // a worse result fails the run; set beyond run-to-run noise
+	atMost     bool    // lower values are better
 }
 
 var goals = []goal{
@@ -38,11 +38,11 @@ var goals = []goal{
 	{"memory for 64 x 1 MiB", "large/memory/64-at-once", "peak-MB", 250, 400, true},
 }
 
-// measured has the metrics of each line of the results: measured["single/32B/encrypt/relaxed"]["of-bare"].
+// measured holds the results by benchmark name and unit, for example measured["single/32B/encrypt/relaxed"]["of-bare"].
 var measured = map[string]metrics{}
 
-// verdict prints each goal beside its number. It returns how many numbers are behind their limits, and the goals whose part was measured
-// and that have no number all the same.
+// verdict prints a table that compares each result with its goal. It returns the number of results that are worse than
+// their limits, and the goals that have no result even though their benchmark group ran.
 func verdict(out io.Writer, parts map[string]bool) (behind int, missing []string) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(w, "\nwhat\tmeasured\tgoal\tlimit\t\tunit")
@@ -64,7 +64,7 @@ func verdict(out io.Writer, parts map[string]bool) (behind int, missing []string
 		}
 		_, _ = fmt.Fprintf(w, "%s\t%.3g\t%g\t%g\t%s\t%s\n", g.name, value, g.target, g.limit, word, g.unit)
 	}
-	_ = w.Flush() // to the standard output
+	_ = w.Flush() // write errors are not actionable
 	return behind, missing
 }
 
@@ -75,7 +75,7 @@ func (g *goal) missedBy(value, bound float64) bool {
 	return value < bound
 }
 
-// lineOf returns how the name of a benchmark stands in goals.
+// lineOf returns the key under which a sub-benchmark's results appear in measured and goals.
 func lineOf(benchmark, name string) string {
 	_, part, _ := strings.Cut(benchmark, "/")
 	return strings.TrimPrefix(part+"/"+name, "/")

@@ -17,13 +17,15 @@ import (
 	"time"
 )
 
-// leanPath is where the bare server searches its JSON instead of decoding it, and uses its buffers again.
+// leanPath is the path of the bare server's optimized encrypt handler, which scans the JSON instead of decoding it and
+// reuses its buffers.
 const leanPath = "/lean/encrypt"
 
-// largeSizes are plaintexts in bytes.
+// largeSizes lists the plaintext sizes, in bytes, of the large-message benchmarks.
 var largeSizes = [...]int{1 << 10, 64 << 10, 1 << 20}
 
-// large compares larger plaintexts with a server that does the least for them, and looks at the memory that many at once take.
+// large compares the daemon with the bare server's optimized handler on large plaintexts. It also measures the daemon's
+// peak memory under many concurrent large requests.
 func (s *bench) large(b *testing.B) {
 	for _, size := range largeSizes {
 		lean := &row{name: "lean", load: encryptLoadAt(b, s.bare, leanPath, size)}
@@ -37,8 +39,8 @@ func (s *bench) large(b *testing.B) {
 	s.peakMemory(b, s.daemons["relaxed"], 1<<20)
 }
 
-// peakMemory has manyCallers encrypt size bytes each, again and again, and reads the most memory that the server has had since it started.
-// Callers that it refuses, for want of room, connect again.
+// peakMemory runs manyCallers clients that repeatedly encrypt size bytes, and then reports the server's peak memory
+// since it started. A client reconnects if the server rejects its request under load.
 func (s *bench) peakMemory(b *testing.B, of *server, size int) {
 	ctx, cancel := context.WithTimeout(b.Context(), time.Duration(s.rounds)*s.slice)
 	defer cancel()
@@ -62,7 +64,8 @@ func (s *bench) peakMemory(b *testing.B, of *server, size int) {
 	})
 }
 
-// retryUntilDone repeats a request until ctx ends, also when it is refused for want of room.
+// retryUntilDone repeats a request until ctx is canceled, and counts the served and rejected requests. It reconnects
+// after each rejection.
 func (l *load) retryUntilDone(ctx context.Context, served, refused *atomic.Int64) error {
 	for ctx.Err() == nil {
 		c, err := dial(ctx, l.server)
@@ -77,7 +80,7 @@ func (l *load) retryUntilDone(ctx context.Context, served, refused *atomic.Int64
 				served.Add(1)
 			}
 		}
-		_ = c.Close() // each request was answered or refused
+		_ = c.Close() // no request is in flight
 		if err != nil {
 			refused.Add(1)
 		}
@@ -85,10 +88,10 @@ func (l *load) retryUntilDone(ctx context.Context, served, refused *atomic.Int64
 	return nil
 }
 
-// leanBuffers are those of one request.
+// leanBuffers holds the reusable buffers for one request.
 type leanBuffers struct{ body, plaintext, sealed, answer []byte }
 
-// sealLean does what sealJSON does, without a copy more than that takes.
+// sealLean returns a handler that is equivalent to sealJSON but avoids unnecessary copies.
 func sealLean(aead cipher.AEAD) http.Handler {
 	buffers := sync.Pool{New: func() any { return new(leanBuffers) }}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -106,11 +109,11 @@ func sealLean(aead cipher.AEAD) http.Handler {
 			http.Error(w, "bad request", http.StatusBadRequest)
 			return
 		}
-		b.sealed = aead.Seal(b.sealed[:0], nil, b.plaintext, nil) // this AEAD makes its nonces itself
+		b.sealed = aead.Seal(b.sealed[:0], nil, b.plaintext, nil) // the AEAD generates the nonce
 		b.answer = base64.StdEncoding.AppendEncode(append(b.answer[:0], `{"ciphertext":"`...), b.sealed)
 		b.answer = append(b.answer, `","algorithm":"AES-256-GCM","key_id":"key_bench_0000000000000001","format":4,"warnings":[]}`...)
 		w.Header().Set("Content-Type", jsonType)
 		w.Header().Set("Content-Length", strconv.Itoa(len(b.answer)))
-		_, _ = w.Write(b.answer) // the client counts what it got
+		_, _ = w.Write(b.answer) // the client detects a truncated response
 	})
 }

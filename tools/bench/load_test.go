@@ -22,33 +22,33 @@ import (
 const (
 	encryptPath = "/api/v1/crypto/encrypt"
 	decryptPath = "/api/v1/crypto/decrypt"
-	// benchContext is one of the contexts that the daemon's demo application may use.
+	// benchContext is the encryption context of the benchmark requests. The daemon's demo application has access to it.
 	benchContext = "default"
-	// warmUp is the number of requests on each connection before the clock starts.
+	// warmUp is the number of requests sent on each connection before measurement starts.
 	warmUp = 20
-	// answerLimit bounds how long one answer may take.
+	// answerLimit is the timeout for one request.
 	answerLimit = 30 * time.Second
 )
 
-// load is one kind of request to one server, or work in this process.
+// load is an operation that a benchmark repeats: either a request to a server, or a function that runs in this process.
 type load struct {
 	server  *server
-	request []byte             // complete, head and body
-	check   func([]byte) error // of the first answer on each connection
+	request []byte             // the raw HTTP request, including the body
+	check   func([]byte) error // validates the first response on each connection
 
-	work func() error // without a server
+	work func() error // used instead of request if server is nil
 }
 
-// slice is what one slice of load showed.
+// slice holds the measurements from running a load for one time interval.
 type slice struct {
 	elapsed   time.Duration
-	cpu       time.Duration // of the server
+	cpu       time.Duration // CPU time used by the server
 	latencies []time.Duration
 }
 
 func (s slice) perSecond() float64 { return float64(len(s.latencies)) / s.elapsed.Seconds() }
 
-// request returns the bytes of a POST.
+// request returns a raw HTTP POST request with body encoded as JSON.
 func request(tb testing.TB, s *server, path string, body any) []byte {
 	encoded, err := json.Marshal(body)
 	if err != nil {
@@ -59,7 +59,8 @@ func request(tb testing.TB, s *server, path string, body any) []byte {
 	return append([]byte(head), encoded...)
 }
 
-// newLoad returns a load whose check decodes the answer, and wants good to find nothing wrong with it.
+// newLoad returns a load that posts body to path. The load's check function decodes the JSON response and validates it
+// with good.
 func newLoad[T any](tb testing.TB, s *server, path string, body any, good func(answer T) error) *load {
 	return &load{server: s, request: request(tb, s, path, body), check: func(body []byte) error {
 		var answer T
@@ -70,7 +71,8 @@ func newLoad[T any](tb testing.TB, s *server, path string, body any, good func(a
 	}}
 }
 
-// encryptLoad asks to encrypt size bytes. Its check wants a ciphertext that is longer than that.
+// encryptLoad returns a load that encrypts size bytes. It checks that the ciphertext is long enough to hold the
+// plaintext, a nonce and a tag.
 func encryptLoad(tb testing.TB, s *server, size int) *load {
 	return encryptLoadAt(tb, s, encryptPath, size)
 }
@@ -84,13 +86,14 @@ func encryptLoadAt(tb testing.TB, s *server, path string, size int) *load {
 	})
 }
 
-// decryptLoad asks to decrypt what the server encrypted before. Its check wants the plaintext back.
+// decryptLoad encrypts size bytes on the server once, and returns a load that decrypts the result. The load checks that
+// the original plaintext is returned.
 func decryptLoad(b *testing.B, s *server, size int) *load {
 	c, err := dial(b.Context(), s)
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer func() { _ = c.Close() }() // one request, answered
+	defer func() { _ = c.Close() }() // no request is in flight
 	body, err := c.do(encryptLoad(b, s, size).request)
 	var sealed wire.EncryptResponse
 	if err == nil {
@@ -115,8 +118,8 @@ func plaintext(size int) []byte {
 	return p
 }
 
-// run has that many workers do the load for the given time, each over a connection of its own with one request at a time. Every answer
-// must be 200.
+// run runs the load for the given duration with the given number of workers. Each worker has its own connection and
+// sends one request at a time. Any status other than 200 is an error.
 func (l *load) run(ctx context.Context, workers int, length time.Duration) (slice, error) {
 	work := slices.Repeat([]func() error{l.work}, workers)
 	cpu := func() (time.Duration, error) { return 0, nil }
@@ -127,7 +130,7 @@ func (l *load) run(ctx context.Context, workers int, length time.Duration) (slic
 			if err != nil {
 				return slice{}, err
 			}
-			defer func() { _ = c.Close() }() // the slice is over
+			defer func() { _ = c.Close() }() // the measurement is complete
 			if err := l.warm(c); err != nil {
 				return slice{}, fmt.Errorf("%s: %w", l.server.name, err)
 			}
@@ -153,7 +156,7 @@ func (l *load) run(ctx context.Context, workers int, length time.Duration) (slic
 	return slice{elapsed: elapsed, cpu: after - before, latencies: slices.Concat(latencies...)}, errors.Join(append(errs, err)...)
 }
 
-// warm sends some requests before the clock starts, and checks the first answer.
+// warm sends the warm-up requests on c and validates the first response.
 func (l *load) warm(c *conn) error {
 	for i := range warmUp {
 		body, err := c.do(l.request)
@@ -180,11 +183,11 @@ func repeat(ctx context.Context, work func() error, end time.Time) ([]time.Durat
 	return latencies, ctx.Err()
 }
 
-// conn is one keep-alive connection with a reader that does the least that HTTP/1.1 asks for.
+// conn is a keep-alive connection with a minimal HTTP/1.1 response parser.
 type conn struct {
 	net.Conn
 	r    *bufio.Reader
-	body []byte // of the last answer, used again for the next
+	body []byte // buffer for the response body, reused across requests
 }
 
 func dial(ctx context.Context, s *server) (*conn, error) {
@@ -198,7 +201,8 @@ func dial(ctx context.Context, s *server) (*conn, error) {
 
 func newConn(c net.Conn) *conn { return &conn{Conn: c, r: bufio.NewReaderSize(c, 32<<10)} }
 
-// do sends a request and returns the body of its answer, which holds until the next call. Any status but 200 is an error.
+// do sends a request and returns the response body, which is valid until the next call. Any status other than 200 is an
+// error.
 func (c *conn) do(request []byte) ([]byte, error) {
 	if err := c.SetDeadline(time.Now().Add(answerLimit)); err != nil {
 		return nil, err
@@ -223,7 +227,7 @@ func (c *conn) do(request []byte) ([]byte, error) {
 	return c.body, nil
 }
 
-// head reads the status line and the fields up to the blank line. Servers here must give a Content-Length.
+// head reads the status line and headers of a response. The response must have a Content-Length header.
 func (c *conn) head() (status, length int, err error) {
 	line, err := c.r.ReadSlice('\n')
 	if err != nil {

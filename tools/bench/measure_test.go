@@ -22,7 +22,7 @@ import (
 	"time"
 )
 
-// options are the command line of bin/bench, which is this test binary.
+// options holds the command-line flags of bin/bench, which is this package's test binary.
 type options struct {
 	daemon, out, dir    string
 	beside              string
@@ -37,7 +37,7 @@ type options struct {
 	only  map[string]bool
 }
 
-// The parts of a run, in their order.
+// The benchmark groups that --only can select, in the order in which they run.
 const (
 	partSingle  = "single"
 	partLarge   = "large"
@@ -67,7 +67,7 @@ func (o *options) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.goTool, "go", "go", "the Go `program` to run them with")
 }
 
-// check reads the lists among the options, sets what --short stands for, and refuses what cannot be measured.
+// check parses the list-valued flags, applies the settings implied by --short, and rejects invalid values.
 func (o *options) check() error {
 	for field := range strings.SplitSeq(o.sizeList, ",") {
 		size, err := strconv.Atoi(strings.TrimSpace(field))
@@ -93,7 +93,7 @@ func (o *options) check() error {
 	return nil
 }
 
-// modes returns the audit modes in which daemons are needed.
+// modes returns the audit modes that the selected benchmarks need. One daemon is started for each mode.
 func (o *options) modes() []string {
 	switch {
 	case o.bareOnly:
@@ -108,7 +108,8 @@ func (o *options) modes() []string {
 
 var flagOptions options
 
-// TestMain lets the test binary also be the bare server, which the benchmark starts, and `bin/bench`, which runs all benchmarks once.
+// TestMain gives the test binary two additional roles. With bareCommand as its first argument, it runs as the bare
+// server. Under the name bench (bin/bench), it runs every benchmark once and compares the results with the goals.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == bareCommand {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -122,7 +123,7 @@ func TestMain(m *testing.M) {
 	flagOptions.register(flag.CommandLine)
 	if filepath.Base(os.Args[0]) == "bench" {
 		for name, value := range map[string]string{"test.run": "^$", "test.bench": ".", "test.benchtime": "1x", "test.timeout": "0"} {
-			_ = flag.Set(name, value) // a flag of every test binary
+			_ = flag.Set(name, value) // the testing package defines these flags
 		}
 	}
 	flag.Parse()
@@ -151,7 +152,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// copyOutput has everything that is printed go to a file too, until end.
+// copyOutput copies standard output to the named file until end is called.
 func copyOutput(name string) (end func(), err error) {
 	file, err := os.Create(name)
 	if err != nil {
@@ -176,29 +177,30 @@ func copyOutput(name string) (end func(), err error) {
 	}, nil
 }
 
-// The two ways in which the daemon writes its audit log. The usual one is also that of the parts where it makes no difference.
+// defaultAuditMode is the daemon's default audit mode. Benchmarks that do not depend on the audit mode use only this
+// one.
 const defaultAuditMode = "strict"
 
 var auditModes = []string{"relaxed", defaultAuditMode}
 
-// bench holds the servers.
+// bench holds the options and the running servers of a benchmark run.
 type bench struct {
 	*options
-	whole   *testing.B // the benchmark around all parts, at whose end the servers are stopped
+	whole   *testing.B // the top-level benchmark; its cleanup stops the servers
 	dir     string
 	bare    *server
 	daemons map[string]*server // by audit mode
-	beside  map[string]*server // likewise, of options.beside; empty without it
+	beside  map[string]*server // the --beside daemons by audit mode, if any
 }
 
-// metrics are what one line of the results says, by unit.
+// metrics holds the values of one benchmark result line, keyed by unit.
 type metrics map[string]float64
 
-// show prints a line of results.
+// show reports m as the result of a sub-benchmark and saves it for the final table.
 func show(b *testing.B, name string, m metrics) {
 	measured[lineOf(b.Name(), name)] = m
 	b.Run(name, func(b *testing.B) {
-		b.ReportMetric(0, "ns/op") // which leaves it out
+		b.ReportMetric(0, "ns/op") // zero omits ns/op from the output
 		for unit, value := range m {
 			b.ReportMetric(value, unit)
 		}
@@ -221,7 +223,8 @@ func BenchmarkSideBySide(b *testing.B) {
 	}
 }
 
-// BenchmarkPackages runs the benchmarks of packages that this one must not import, with the cryptographic module of the daemon.
+// BenchmarkPackages runs the benchmarks of packages that this package must not import. It builds them with the same
+// GOFIPS140 setting as the daemon.
 func BenchmarkPackages(b *testing.B) {
 	if flagOptions.short || !flagOptions.only[partSign] && !flagOptions.only[partFormat4] {
 		b.Skip("they belong to the parts sign and format4, and take long")
@@ -243,12 +246,12 @@ func BenchmarkPackages(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// moduleOf returns with which frozen cryptographic module a program was built, "off" if with none:
-// https://go.dev/doc/security/fips140.
+// moduleOf returns the version of the Go FIPS 140 module that a binary was built with (its GOFIPS140 setting), or "off"
+// if there is none. See https://go.dev/doc/security/fips140.
 func moduleOf(program string) string {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
-		return "off" // a script that starts the daemon, perhaps
+		return "off" // not a Go binary; possibly a wrapper script
 	}
 	for _, setting := range info.Settings {
 		if setting.Key == "GOFIPS140" {
@@ -258,7 +261,7 @@ func moduleOf(program string) string {
 	return "off"
 }
 
-// newBench starts what the parts need.
+// newBench starts the servers that the selected benchmarks need.
 func newBench(b *testing.B, o *options) *bench {
 	dir, err := os.MkdirTemp(o.dir, "cryptoserve-bench-")
 	if err != nil {
@@ -307,10 +310,11 @@ func mustStart(b *testing.B, name, dir, program string, args ...string) *server 
 	return s
 }
 
-// startDaemon starts the daemon twice in one folder: the first start provisions it, the second is the usual one.
+// startDaemon starts the daemon twice in the same directory and reports both startup times. The first start provisions
+// the node; the second is an ordinary restart.
 func (s *bench) startDaemon(b *testing.B, name, mode, program string) *server {
 	dir := s.folder(b, name)
-	l, err := net.Listen("tcp", "127.0.0.1:0") // for an address on which nothing listens
+	l, err := net.Listen("tcp", "127.0.0.1:0") // find a free port
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -321,7 +325,7 @@ func (s *bench) startDaemon(b *testing.B, name, mode, program string) *server {
 		b.Fatal(err)
 	}
 	d := mustStart(b, name, dir, program, args...)
-	time.Sleep(s.settle) // it has more to do after it is ready
+	time.Sleep(s.settle) // let background startup work finish
 	idle, err := d.memory("VmRSS")
 	if err != nil {
 		b.Fatal(err)
@@ -333,7 +337,8 @@ func (s *bench) startDaemon(b *testing.B, name, mode, program string) *server {
 	return d
 }
 
-// restart gives a daemon a new process that has served nothing yet.
+// restart replaces the daemon for an audit mode with a new process, so that earlier requests do not affect its memory
+// use.
 func (s *bench) restart(b *testing.B, mode string) {
 	old := s.daemons[mode]
 	if err := old.stop(); err != nil {
@@ -343,16 +348,17 @@ func (s *bench) restart(b *testing.B, mode string) {
 	time.Sleep(s.settle)
 }
 
-// row is a kind of load with its slices, one a round.
+// row is a load and its measurements, one per round.
 type row struct {
 	name        string
 	load        *load
-	connections int // 0 means those of the options
+	connections int // 0 means the value of --connections
 	slices      []slice
-	beside      *row // the same load on another daemon
+	beside      *row // the same load on the --beside daemon
 }
 
-// take takes turns between rows, once to warm up and then for each round.
+// take measures the rows in rounds. Each round runs every row's load in turn for the given duration. An additional
+// first round warms up the servers and is discarded.
 func (s *bench) take(b *testing.B, rounds int, length time.Duration, rows ...*row) {
 	for round := range rounds + 1 {
 		for _, r := range rows {
@@ -367,7 +373,7 @@ func (s *bench) take(b *testing.B, rounds int, length time.Duration, rows ...*ro
 	}
 }
 
-// baseMetrics are the metrics of each kind of load.
+// baseMetrics returns the throughput, latency and CPU metrics that are reported for every load.
 func baseMetrics(all []slice) metrics {
 	var latencies []time.Duration
 	for _, one := range all {
@@ -380,7 +386,8 @@ func baseMetrics(all []slice) metrics {
 	}
 }
 
-// compared returns the metrics of a load, with its ratios to another: of-NAME, cpu-of-NAME and p99-of-NAME.
+// compared returns the metrics of r, including its throughput, CPU time and p99 latency relative to other. The ratios
+// are named of-NAME, cpu-of-NAME and p99-of-NAME.
 func compared(r, other *row, name string) metrics {
 	m, base := baseMetrics(r.slices), baseMetrics(other.slices)
 	if r != other {
@@ -399,7 +406,8 @@ func rates(slices []slice) []float64 {
 	return out
 }
 
-// ratios compares two rows round by round, so that what slowed a whole round down drops out.
+// ratios returns the throughput of row relative to base for each round. Comparing within a round cancels out host
+// activity that slowed the whole round.
 func ratios(row, base []slice) []float64 {
 	out := make([]float64, min(len(row), len(base)))
 	for i := range out {
@@ -408,7 +416,7 @@ func ratios(row, base []slice) []float64 {
 	return out
 }
 
-// median returns the middle value, or the mean of the two in the middle; 0 of none.
+// median returns the median of values, or 0 if values is empty.
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -421,7 +429,7 @@ func median(values []float64) float64 {
 	return (sorted[middle-1] + sorted[middle]) / 2
 }
 
-// quantile returns the value that the share q of the sorted values does not exceed (nearest rank); 0 of none.
+// quantile returns the q-quantile of the sorted values by the nearest-rank method, or 0 if there are none.
 func quantile(sorted []time.Duration, q float64) time.Duration {
 	if len(sorted) == 0 {
 		return 0
@@ -430,7 +438,7 @@ func quantile(sorted []time.Duration, q float64) time.Duration {
 	return sorted[min(max(rank, 0), len(sorted)-1)]
 }
 
-// cpuPerOperation returns the server's processor time for one operation in microseconds.
+// cpuPerOperation returns the server's CPU time per operation in microseconds.
 func cpuPerOperation(all []slice) float64 {
 	var cpu time.Duration
 	operations := 0

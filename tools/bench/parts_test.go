@@ -18,7 +18,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// TestBareStreams sends streams of awkward lengths there and back.
+// TestBareStreams round-trips streams with lengths around the chunk boundaries through the bare server's handlers.
 func TestBareStreams(t *testing.T) {
 	aead, err := bareAEAD()
 	if err != nil {
@@ -53,7 +53,7 @@ func TestBareStreams(t *testing.T) {
 	t.Error("a forged stream was opened")
 }
 
-// TestSealLean: it answers what sealJSON does.
+// TestSealLean checks that sealLean and sealJSON return equivalent responses.
 func TestSealLean(t *testing.T) {
 	aead, err := bareAEAD()
 	if err != nil {
@@ -79,7 +79,7 @@ func TestSealLean(t *testing.T) {
 	}
 }
 
-// TestStreamAnswers plays the server's side of a stream.
+// TestStreamAnswers checks how the stream client handles valid and invalid responses.
 func TestStreamAnswers(t *testing.T) {
 	const chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTrailer: X-Stream-Status\r\n\r\n"
 	tests := []struct {
@@ -115,7 +115,8 @@ func TestStreamAnswers(t *testing.T) {
 	}
 }
 
-// TestStreamIsRefused: a server that answers without reading, and does not hang up, ends the sender all the same.
+// TestStreamIsRefused checks that the sender stops if the server rejects a stream without reading it or closing the
+// connection.
 func TestStreamIsRefused(t *testing.T) {
 	done := make(chan struct{})
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -151,7 +152,7 @@ func serverOf(s *httptest.Server) *server {
 	return &server{name: "test", address: s.Listener.Addr().String(), tls: config, token: "app", owner: "owner"}
 }
 
-// TestSignLoads plays the daemon: the owner makes the key, the application signs with it.
+// TestSignLoads uses a fake daemon to check that signLoad creates the key as the owner and signs as the application.
 func TestSignLoads(t *testing.T) {
 	var made wire.CreateKeyRequest
 	mux := http.NewServeMux()
@@ -196,7 +197,7 @@ func TestSignLoads(t *testing.T) {
 	}
 }
 
-// TestChecks: an answer that is not what was asked for must not be counted.
+// TestChecks checks that the loads reject incorrect responses.
 func TestChecks(t *testing.T) {
 	encode := func(v any) []byte {
 		body, err := json.Marshal(v)
@@ -248,14 +249,15 @@ func TestBatchRequest(t *testing.T) {
 	}
 }
 
-// TestLibraries: what is compared with signs, and so fast that it is no accident.
+// TestLibraries checks that each baseline signing library works as an in-process load, and that such a load stops on an
+// error or cancellation.
 func TestLibraries(t *testing.T) {
 	for _, library := range libraries {
 		sign, err := library.signer()
 		if err != nil {
 			t.Fatal(err)
 		}
-		for took, done := 20*time.Millisecond, 0; done < 3; took *= 2 { // a busy machine needs longer
+		for took, done := 20*time.Millisecond, 0; done < 3; took *= 2 { // a busy host needs more time
 			s, err := (&load{work: func() error { return sign([]byte("message")) }}).run(t.Context(), 3, took)
 			if done = len(s.latencies); err != nil || s.elapsed < took {
 				t.Fatalf("%s: %d times in %v, %v", library.algorithm, done, s.elapsed, err)
@@ -263,7 +265,7 @@ func TestLibraries(t *testing.T) {
 		}
 	}
 	broken := errors.New("broken")
-	if _, err := (&load{work: func() error { return broken }}).run(t.Context(), 2, 24*time.Hour); !errors.Is(err, broken) { // ends at once
+	if _, err := (&load{work: func() error { return broken }}).run(t.Context(), 2, 24*time.Hour); !errors.Is(err, broken) { // returns immediately
 		t.Errorf("got %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

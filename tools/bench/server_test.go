@@ -22,7 +22,8 @@ import (
 const (
 	startLimit = 60 * time.Second
 	stopLimit  = 15 * time.Second
-	// ticksPerSecond is the unit of the times in /proc/PID/stat: USER_HZ, 100 on every Linux that Go runs on.
+	// ticksPerSecond is USER_HZ, the unit of the CPU times in /proc/PID/stat. It is 100 on every Linux platform that Go
+	// supports.
 	ticksPerSecond = 100
 )
 
@@ -33,14 +34,14 @@ type server struct {
 	address string // host:port
 	tls     *tls.Config
 	token   string
-	owner   string        // a session's token of the user who may make keys
-	started time.Duration // from exec to the ready line
-	exited  chan struct{} // closed when the process has ended
+	owner   string        // session token of a user who may create keys
+	started time.Duration // time from exec to the ready line
+	exited  chan struct{} // closed when the process has exited
 	log     *tail
 }
 
-// start runs a program that prints `ready https://ADDR` once it serves and leaves ca.pem, and app.token and owner.token if
-// it wants them, in dir.
+// start runs a server binary and waits until it prints `ready https://ADDR`. By then, the server must have written
+// ca.pem to dir. If it requires authentication, it must also have written app.token and owner.token there.
 func start(ctx context.Context, name, dir, program string, args ...string) (*server, error) {
 	s := &server{name: name, exited: make(chan struct{}), log: &tail{}}
 	s.cmd = exec.Command(program, args...)
@@ -60,11 +61,11 @@ func start(ctx context.Context, name, dir, program string, args ...string) (*ser
 			if address, found := strings.CutPrefix(lines.Text(), "ready https://"); found {
 				select {
 				case ready <- address:
-				default: // said before
+				default: // already reported
 				}
 			}
 		}
-		_ = s.cmd.Wait() // how it ended does not matter once it was measured
+		_ = s.cmd.Wait() // the exit status does not affect the results
 		close(s.exited)
 	}()
 	limit := time.NewTimer(startLimit)
@@ -109,9 +110,9 @@ func (s *server) readFiles(dir string) error {
 	return nil
 }
 
-// stop ends the process with SIGTERM, and with SIGKILL if that takes too long.
+// stop terminates the process with SIGTERM, or with SIGKILL if it has not exited after stopLimit.
 func (s *server) stop() error {
-	_ = s.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	_ = s.cmd.Process.Signal(syscall.SIGTERM) // the process may have exited already
 	limit := time.NewTimer(stopLimit)
 	defer limit.Stop()
 	select {
@@ -124,7 +125,7 @@ func (s *server) stop() error {
 	}
 }
 
-// cpu returns the processor time that the process has used, in steps of 10 ms.
+// cpu returns the CPU time that the process has used, with a resolution of 10 ms.
 func (s *server) cpu() (time.Duration, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.cmd.Process.Pid))
 	if err != nil {
@@ -133,8 +134,8 @@ func (s *server) cpu() (time.Duration, error) {
 	return parseStat(stat)
 }
 
-// parseStat reads utime and stime, fields 14 and 15 of /proc/PID/stat (proc(5)). Field 2 is a name in brackets that may
-// itself hold blanks and brackets.
+// parseStat returns the sum of utime and stime, fields 14 and 15 of /proc/PID/stat (see proc(5)). Field 2 is the
+// command name in parentheses, which may itself contain spaces and parentheses.
 func parseStat(stat []byte) (time.Duration, error) {
 	end := bytes.LastIndexByte(stat, ')')
 	fields := strings.Fields(string(stat[end+1:]))
@@ -152,13 +153,15 @@ func parseStat(stat []byte) (time.Duration, error) {
 	return time.Duration(ticks) * time.Second / ticksPerSecond, nil
 }
 
-// resetPeak begins a new measurement of the peak (proc(5), clear_refs). It takes the right to trace the process.
+// resetPeak resets the process's peak resident memory (see clear_refs in proc(5)). It requires permission to trace the
+// process.
 func (s *server) resetPeak() error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.cmd.Process.Pid), []byte("5"), 0)
 }
 
-// memory returns a field of the process: VmRSS is its resident memory in bytes, VmHWM the most of it since resetPeak. What its children
-// have beside the program's file, which they share with it, is added.
+// memory returns a memory field of /proc/PID/status in bytes: VmRSS for the current resident memory, or VmHWM for its
+// peak since resetPeak. It adds the anonymous resident memory of the child processes. Their file-backed memory is
+// excluded, because they share the executable with the server.
 func (s *server) memory(field string) (int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
 	if err != nil {
@@ -168,12 +171,12 @@ func (s *server) memory(field string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", s.cmd.Process.Pid)) // those that each thread started
+	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", s.cmd.Process.Pid)) // each thread lists its own children
 	if err != nil {
 		return 0, err
 	}
 	for _, list := range lists {
-		children, _ := os.ReadFile(list) // a thread that has ended has none
+		children, _ := os.ReadFile(list) // the thread may have exited
 		for child := range strings.FieldsSeq(string(children)) {
 			if status, err = os.ReadFile("/proc/" + child + "/status"); err != nil {
 				return 0, err
@@ -188,7 +191,7 @@ func (s *server) memory(field string) (int64, error) {
 	return sum, nil
 }
 
-// parseStatus reads a field of /proc/PID/status that is in units of 1024 bytes.
+// parseStatus returns the value in bytes of a /proc/PID/status field that is given in KiB.
 func parseStatus(status []byte, field string) (int64, error) {
 	for line := range strings.Lines(string(status)) {
 		if value, found := strings.CutPrefix(line, field+":"); found {

@@ -21,16 +21,17 @@ import (
 const (
 	signPath = "/api/v1/crypto/sign"
 	hashPath = "/api/v1/crypto/hash"
-	// messageBytes is what is signed, and hashed.
+	// messageBytes is the size of the message that the benchmarks sign and hash.
 	messageBytes = 256
-	// tokenAlgorithm is what is measured in the token.
+	// tokenAlgorithm is the signature algorithm that is measured with an HSM-protected key.
 	tokenAlgorithm = "ECDSA-P256"
 )
 
-// libraries sign with a new key by calling what the daemon calls, and nothing else. The daemon's algorithm names.
+// libraries holds the baselines for the signature benchmarks. Each entry generates a key and signs by calling the same
+// library as the daemon directly. The algorithm names are those of the daemon's API.
 var libraries = []struct {
 	algorithm string
-	bytes     int // of a signature, at least
+	bytes     int // minimum signature length
 	signer    func() (func(message []byte) error, error)
 }{
 	{"Ed25519", ed25519.SignatureSize, func() (func([]byte) error, error) {
@@ -56,8 +57,9 @@ var libraries = []struct {
 	}},
 }
 
-// signatures compares a request to sign with what the library takes in as many goroutines of this process, and a request that only
-// hashes. The private key is in the daemon's memory; the last one is in the token.
+// signatures measures sign requests with host-protected keys. The baseline is the time of a direct library call, with
+// the same concurrency, plus the time of a hash request, which represents the request overhead. It also measures one
+// HSM-protected key, without a baseline.
 func (s *bench) signatures(b *testing.B) {
 	daemon, message := s.daemons[defaultAuditMode], plaintext(messageBytes)
 	hash := &row{name: "hash", load: hashLoad(b, daemon, message)}
@@ -86,7 +88,8 @@ func (s *bench) signatures(b *testing.B) {
 	}
 }
 
-// timeRatios compares the time of a request with the sum of two others, round by round.
+// timeRatios returns, for each round, the time per operation of request divided by the sum of the times of one and
+// other.
 func timeRatios(request, one, other []slice) []float64 {
 	each := make([]float64, len(request))
 	for i := range each {
@@ -95,7 +98,7 @@ func timeRatios(request, one, other []slice) []float64 {
 	return each
 }
 
-// hashLoad asks for the digest of a message.
+// hashLoad returns a load that requests the SHA-256 digest of message.
 func hashLoad(tb testing.TB, s *server, message []byte) *load {
 	want := sha256.Sum256(message)
 	return newLoad(tb, s, hashPath, wire.HashRequest{Data: message, Algorithm: "SHA-256"}, func(r wire.HashResponse) error {
@@ -106,7 +109,8 @@ func hashLoad(tb testing.TB, s *server, message []byte) *load {
 	})
 }
 
-// signLoad makes a key and asks for signatures of at least so many bytes.
+// signLoad creates a signing key and returns a load that signs message with it. The load checks that each signature is
+// no shorter than least bytes.
 func signLoad(tb testing.TB, s *server, algorithm, protection string, message []byte, least int) *load {
 	name := strings.ToLower("bench-" + protection + "-" + algorithm)
 	c, err := client.New(client.Config{Server: "https://" + s.address, Roots: s.tls.RootCAs, Token: client.StaticToken(s.owner)})

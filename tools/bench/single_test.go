@@ -7,13 +7,14 @@ import (
 	"testing"
 )
 
-// goalSize is the plaintext of the goals for single calls, and manyCallers how many connections some of them are for.
+// goalSize is the plaintext size in bytes at which the goals for single requests are measured. manyCallers is the
+// number of connections in the high-concurrency benchmarks.
 const (
 	goalSize    = 32
 	manyCallers = 64
 )
 
-// single compares single calls with those of the bare server.
+// single compares the daemon with the bare server on single (non-batch) encrypt and decrypt requests.
 func (s *bench) single(b *testing.B) {
 	for _, size := range s.sizes {
 		s.calls(b, size)
@@ -23,7 +24,7 @@ func (s *bench) single(b *testing.B) {
 	}
 }
 
-// manyConnections compares encryptions over manyCallers connections.
+// manyConnections compares the daemon with the bare server on encrypt requests over manyCallers connections.
 func (s *bench) manyConnections(b *testing.B) {
 	bare := &row{name: "bare", load: encryptLoad(b, s.bare, goalSize), connections: manyCallers}
 	rows := []*row{bare}

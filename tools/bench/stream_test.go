@@ -17,38 +17,39 @@ import (
 )
 
 const (
-	// streamRounds bounds the rounds of the comparison of streams, which are much longer than a slice.
+	// streamRounds is the maximum number of rounds in the stream benchmarks, where one round takes much longer than in
+	// the other benchmarks.
 	streamRounds = 3
-	// together is the number of streams that run at once when the memory is measured a second time.
+	// together is the number of concurrent streams in the second memory measurement. The first uses a single stream.
 	together = 4
-	// streamLimit bounds how long one stream may take.
+	// streamLimit is the timeout for one stream.
 	streamLimit = 2 * time.Minute
 	streamBuf   = 256 << 10
 )
 
-// streamLoad is one stream to one server and back.
+// streamLoad describes one streaming request to a server and the expected response.
 type streamLoad struct {
 	server *server
 	path   string
-	size   int64  // bytes of the body
-	file   string // what the body is read from; if empty it is one buffer again and again
-	least  int64  // bytes that the answer must have
+	size   int64  // request body size in bytes
+	file   string // source of the body; if empty, a fixed buffer is repeated
+	least  int64  // least and most bound the response size in bytes
 	most   int64
-	told   bool // the answer must say in a trailer that it is complete
+	told   bool // require an X-Stream-Status trailer of "complete"
 }
 
-// streamResult is what one stream, or several at once, showed.
+// streamResult holds the measurements of one stream.
 type streamResult struct {
-	bytes   int64 // of the plaintexts
+	bytes   int64 // plaintext size
 	elapsed time.Duration
-	cpu     time.Duration // of the server
-	load    time.Duration // processor time of this process
+	cpu     time.Duration // CPU time of the server
+	load    time.Duration // CPU time of the load generator (this process)
 }
 
 func (m streamResult) perSecond() float64 { return float64(m.bytes) / m.elapsed.Seconds() }
 
-// run moves one stream and measures what it costs the server and this process. The answer goes to sink; the bytes are for the caller to
-// fill in.
+// run transfers one stream and measures the elapsed time and the CPU time of the server and this process. It writes the
+// response to sink. The caller must set the bytes field of the result.
 func (l *streamLoad) run(ctx context.Context, sink io.Writer) (streamResult, error) {
 	before, err := l.server.cpu()
 	if err != nil {
@@ -64,7 +65,7 @@ func (l *streamLoad) run(ctx context.Context, sink io.Writer) (streamResult, err
 	return m, err
 }
 
-// ownCPU returns the processor time that this process has used.
+// ownCPU returns the CPU time that this process has used.
 func ownCPU() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -88,7 +89,7 @@ func (l *streamLoad) move(ctx context.Context, sink io.Writer) error {
 	go func() { sent <- l.send(c) }()
 	err = l.receive(c, sink)
 	if err != nil {
-		_ = c.Close() // so that the sender ends
+		_ = c.Close() // unblock the sender
 	}
 	if failed := <-sent; err == nil {
 		err = failed
@@ -96,7 +97,8 @@ func (l *streamLoad) move(ctx context.Context, sink io.Writer) error {
 	return err
 }
 
-// send writes the request, whose body takes no work of its own.
+// send writes the request. The body comes from a file or a repeated buffer, so that generating it costs almost no CPU
+// time.
 func (l *streamLoad) send(c *conn) error {
 	_, err := fmt.Fprintf(c, "POST %s?context=%s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n",
 		l.path, url.QueryEscape(benchContext), l.server.address, l.server.token, streamType, l.size)
@@ -109,7 +111,7 @@ func (l *streamLoad) send(c *conn) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }() // only read
+		defer func() { _ = f.Close() }() // opened read-only
 		_, err = io.CopyBuffer(writerOnly{c}, io.LimitReader(f, l.size), buf)
 		return err
 	}
@@ -123,15 +125,15 @@ func (l *streamLoad) send(c *conn) error {
 	return nil
 }
 
-// receive reads the answer and checks its length and its end.
+// receive copies the response body to sink and checks its length and, if required, its trailer.
 func (l *streamLoad) receive(c *conn, sink io.Writer) error {
 	answer, err := http.ReadResponse(c.r, nil)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }() // read to its end or given up
+	defer func() { _ = answer.Body.Close() }() // fully read or abandoned
 	if answer.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(answer.Body, 300)) // the status is the error
+		text, _ := io.ReadAll(io.LimitReader(answer.Body, 300)) // best effort; the status is the real error
 		return fmt.Errorf("status %d: %s", answer.StatusCode, text)
 	}
 	n, err := io.CopyBuffer(writerOnly{sink}, answer.Body, make([]byte, streamBuf))
@@ -147,10 +149,11 @@ func (l *streamLoad) receive(c *conn, sink io.Writer) error {
 	return nil
 }
 
-// writerOnly hides ReadFrom, whose buffers are smaller than ours.
+// writerOnly hides a writer's ReadFrom method, so that io.CopyBuffer uses the given buffer instead of a smaller
+// internal one.
 type writerOnly struct{ io.Writer }
 
-// streams measures memory in a daemon that was just started, then speed.
+// streams measures the memory use of streaming on a freshly started daemon, and then the streaming throughput.
 func (s *bench) streams(b *testing.B) {
 	servers := []*server{s.bare}
 	if !s.bareOnly {
@@ -167,7 +170,7 @@ func (s *bench) streams(b *testing.B) {
 		}
 		for round := range min(s.rounds, streamRounds) {
 			for i := range loads {
-				i = (i + round) % len(loads) // nobody is always first
+				i = (i + round) % len(loads) // rotate which server goes first
 				m, err := loads[i].run(b.Context(), io.Discard)
 				if err != nil {
 					b.Fatal(err)
@@ -186,7 +189,7 @@ func (s *bench) streams(b *testing.B) {
 	}
 }
 
-// streamMetrics are the speed, and seconds of processor time for each GiB of plaintext.
+// streamMetrics returns the median throughput in MiB/s and the CPU seconds per GiB of plaintext.
 func streamMetrics(all []streamResult) metrics {
 	var speeds []float64
 	var bytes, server, load float64
@@ -197,7 +200,7 @@ func streamMetrics(all []streamResult) metrics {
 	return metrics{"MiB/s": median(speeds), "cpu-s/GiB": server * (1 << 30) / bytes, "load-cpu-s/GiB": load * (1 << 30) / bytes}
 }
 
-// speedRatios compares two servers round by round.
+// speedRatios returns the throughput of one relative to base for each round.
 func speedRatios(one, base []streamResult) []float64 {
 	each := make([]float64, len(one))
 	for i := range each {
@@ -206,7 +209,8 @@ func speedRatios(one, base []streamResult) []float64 {
 	return each
 }
 
-// streamLoad returns the load of one direction. What is to be decrypted is encrypted into a file first.
+// streamLoad returns the streaming load for the encrypt or decrypt path. For decryption, it first encrypts a stream and
+// saves the ciphertext in a file.
 func (s *bench) streamLoad(b *testing.B, to *server, path string) *streamLoad {
 	l := &streamLoad{server: to, path: encryptPath, size: s.streamBytes, least: s.streamBytes, most: math.MaxInt64, told: to != s.bare}
 	if path == encryptPath {
@@ -220,8 +224,8 @@ func (s *bench) streamLoad(b *testing.B, to *server, path string) *streamLoad {
 	return &streamLoad{server: to, path: path, size: size, file: file, least: s.streamBytes, most: s.streamBytes, told: to != s.bare}
 }
 
-// intoFile keeps an answer and returns its length. It is on the disk when it returns, so that writing it back falls on
-// nobody's slice.
+// intoFile runs the stream, saves the response in the named file and returns the file's size. It syncs the file, so
+// that the write-back does not disturb a later measurement.
 func (l *streamLoad) intoFile(ctx context.Context, name string) (size int64, err error) {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -238,8 +242,8 @@ func (l *streamLoad) intoFile(ctx context.Context, name string) (size int64, err
 	return info.Size(), f.Sync()
 }
 
-// memory looks at the resident memory around one stream and around several at once, and compares it with that of a server that has
-// served nothing.
+// memory measures a server's resident memory before, during and after streaming, first with one stream and then with
+// several concurrent streams. Growth is reported relative to the memory before the first stream.
 func (s *bench) memory(b *testing.B, of *server) {
 	read := func(field string) float64 {
 		bytes, err := of.memory(field)
@@ -251,7 +255,7 @@ func (s *bench) memory(b *testing.B, of *server) {
 	before := read("VmRSS")
 	for _, count := range []int{1, together} {
 		peak := "peak-MiB"
-		if of.resetPeak() != nil { // no right to
+		if of.resetPeak() != nil { // not permitted
 			peak = "peak-since-start-MiB"
 		}
 		l := s.streamLoad(b, of, encryptPath)

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// runSelf runs this binary as `make bench` does, in a folder for its temporary files that must be empty afterwards.
+// runSelf runs this binary's benchmarks as `make bench` does, and checks that they leave no temporary files behind.
 func runSelf(t *testing.T, args ...string) (output string, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -33,7 +33,7 @@ func runSelf(t *testing.T, args ...string) (output string, err error) {
 	return string(out), err
 }
 
-// TestBareRun measures the bare server for a moment.
+// TestBareRun runs a very short benchmark of the bare server.
 func TestBareRun(t *testing.T) {
 	testenv.Slow(t)
 	file := filepath.Join(t.TempDir(), "results")
@@ -64,7 +64,7 @@ func TestDaemonThatDoesNotStart(t *testing.T) {
 	}
 }
 
-// parse reads a command line.
+// parse parses and validates command-line arguments.
 func parse(args []string) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
@@ -91,7 +91,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestParts: what is started follows from what is measured.
+// TestParts checks that the selected benchmark groups determine which daemons are started.
 func TestParts(t *testing.T) {
 	for _, tt := range []struct{ args, parts, modes []string }{
 		{nil, []string{"single", "large", "stream", "batch", "sign", "format4"}, []string{"relaxed", "strict"}},
@@ -120,7 +120,7 @@ func TestParts(t *testing.T) {
 	}
 }
 
-// TestAnswers plays the server's side of a connection.
+// TestAnswers checks how conn parses valid and invalid HTTP responses.
 func TestAnswers(t *testing.T) {
 	tests := []struct {
 		name, answer string
@@ -199,7 +199,7 @@ func TestStatistics(t *testing.T) {
 	of := func(operations int) slice {
 		return slice{elapsed: time.Second, cpu: 10 * time.Millisecond, latencies: make([]time.Duration, operations)}
 	}
-	// A machine that halves its speed in the second round changes the rates but not the ratio.
+	// If the host runs at half speed in the second round, the rates change but the ratio does not.
 	if got := median(ratios([]slice{of(80), of(40)}, []slice{of(100), of(50)})); got != 0.8 {
 		t.Errorf("ratio: %v, want 0.8", got)
 	}
@@ -208,7 +208,7 @@ func TestStatistics(t *testing.T) {
 	}
 }
 
-// TestStopIsBounded: a server that ends by itself is stopped without an error.
+// TestStopIsBounded checks that stop returns no error for a server that has already exited.
 func TestStopIsBounded(t *testing.T) {
 	dir := t.TempDir()
 	self, err := os.Executable()
@@ -231,7 +231,8 @@ func TestStopIsBounded(t *testing.T) {
 	}
 }
 
-// TestVerdict: what is behind its limit is counted, what only misses its goal is not, and a number that should be there is missed.
+// TestVerdict checks that verdict counts the results that are worse than their limits, does not count those that only
+// miss their targets, and reports missing results.
 func TestVerdict(t *testing.T) {
 	defer clear(measured)
 	measured[lineOf("BenchmarkSideBySide/single", "32B/encrypt/relaxed")] = metrics{"of-bare": 0.9, "cpu-of-bare": 2, "p99-of-bare": 9}

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Break is a deliberate incompatibility.
+// Break is a deliberate incompatibility with a previous release.
 type Break struct {
 	What string // prefix of the reported difference
 	Why  string
@@ -14,7 +14,7 @@ type Break struct {
 
 var columns = regexp.MustCompile(`\s{2,}`)
 
-// Breaks returns the list of deliberate breaks.
+// Breaks returns the deliberate incompatibilities listed in breaks.txt.
 func Breaks() ([]Break, error) {
 	raw, err := files.ReadFile("breaks.txt")
 	if err != nil {

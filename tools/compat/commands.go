@@ -11,11 +11,13 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// writeEnv names the variable with which tools/release-data.sh makes the tests record their facts in a testdata
-// directory.
+// writeEnv is the name of an environment variable that tools/release-data.sh sets to a testdata directory. If it is
+// set, RequireFacts records the current interface in that directory instead of checking it.
 const writeEnv = "RELEASE_DATA"
 
-// RequireFacts checks that today includes every line of the named file of each release. Additions are allowed.
+// RequireFacts checks that an interface is backward compatible. A fact is one line that describes part of the
+// interface, such as a flag. Every fact in the named testdata file of each release must also be in today, the list of
+// current facts. Additional facts are allowed.
 func RequireFacts(t *testing.T, name, kind string, today []string) {
 	t.Helper()
 	slices.Sort(today)
@@ -39,7 +41,8 @@ func RequireFacts(t *testing.T, name, kind string, today []string) {
 	}
 }
 
-// requireAll fails the test for each released fact that no longer holds and is not listed in breaks.txt.
+// requireAll fails the test for each line in released that is missing from today, unless breaks.txt lists it as a
+// deliberate incompatibility.
 func requireAll(t *testing.T, what, kind string, released, today []string) {
 	t.Helper()
 	if len(released) == 0 {
@@ -59,7 +62,8 @@ func missing(released, today []string) []string {
 	return slices.DeleteFunc(slices.Clone(released), func(fact string) bool { return slices.Contains(today, fact) })
 }
 
-// Commands describes a command tree: its commands, argument counts, and flags with their shorthands, types and defaults.
+// Commands describes a CLI's command tree as lines of text for RequireFacts. The lines cover the commands, their
+// argument counts, and their flags with shorthands, types and defaults.
 func Commands(root *cobra.Command) (facts []string) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -91,7 +95,7 @@ func Commands(root *cobra.Command) (facts []string) {
 				add("--%s is %s when absent", f.Name, f.DefValue)
 			}
 		}
-		c.LocalFlags().VisitAll(flag) // inherited flags are listed once, at the root
+		c.LocalFlags().VisitAll(flag) // an inherited flag is listed only where it is defined
 		for _, sub := range c.Commands() {
 			walk(sub)
 		}

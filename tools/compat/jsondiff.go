@@ -9,28 +9,32 @@ import (
 	"strings"
 )
 
-// proseFields hold human-readable text, which may be reworded.
+// proseFields are the JSON fields that hold human-readable text. Their values are not compared, because a release may
+// reword them.
 var proseFields = []string{
 	"detail", "details", "rationale", "warnings", "summary", "fault_tolerance", "source", "title", "next_step", "consequence",
 	"why_not", "message", "token", "tokens",
 }
 
-// proseOf returns the fields that hold built-in text on one route, although they hold stored data on others.
+// proseOf returns additional fields whose values are not compared on the given route. They hold human-readable text on
+// that route, but stored data on other routes, so they cannot be in proseFields.
 func proseOf(path string) []string {
 	switch {
 	case path == "/api/v1/policy-defaults":
 		return []string{"description"}
 	case strings.HasPrefix(path, "/api/v1/backups/"):
-		return []string{"changed", "kept"} // sentences; changed_found and kept_found count them
+		return []string{"changed", "kept"} // only changed_found and kept_found are compared
 	}
 	return nil
 }
 
-// buildDependent is the field whose value depends on GOFIPS140 at build time, not on stored data.
+// buildDependent is a JSON field that is not compared, because its value depends on GOFIPS140 at build time rather than
+// on stored data.
 const buildDependent = "validated_module"
 
-// MissingFields returns the fields, values and list elements of the older JSON response that the newer one lacks. Order
-// and additions are ignored, and so are the values of proseFields and of the fields named in prose.
+// MissingFields returns the fields, values and list elements that are in the JSON response older but not in the JSON
+// response answer. It ignores order and additions. For human-readable fields (those in proseFields and prose), it
+// checks only that they are present.
 func MissingFields(answer, older []byte, prose ...string) ([]string, error) {
 	var got, want any
 	if err := json.Unmarshal(older, &want); err != nil {
@@ -92,8 +96,9 @@ func text(v any) string {
 	return string(b)
 }
 
-// commonFields returns the parts on which two responses agree: equal fields, and elements of lists of equal length. ok
-// is false if there are none.
+// commonFields returns the parts that two decoded JSON values have in common. Objects are compared field by field.
+// Lists are compared element by element, and only if their lengths are equal. The ok result is false if the values have
+// nothing in common.
 func commonFields(a, b any) (both any, ok bool) {
 	switch a := a.(type) {
 	case map[string]any:

@@ -24,20 +24,21 @@ import (
 //go:embed testdata breaks.txt
 var files embed.FS
 
-// Manifest lists what a released node stored and the requests that read it.
+// Manifest holds the recorded requests and responses that verify the data stored by a released version.
 type Manifest struct {
 	Program string    `json:"program"` // version string of the release
-	MadeAt  time.Time `json:"made_at"` // set the node's clock to this time, because tokens expire
-	// Tokens has the access tokens and sessions by the names that requests use.
+	MadeAt  time.Time `json:"made_at"` // time of recording; replay at this time so that tokens are valid
+	// Tokens holds the access and session tokens, keyed by the names used in Request.As.
 	Tokens   map[string]string `json:"tokens"`
 	Requests []Request         `json:"requests"`
 }
 
-// Request reads one stored object. Requests are sent in order, because the last ones modify the state.
+// Request is a recorded API request with its expected response. Requests must be replayed in order, because the last
+// ones in a manifest modify the state.
 type Request struct {
 	Kind   string            `json:"kind"` // such as "ciphertext"
 	Name   string            `json:"name"`
-	As     string            `json:"as,omitempty"` // name of a token
+	As     string            `json:"as,omitempty"` // key of the token in Manifest.Tokens
 	Method string            `json:"method"`
 	Path   string            `json:"path"`
 	Header map[string]string `json:"header,omitempty"`
@@ -48,21 +49,22 @@ type Request struct {
 	Answer json.RawMessage `json:"answer,omitempty"`
 	Bytes  []byte          `json:"bytes,omitempty"`
 
-	partial bool // the recorder must not extend Answer with the fields that it saw
+	partial bool // expect only the fields already in Answer; record no others
 }
 
 const (
 	manifestFile = "manifest.json"
 	nodeArchive  = "node.tar.gz"
 	configFile   = "config.yaml"
-	// dirMark stands for the node's directory in its config file, which holds absolute paths.
+	// dirMark is the placeholder for the node's directory in the archived configuration file, which uses absolute paths.
 	dirMark = "@DIR@"
-	// apiMark and clusterMark stand for its addresses. A cluster member cannot listen on port 0.
+	// apiMark and clusterMark are the placeholders for the node's listen addresses in the archived configuration file.
+	// They are replaced with free ports, because a cluster member cannot listen on port 0.
 	apiMark     = "@API@"
 	clusterMark = "@CLUSTER@"
 )
 
-// addresses are where a node listens.
+// addresses holds a node's API and cluster listen addresses.
 type addresses struct{ api, cluster string }
 
 func freeAddresses() (addresses, error) {
@@ -83,12 +85,13 @@ func Versions() ([]string, error) {
 	return names, nil
 }
 
-// File returns a file of a released version.
+// File returns the contents of a file in the testdata directory of a released version.
 func File(version, name string) ([]byte, error) {
 	return fs.ReadFile(files, "testdata/"+version+"/"+name)
 }
 
-// Unpack extracts the node of a release into a new directory. Its configuration, DIR/config.yaml, uses free ports.
+// Unpack extracts the archived node of a release into dir, which must not exist yet. It sets the listen addresses in
+// dir/config.yaml to free ports.
 func Unpack(version, dir string) (*Manifest, error) {
 	raw, err := File(version, nodeArchive)
 	if err != nil {
@@ -113,7 +116,7 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = root.Close() }() // nothing was written to it
+	defer func() { _ = root.Close() }() // each file is closed after it is written
 	m := &Manifest{}
 	for r := tar.NewReader(packed); ; {
 		h, err := r.Next()
@@ -198,7 +201,8 @@ func pack(dir string, at addresses, m *Manifest) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Send sends a request and returns the status and body. It retries when the node asks it to.
+// Send sends a request and returns the response status and body. If the node responds with 429 and Retry-After, Send
+// waits and retries.
 func (m *Manifest) Send(ctx context.Context, c *http.Client, url string, q *Request) (status int, answer []byte, err error) {
 	for {
 		r, err := http.NewRequestWithContext(ctx, q.Method, url+q.Path, bytes.NewReader(q.Body))

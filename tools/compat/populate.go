@@ -14,7 +14,8 @@ import (
 // object is a JSON object in a request or response.
 type object = map[string]any
 
-// populator creates the objects that a recorded node holds. After the first error it does nothing more.
+// populator fills a running node with test data and records the requests that verify it. After the first error, its
+// methods send no further requests.
 type populator struct {
 	Recorder
 
@@ -99,7 +100,8 @@ func (m *populator) do(as, method, path string, body any) object {
 	return answer
 }
 
-// record records a request for replay against later versions. Its response must contain want.
+// record adds a request to the manifest, to be replayed against later versions. The response must contain the fields in
+// want.
 func (m *populator) record(kind, name, as, method, path string, body any, want object) {
 	if want == nil {
 		want = object{}
@@ -120,7 +122,7 @@ func encode(v any) []byte {
 	return raw
 }
 
-// command runs the CLI as the owner.
+// command runs the CLI as the tenant owner.
 func (m *populator) command(args ...string) {
 	if m.err != nil {
 		return

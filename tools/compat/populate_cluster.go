@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// Directories and files that Unpack creates beside the node's own, for releases from v3 on.
+// Additional directories and files in the node archive of releases from v3 on.
 const (
-	ceremonyDir = "ceremony"     // share-1.txt to share-5.txt, 3 of which recover the backup
+	ceremonyDir = "ceremony"     // custodian shares 1 to 5; any 3 recover the backup
 	evidenceDir = "evidence"     // the output of 'cryptoserve audit export'
-	policyFile  = "audit.policy" // the trust policy that verifies it
+	policyFile  = "audit.policy" // the trust policy that verifies the export
 )
 
 const masterKeysPath = "/api/v1/cluster/master-keys"
 
-// masterKeys rotates the cluster's master key, gives the second tenant its own, and protects data under both.
+// masterKeys rotates the cluster's master key, gives the second tenant a master key of its own, and encrypts data under
+// both new master keys.
 func (m *populator) masterKeys() {
 	m.command("cluster", "rotate-master-key", "--wait", "10m")
 	m.do("owner", http.MethodPost, contextsPath+"/user-pii/rotate", nil)
@@ -54,13 +55,15 @@ func (m *populator) auditEvidence() {
 	m.command("audit", "export", "--out", filepath.Join(m.dir, evidenceDir))
 }
 
-// lastWrite creates a key that is only in the write-ahead part of the Raft log when the node is killed.
+// lastWrite creates a key just before the node is killed, so that the key is stored only in the write-ahead part of the
+// Raft log.
 func (m *populator) lastWrite() {
 	m.do("owner", http.MethodPost, keysPath, object{"name": "before-crash", "context": "general", "algorithm": "HMAC-SHA256"})
 	m.useKey("mac", "before-crash")
 }
 
-// recordOnly is like record, for a response whose other fields depend on timing or on the running release.
+// recordOnly records a GET request like record, but only the fields in want are ever compared. Use it if the other
+// response fields depend on timing or on the running release.
 func (m *populator) recordOnly(kind, as, path string, want object) {
 	m.record(kind, path, as, http.MethodGet, path, nil, want)
 	m.manifest.Requests[len(m.manifest.Requests)-1].partial = true

@@ -23,7 +23,8 @@ func (m *populator) algorithms(classes string) (list []object) {
 	return list
 }
 
-// contexts creates a context for each algorithm, format and derivation.
+// contexts creates an encryption context for each supported combination of algorithm, ciphertext format and key
+// derivation mode.
 func (m *populator) contexts() (names []string) {
 	for _, a := range m.algorithms("aead hybrid") {
 		for _, format := range []int{3, 4} {
@@ -66,7 +67,7 @@ func (m *populator) application(contexts []string) {
 	}
 	app := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "everything", "team": "release", "grants": grants})
 	m.manifest.Tokens["application"] = stringAt(app, "access_token")
-	// Once a second tenant exists, registering a public key requires proof of possession.
+	// Create this application early: once a second tenant exists, registering a public key requires proof of possession.
 	m.do("owner", http.MethodPost, "/api/v1/applications", object{
 		"name": "own-key", "public_key": "A6EHv/POEL4dcN0Y50vAmWfk1jCbpQ1fHdyGZBJVMbg=",
 		"grants": []object{{"context": "general", "decrypt": true, "budget": object{"records": 100, "seconds": 60}}},
@@ -79,7 +80,8 @@ func (m *populator) recordDecrypt(name, context, aad, ciphertext, plaintext stri
 		object{"context": context, "associated_data": aad, "ciphertext": ciphertext}, object{"plaintext": plaintext})
 }
 
-// ciphertexts encrypts in each context before and after a rotation, and rewraps.
+// ciphertexts encrypts data in each context before and after a key rotation, and rewraps the older ciphertext. It
+// records a decrypt request for each result.
 func (m *populator) ciphertexts(contexts []string) {
 	for _, c := range contexts {
 		plaintext, aad := b64("plaintext of "+c), b64("row 17")
@@ -110,7 +112,7 @@ func (m *populator) ciphertexts(contexts []string) {
 	m.stream()
 }
 
-// batchAndDataKeys records a batch and data keys.
+// batchAndDataKeys encrypts a batch and generates data keys, and records the requests that decrypt them.
 func (m *populator) batchAndDataKeys() {
 	batch := m.do("application", http.MethodPost, cryptoPath+"batch/encrypt", object{
 		"context": "general", "items": []object{{"reference": "a", "plaintext": b64("one")}, {"reference": "b", "plaintext": ""}},
@@ -128,7 +130,7 @@ func (m *populator) batchAndDataKeys() {
 	wrapped := m.do("application", http.MethodPost, cryptoPath+"datakey/wrapped", object{"context": "user-pii"})
 	m.recordDecrypt("wrapped data key", "user-pii", "", stringAt(wrapped, "ciphertext"), "")
 	last := &m.manifest.Requests[len(m.manifest.Requests)-1]
-	last.Answer = encode(object{}) // the key is unknown here, so record what the release returns
+	last.Answer = encode(object{}) // the plaintext key is unknown; record the release's response
 }
 
 // stream encrypts a stream of several segments.

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// keys creates a key for each algorithm and supported protection, and uses it before and after a rotation.
+// keys creates a named key for each algorithm and protection level (host or HSM), and uses it before and after a
+// rotation.
 func (m *populator) keys() {
 	for _, a := range m.algorithms("signature mac kem agreement public-encryption") {
 		for _, protection := range []string{"host", "hsm"} {
@@ -32,7 +33,7 @@ func (m *populator) keys() {
 	} else {
 		m.Log("no HSM-protected AES key: %v", answer["detail"])
 	}
-	// Other forms of signatures.
+	// Record signatures with non-default formats and options.
 	for _, form := range []object{
 		{"key": "ecdsa-p256-host", "signature_format": "raw"}, {"key": "ecdsa-p256-hsm", "signature_format": "jws"},
 		{"key": "ed25519-host", "signature_format": "jws"}, {"key": "ml-dsa-65-host", "signature_context": b64("context")},
@@ -42,7 +43,8 @@ func (m *populator) keys() {
 	}
 }
 
-// useKey produces output with a key that later versions must accept.
+// useKey performs an operation with a named key, such as signing. It records the request that verifies or decrypts the
+// output, which later versions must still accept.
 func (m *populator) useKey(class, key string) {
 	message := b64("message for " + key)
 	post := func(path string, body object) object {
@@ -88,7 +90,7 @@ func (m *populator) recordSignature(key string, form object) {
 	m.record("signature", key, "application", http.MethodPost, cryptoPath+"verify", verify, object{"valid": true, "key_id": made["key_id"]})
 }
 
-// Public test keys.
+// Private keys for testing. They are not secret.
 const (
 	ed25519PEM = `-----BEGIN PRIVATE KEY-----
 MC4CAQAwBQYDK2VwBCIEIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f
@@ -114,7 +116,7 @@ func (m *populator) imports() {
 	m.useKey("mac", "imported-mac")
 }
 
-// legacy imports keys from upstream CryptoServe and records its ciphertexts.
+// legacy imports keys from upstream CryptoServe and records requests that decrypt upstream's ciphertexts.
 func (m *populator) legacy() {
 	raw, err := os.ReadFile(m.Legacy)
 	if err != nil {

@@ -69,7 +69,7 @@ func (m *populator) policies() {
 			m.do("olga", http.MethodPost, "/api/v1/key-versions/"+stringAt(v, "key_id")+"/destroy", object{"reason": "nobody needs it", "wait_days": 30})
 		}
 	}
-	// Key versions in each state.
+	// Create a key version in each lifecycle state.
 	m.do("owner", http.MethodPost, contextsPath, object{"name": "states"})
 	for range 4 {
 		m.do("owner", http.MethodPost, contextsPath+"/states/rotate", nil)
@@ -100,7 +100,7 @@ func (m *populator) backups() {
 		object{"backup": run["backup"], "problems_found": 0})
 }
 
-// lists records every list and object that the API can show.
+// lists records a GET request for every list and object that the API exposes.
 func (m *populator) lists() {
 	look := func(kind, as, path string) object {
 		m.record(kind, path, as, http.MethodGet, path, nil, nil)
@@ -145,7 +145,8 @@ func (m *populator) lists() {
 	look("backup", "owner", "/api/v1/backup-schedule")
 }
 
-// singleUseOperations records requests that work only once: an invitation, a refresh, an approval and a restore.
+// singleUseOperations records requests that succeed only once: accepting an invitation, refreshing a token, granting an
+// approval and restoring a backup.
 func (m *populator) singleUseOperations() {
 	code := stringAt(m.do("owner", http.MethodPost, invitationsPath, object{"roles": []string{"viewer"}}), "code")
 	m.record("user", "accepts an invitation", "", http.MethodPost, "/api/v1/auth/invitations/accept",

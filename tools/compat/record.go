@@ -21,15 +21,15 @@ import (
 
 // Recorder uses a released version to create and archive a node with one object of each kind.
 type Recorder struct {
-	Daemon  string // cryptoserved
-	Command string // cryptoserve
+	Daemon  string // path to the released cryptoserved binary
+	Command string // path to the released cryptoserve binary
 	Work    string // an empty directory
 	Legacy  string // input for import-legacy: legacy.txtar from the CLI's tests
 	Log     func(format string, args ...any)
 }
 
-// Record returns the archive that Unpack reads. It replays the manifest twice against the release and omits values that
-// differ between the runs.
+// Record creates a node and returns the archive that Unpack reads. To find the expected responses, it replays the
+// recorded requests twice against the released daemon and omits the values that differ between the two runs.
 func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	dir := filepath.Join(r.Work, "made")
 	at, err := freeAddresses()
@@ -89,7 +89,8 @@ func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*dae
 	return r.start(ctx, dev...)
 }
 
-// settle sets the expectation of q to what two responses have in common, which must include what q already expects.
+// settle sets the expected response of q to the parts that the responses a and b have in common. It fails if those
+// parts lack anything that q already expects.
 func settle(q *Request, a, b response) error {
 	if a.status != b.status {
 		return fmt.Errorf("%s %s: status %d, then %d", q.Kind, q.Name, a.status, b.status)
@@ -128,7 +129,8 @@ type response struct {
 	answer []byte
 }
 
-// replay opens a copy of the node with the released daemon and returns its responses.
+// replay unpacks a copy of the node, starts the released daemon on it, and returns the responses to the recorded
+// requests.
 func (r Recorder) replay(ctx context.Context, raw []byte, dir string) (replies []response, err error) {
 	m, err := unpack(raw, dir)
 	if err != nil {
@@ -175,7 +177,7 @@ func (r Recorder) start(ctx context.Context, args ...string) (*daemonProcess, er
 		return nil, fmt.Errorf("%s ended: %w", r.Daemon, n.cmd.Wait())
 	}
 	n.url = strings.TrimPrefix(lines.Text(), "ready ")
-	go func() { _, _ = io.Copy(io.Discard, out) }() // nothing more is expected
+	go func() { _, _ = io.Copy(io.Discard, out) }() // keep the pipe from filling up
 	return n, nil
 }
 
@@ -186,7 +188,7 @@ func (n *daemonProcess) stop() error {
 // crash kills the daemon, so that its directory is archived as a power failure would leave it.
 func (n *daemonProcess) crash() error {
 	err := n.cmd.Process.Kill()
-	_ = n.cmd.Wait() // reports the signal
+	_ = n.cmd.Wait() // the error only reports the kill signal
 	return err
 }
 
@@ -195,7 +197,7 @@ func (n *daemonProcess) trust(dir string) (err error) {
 	return err
 }
 
-// Client returns a client that trusts the CA of a node's directory.
+// Client returns an HTTP client that trusts the CA certificate in a node's directory.
 func Client(dir string) (*http.Client, error) {
 	pem, err := os.ReadFile(filepath.Join(dir, "ca.pem")) // #nosec G304 -- caller-supplied path
 	if err != nil {

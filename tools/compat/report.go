@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// ReportPrefix starts a line that a test reports for the table of `make compat`.
+// ReportPrefix marks the test log lines from which `make compat` builds its summary table.
 const ReportPrefix = "COMPARED "
 
 // Line is a row of the table that `make compat` prints.

@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Source extracts a release's source from git history into dir: only the given folders, or everything if there are none.
+// Source extracts a release's source from git history into dir. If any directories are given, it extracts only those.
 func Source(ctx context.Context, version, dir string, folders ...string) error {
 	raw, err := File(version, "commit")
 	if err != nil {
@@ -36,7 +36,7 @@ func Source(ctx context.Context, version, dir string, folders ...string) error {
 	return untar(out, dir)
 }
 
-// Daemon builds the daemon of a released version into a file.
+// Daemon builds the cryptoserved binary of a released version and writes it to path.
 func Daemon(ctx context.Context, version, path string) (err error) {
 	source, err := os.MkdirTemp("", "released")
 	if err != nil {
@@ -49,7 +49,7 @@ func Daemon(ctx context.Context, version, path string) (err error) {
 	return build(ctx, source, "./appliance/cmd/cryptoserved", path)
 }
 
-// build compiles a main package of the source tree in dir with the flags of a release.
+// build compiles a main package of the source tree in dir, using the same flags as a release build.
 func build(ctx context.Context, dir, pkg, path string) error {
 	c := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-o", path, pkg) // #nosec G204 -- tests only
 	c.Dir = dir

@@ -23,7 +23,7 @@ func CanMount() error { return describe("mount a file system", probeMount()) }
 // CanManageNetworks returns nil if the test may create network namespaces, configure them and capture their packets.
 func CanManageNetworks() error { return describe("manage network namespaces", probeNetworks()) }
 
-// CanSwitchUser returns nil if the test may give files to another user and run processes as that user.
+// CanSwitchUser returns nil if the test may change the owner of files and run processes as another user.
 func CanSwitchUser() error { return describe("run a process as another user", probeSwitchUser()) }
 
 // CanInspectProcesses returns nil if the test may read the /proc entries of a process that is not dumpable, such as

@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The probes attempt the operation where they can. The user ID proves nothing: root in a default container lacks most
-// capabilities, and a seccomp filter or a security module can deny what the capabilities allow.
+// Where possible, the probes test for a privilege by attempting the operation. Checking for root is not enough: root in
+// a default container lacks most capabilities, and a seccomp filter or a security module can deny an operation that the
+// capabilities allow.
 
 func probeMount() (err error) {
 	dir, err := os.MkdirTemp("", "testenv")
@@ -44,7 +45,7 @@ func probeInspect() error {
 	return hasCapabilities(capability{unix.CAP_SYS_PTRACE, "CAP_SYS_PTRACE"}, dacOverride)
 }
 
-// runWith starts a process that does nothing, so that a successful probe leaves the test process unchanged.
+// runWith runs a no-op child process with the given attributes. Probing in a child leaves the test process unchanged.
 func runWith(attributes *syscall.SysProcAttr) error {
 	cmd := exec.Command("/bin/sh", "-c", ":")
 	cmd.SysProcAttr = attributes

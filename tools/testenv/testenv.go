@@ -39,9 +39,9 @@ func Require(tb testing.TB, err error) {
 	}
 }
 
-// Sequential declares that a test has no concurrency that the race detector could observe, and is too expensive for
-// it. `make test-race` leaves it out. Never use it for a test that exercises concurrent calls or background work in
-// instrumented code.
+// Sequential excludes a test from `make test-race`. Use it for a test that is too slow under the race detector and has
+// no concurrency for the detector to observe. Never use it for a test that exercises concurrent calls or background
+// work in instrumented code.
 func Sequential(tb testing.TB) {
 	tb.Helper()
 	if SkipsSequential() {
@@ -59,8 +59,8 @@ func SelectFlag(name string, test func(*testing.T)) {
 	flag.BoolFunc(name, "run only "+testName, func(string) error { return flag.Set("test.run", "^"+testName+"$") })
 }
 
-// DiskDir is like tb.TempDir, for a test that depends on the latency of fsync. The Makefile keeps TMPDIR in memory and
-// names a directory on disk in TEST_DISK_DIR.
+// DiskDir is like tb.TempDir, but returns a directory on disk, for tests that depend on fsync latency. The Makefile
+// points TMPDIR at a memory file system and TEST_DISK_DIR at a disk.
 func DiskDir(tb testing.TB) string {
 	tb.Helper()
 	dir, err := os.MkdirTemp(os.Getenv("TEST_DISK_DIR"), "testenv")

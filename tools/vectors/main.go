@@ -1,5 +1,5 @@
-// Command vectors runs the tests of the given packages that have Vectors in their name, and prints a line for each
-// algorithm and source. `make vectors` runs it.
+// Command vectors runs the test vector tests (those with Vectors in their name) of the given packages. It prints one
+// result line for each algorithm and vector source. `make vectors` runs it.
 package main
 
 import (
@@ -20,7 +20,7 @@ import (
 // mark prefixes the report lines that package engine/crypto/vectortest writes.
 const mark = "VECTORS "
 
-// line is the result for one algorithm and source.
+// line is the result for one algorithm and one source of test vectors.
 type line struct {
 	Algorithm string         `json:"algorithm"`
 	Source    string         `json:"source"`

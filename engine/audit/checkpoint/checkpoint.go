@@ -12,8 +12,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// MaxBytes is the maximum size of a signed checkpoint. It has room for 30 cosignatures of the largest type; the
-// specification requires 16.
+// MaxBytes is the maximum size of a signed checkpoint. It has room for 30 cosignatures of the largest type; the C2SP
+// specification requires support for at least 16 signatures.
 const MaxBytes = 128 << 10
 
 // Checkpoint is the size and root hash of a log's Merkle tree.
@@ -127,8 +127,8 @@ func open(signed []byte, keys []note.Verifier) (Checkpoint, map[signerID]bool, e
 	return c, by, nil
 }
 
-// signedBy returns nil if c was signed by one of keys whose name equals its origin, so that one log's key cannot sign
-// for another log.
+// signedBy returns nil if c was signed by one of the given keys and that key's name equals c.Origin. Checking the name
+// prevents one log's key from signing for another log.
 func (c Checkpoint) signedBy(keys []note.Verifier, by map[signerID]bool) error {
 	for _, k := range keys {
 		if k.Name() == c.Origin && by[signerID{k.Name(), k.KeyHash()}] {

@@ -39,8 +39,8 @@ func NewVerifier(key string) (note.Verifier, error) {
 	if err != nil {
 		return nil, fmt.Errorf("verifier key %q is invalid: %w", name, err)
 	}
-	// The library recomputes the ID of a witness key, so without this check a typo would surface only as missing
-	// signatures.
+	// For a witness key, formats.NewVerifier ignores the given key ID and computes its own. Without this check, a typo
+	// in the key would show up only later, as missing signatures.
 	if fmt.Sprintf("%08x", v.KeyHash()) != id {
 		return nil, fmt.Errorf("the ID in verifier key %q does not match its public key; copy the entire key again", name)
 	}
@@ -77,7 +77,7 @@ func validName(name string) bool {
 	})
 }
 
-// keyID computes the key ID for every signature type except 0x02.
+// keyID computes the signed-note key ID for every signature type except ECDSA (0x02).
 func keyID(name string, kind byte, public []byte) uint32 {
 	sum := sha256.Sum256(append(append([]byte(name+"\n"), kind), public...))
 	return binary.BigEndian.Uint32(sum[:])
@@ -121,7 +121,7 @@ func ReadCosigner(secret string) (*Cosigner, error) {
 	key, ok := strings.CutPrefix(secret, secretPrefix)
 	name, id, material, err := splitKey(key)
 	if !ok || err != nil || material[0] != typeEd25519Cosignature || len(material) != 1+ed25519.SeedSize {
-		return nil, damaged // do not return err, which contains the key
+		return nil, damaged // do not return err, which quotes the private key
 	}
 	c, err := NewCosigner(name, ed25519.NewKeyFromSeed(material[1:]))
 	if err != nil || fmt.Sprintf("%08x", c.signer.KeyHash()) != id {

@@ -7,18 +7,19 @@ import (
 )
 
 const (
-	// TileHeight is the height of a tile, and TileWidth is the number of hashes in a full tile (c2sp.org/tlog-tiles).
+	// A tile is a fixed-size piece of the Merkle tree that is served as one file (c2sp.org/tlog-tiles). TileHeight is
+	// the number of tree levels that a tile spans, and TileWidth is the number of hashes in a full tile.
 	TileHeight = 8
 	TileWidth  = 1 << TileHeight
 )
 
 const originPrefix = "cryptoserve/"
 
-// Origin returns the checkpoint origin of a node's log.
+// Origin returns the origin of a node's audit log, which is the name that identifies the log in its checkpoints.
 func Origin(cluster, node string) string { return originPrefix + cluster + "/" + node }
 
-// OriginFrom is like Origin for a log that starts at the given record. A log that restarts after missing records is a
-// new log with a distinct origin.
+// OriginFrom is like Origin, for a log whose first record has the given sequence number. If a node loses records and
+// restarts its log after the gap, the result counts as a new log and gets a different origin.
 func OriginFrom(cluster, node string, first uint64) string {
 	if first <= 1 {
 		return Origin(cluster, node)

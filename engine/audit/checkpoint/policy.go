@@ -14,7 +14,7 @@ import (
 // maxPolicyBytes limits the size of a policy. It allows thousands of logs and witnesses.
 const maxPolicyBytes = 1 << 20
 
-// noQuorum is the quorum name that requires no cosignatures.
+// noQuorum is the value of a policy's quorum line that requires no witness cosignatures.
 const noQuorum = "none"
 
 // Policy is a trust policy. It accepts checkpoints that are signed by one of its logs and cosigned by a quorum of its
@@ -26,8 +26,8 @@ type Policy struct {
 	quorum  string
 }
 
-// party is a witness or a group in a policy. A witness has a key. A group has members, and need is the number of them
-// that must cosign.
+// party is a witness or a group of witnesses in a policy. For a witness, only key is set. For a group, members lists
+// the names of its members, and need is how many of them must cosign.
 type party struct {
 	key     note.Verifier
 	need    int
@@ -222,9 +222,9 @@ func (p *Policy) missing(name string, by map[signerID]bool) string {
 
 // Node holds the keys that a policy lists for a cluster node.
 type Node struct {
-	// Log holds the verifier keys of the node's log, which is signed with both an HSM key and an in-memory key. A
-	// signature from any listed key is sufficient. Listing only the HSM key makes a stolen in-memory key useless, but
-	// third-party tools may support only the in-memory key.
+	// Log holds the verifier keys of the node's audit log. The node signs each checkpoint with both an HSM key and an
+	// in-memory key, and a signature from any listed key is sufficient. If only the HSM key is listed, a stolen
+	// in-memory key is useless to an attacker. However, third-party tools may support only the in-memory (Ed25519) key.
 	Log []string
 	// Witness is the verifier key for the node's cosignatures.
 	Witness string
@@ -271,7 +271,7 @@ func ClusterPolicy(nodes []Node, outside []ExternalWitness, former ...string) ([
 		}
 	}
 	var members []string
-	// A single node's own cosignature adds nothing.
+	// With a single node, require no node cosignature, because the node would only be witnessing itself.
 	if len(nodes) > 1 {
 		for i, n := range nodes {
 			members = append(members, fmt.Sprintf("node-%d", i+1))

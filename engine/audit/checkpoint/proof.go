@@ -12,8 +12,8 @@ import (
 
 const proofHeader = "c2sp.org/tlog-proof@v1"
 
-// maxProofBytes limits the size of a proof. It has room for a checkpoint, 64 hashes and the longest audit line in
-// base64.
+// maxProofBytes limits the size of a proof file. It has room for a checkpoint, 64 hashes, and the longest audit line in
+// base64 as extra data.
 const maxProofBytes = 1 << 20
 
 // Proof is an inclusion proof for a record, stored as a .tlog-proof file (c2sp.org/tlog-proof).

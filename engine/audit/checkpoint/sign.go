@@ -17,7 +17,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// Signer signs a log's checkpoints with both of its keys. It is safe for concurrent use; calls are serialized.
+// Signer signs a log's checkpoints with two keys, one in memory and one in the HSM. It is safe for concurrent use;
+// calls are serialized.
 type Signer struct {
 	origin    string
 	memory    note.Signer
@@ -45,7 +46,8 @@ func NewSigner(origin string, memory ed25519.PrivateKey, hsmKey crypto.Signer) (
 	if err != nil {
 		return nil, fmt.Errorf("marshal HSM public key: %w", err)
 	}
-	// The ID of an ECDSA key is derived from the key alone (c2sp.org/signed-note, section "Signature types").
+	// Unlike other key IDs, the ID of an ECDSA key is derived from the public key alone, without the key name
+	// (c2sp.org/signed-note, section "Signature types").
 	sum := sha256.Sum256(der)
 	id := binary.BigEndian.Uint32(sum[:])
 	publicInMemory := memory.Public().(ed25519.PublicKey)
@@ -77,8 +79,8 @@ func (s *Signer) Origin() string { return s.origin }
 // Keys returns the verifier keys: first the in-memory key, then the HSM key.
 func (s *Signer) Keys() []string { return append([]string(nil), s.keys...) }
 
-// Sign returns a checkpoint of tree signed with both keys. It fails if the HSM fails. An HSM call cannot be canceled,
-// so if ctx is canceled, Sign returns immediately and the next call waits for the HSM to respond.
+// Sign returns a checkpoint of tree, signed with both the in-memory key and the HSM key. If ctx is canceled, Sign
+// returns immediately. The HSM call itself cannot be canceled, so the next call to Sign waits until it has finished.
 func (s *Signer) Sign(ctx context.Context, tree tlog.Tree) ([]byte, error) {
 	select {
 	case s.lock <- struct{}{}:

@@ -22,9 +22,9 @@ func isForkError(err error) bool {
 	return ok && rejection.Status == http.StatusUnprocessableEntity
 }
 
-// verifyForkClaim verifies a witness's claim that the log has forked. Rejections are not signed, so a faulty witness or
-// an attacker impersonating it could otherwise raise a false alarm. An external witness must therefore present a
-// conflicting checkpoint that the log signed.
+// verifyForkClaim reports whether to believe a witness's claim that this node's log has forked. Cluster nodes are
+// trusted. An external witness must present a conflicting checkpoint that this log signed. Its rejection alone is
+// unsigned, so a faulty witness or an attacker impersonating it could otherwise raise a false alarm.
 func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, claim error) (bool, error) {
 	if w.Latest == nil {
 		return true, claim
@@ -39,7 +39,9 @@ func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, clai
 	return true, claim
 }
 
-// checkConsistent returns nil if signed is a checkpoint, signed by this log, that contradicts the current checkpoint s.
+// checkConsistent checks a witness's evidence of a fork. It returns nil if the evidence is valid: signed is a
+// checkpoint that this log signed and that contradicts the current checkpoint s. It returns an error if the two
+// checkpoints are consistent.
 func (n *Notary) checkConsistent(signed []byte, s *Signed) error {
 	var keys []note.Verifier
 	for _, name := range s.Keys {

@@ -37,7 +37,7 @@ type Config struct {
 	// Cluster and Node form the log's origin, the name that identifies the log in its checkpoints.
 	Cluster, Node string
 	// HSMKey (ECDSA P-256) and MemoryKey both sign this log's checkpoints. Cosigner is the key with which this node
-	// cosigns as a witness.
+	// cosigns checkpoints when it acts as a witness.
 	HSMKey              crypto.Signer
 	MemoryKey, Cosigner ed25519.PrivateKey
 	// Keys returns the verifier keys of the log with the given origin, or nil if the log is unknown.
@@ -80,12 +80,12 @@ type Notary struct {
 	signer        *checkpoint.Signer // signer for the current tree
 	first         uint64             // first sequence number of the current tree
 	feeders       map[string]*witness.Feeder
-	missing       int             // witnesses that did not cosign the newest checkpoint
+	missing       int             // number of witnesses that did not cosign the newest checkpoint
 	resubmittedAt time.Time       // when the newest checkpoint was last resubmitted
 	disputing     map[string]bool // keys of witnesses that reported a fork and have not cosigned since
 
 	newest        atomic.Pointer[Signed]
-	disputed      atomic.Bool               // disputing is not empty
+	disputed      atomic.Bool               // true while the disputing map is not empty
 	noQuorumSince atomic.Pointer[time.Time] // when a majority of nodes stopped cosigning; nil otherwise
 
 	recorded        bool        // the newest checkpoint is in the replicated state

@@ -32,8 +32,9 @@ func (n *Notary) Run(ctx context.Context) {
 	}
 }
 
-// round signs a checkpoint if the log has grown. An empty log is signed too, because the other nodes learn this node's
-// witness key from its checkpoint.
+// round signs a checkpoint if the log has grown, collects cosignatures and records the result in the cluster. It also
+// signs a checkpoint for an empty log, because the other nodes learn this node's witness key from the recorded
+// checkpoint.
 func (n *Notary) round(ctx context.Context) error {
 	head, err := n.tree.Grow(ctx)
 	if err != nil {
@@ -71,8 +72,9 @@ func (n *Notary) sign(ctx context.Context, head tree.Head) (*Signed, error) {
 	if n.signer == nil || n.first != head.First {
 		origin, memory := checkpoint.OriginFrom(n.Cluster, n.Node, head.First), n.MemoryKey
 		if head.First > 1 {
-			// The log has restarted after a gap and has a new origin. A trust policy allows each key for only one log,
-			// so derive a new key. The previous log keeps its key, and existing proofs remain valid.
+			// The log restarted after losing records, so it counts as a new log with a new origin. A trust policy
+			// allows each signing key for only one log, so derive a new in-memory key. The previous log keeps its key,
+			// and existing proofs remain valid.
 			seed, err := hkdf.Key(sha256.New, memory.Seed(), nil, "cryptoserve/1/audit-log/"+origin, ed25519.SeedSize)
 			if err != nil {
 				return nil, err
@@ -98,8 +100,8 @@ func (n *Notary) publish(s *Signed) {
 	n.changed = make(chan struct{})
 }
 
-// cosign appends the cosignatures of all witnesses that respond in time. The node also acts as its own witness, so it
-// remembers what it signed even if the log is altered.
+// cosign appends to s the cosignatures of all witnesses that respond in time. The node also acts as its own witness,
+// which gives it a record of what it signed even if its log is altered later.
 func (n *Notary) cosign(ctx context.Context, s *Signed) {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
@@ -138,7 +140,7 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 		n.noQuorumSince.Store(new(time.Now()))
 	}
 	n.missing = 0
-	still := map[string]bool{} // a dispute stands while its witness is unreachable
+	still := map[string]bool{} // a fork report stands until that witness cosigns again
 	for i, w := range all {
 		if lines[i] != nil {
 			continue
@@ -154,7 +156,8 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 }
 
 // resubmit sends an idle log's checkpoint to the external witnesses again. Anyone can replay an older checkpoint to an
-// external witness, which looks like a rollback. Resubmitting the current checkpoint regularly prevents a false alarm.
+// external witness. The witness reports a rollback unless it sees the current checkpoint soon afterward, so regular
+// resubmission prevents a false alarm.
 func (n *Notary) resubmit(ctx context.Context, s *Signed) {
 	n.resubmittedAt = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
@@ -193,12 +196,12 @@ func (n *Notary) feeder(w Witness) (*witness.Feeder, error) {
 	return f, err
 }
 
-// maxLoggedReasons bounds the distinct reasons that are logged for one ongoing problem.
+// maxLoggedReasons limits how many distinct errors are logged for one witness until it next succeeds.
 const maxLoggedReasons = 10
 
-// report logs an error from the named witness, or from the log itself if name is empty. Each distinct error is logged
-// only once until a nil err reports success. Remembering only the last error would not be enough, because several
-// errors alternate every second on a full disk.
+// report logs an error from the named witness, or from the notary itself if name is empty. A nil err reports success.
+// Between two successes, each distinct error is logged only once. Suppressing only immediate repeats would not be
+// enough, because several errors alternate every second on a full disk.
 func (n *Notary) report(name string, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
@@ -216,6 +219,6 @@ func (n *Notary) report(name string, err error) {
 	if !isNew {
 		return
 	}
-	name, _, _ = strings.Cut(name, "+") // log only the name, since a key looks like a secret
+	name, _, _ = strings.Cut(name, "+") // log only the name; the public key could be mistaken for a secret
 	n.Logger.Warn("failed to publish cosigned audit checkpoint; will retry", "witness", name, "error", err)
 }

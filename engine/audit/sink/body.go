@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Body is the request body format for an HTTPS collector. The zero value is Lines.
+// Body is the request body format for a log collector that receives records over HTTPS. The zero value is Lines.
 type Body uint8
 
 // Supported body formats.
@@ -55,8 +55,9 @@ func addLines(b []byte, e *encoder, records []record) []byte {
 	return b
 }
 
-// isRejection reports whether an HTTP status means that the collector rejected the content of a request. Other errors
-// concern the collector or its configuration, so they affect all records equally and are temporary.
+// isRejection reports whether an HTTP status means that the collector rejected the records in a request. Other error
+// statuses indicate a problem with the collector or its configuration. They are not caused by a particular record and
+// are treated as temporary.
 func isRejection(status int) bool {
 	return status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge || status == http.StatusUnprocessableEntity
 }

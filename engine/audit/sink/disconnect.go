@@ -5,9 +5,9 @@ import (
 	"errors"
 )
 
-// maxDisconnects is how many consecutive connections may close with unacknowledged records before the sink bisects the
-// batch to find a record that causes the disconnects. A collector that sends no acknowledgments may drop the connection
-// because of one record without identifying it.
+// maxDisconnects is how many consecutive connections may close with unconfirmed records before the sink suspects that
+// one of the records causes the disconnects. The sink then bisects the batch to find that record. This is necessary for
+// collectors without acknowledgments, which have no other way to reject a record.
 const maxDisconnects = 5
 
 var errDisconnected = rejectedError{"the collector closed the connection"}
@@ -17,7 +17,7 @@ func (s *Sink) noteDisconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sent <= s.cursor.Taken.Sequence {
-		return // no pending record could have caused it
+		return // no unconfirmed record could have caused the disconnect
 	}
 	if s.disconnects++; s.disconnects >= maxDisconnects {
 		s.bisecting, s.suspect = true, s.sent

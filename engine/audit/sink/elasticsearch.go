@@ -11,11 +11,12 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// idHashBytes is the length of the record hash prefix in a document ID.
+// idHashBytes is how many leading bytes of a record's hash are included in its Elasticsearch document ID.
 const idHashBytes = 8
 
-// addBulk precedes each record with a create action that sets the document ID, so that resent records are deduplicated.
-// The ID is NODE-SEQUENCE-HASH; it includes the hash because a rolled-back log reuses sequence numbers.
+// addBulk encodes records for the Elasticsearch bulk API. Each record is preceded by a create action with a fixed
+// document ID, so that Elasticsearch deduplicates resent records. The ID is NODE-SEQUENCE-HASH; it includes the hash
+// because a rolled-back log reuses sequence numbers.
 func addBulk(b []byte, e *encoder, records []record) []byte {
 	for i := range records {
 		r := &records[i]
@@ -23,7 +24,7 @@ func addBulk(b []byte, e *encoder, records []record) []byte {
 		b = append(strconv.AppendUint(b, r.sequence, 10), '-')
 		hash := hashOf(r.line)
 		b = hex.AppendEncode(b, hash[:idHashBytes])
-		switch { // use a distinct ID, since the real record may also be delivered
+		switch { // an error event needs its own ID; the real record may also be delivered
 		case r.rejected != "":
 			b = append(b, "-refused"...)
 		case r.tampered != "":
@@ -37,7 +38,8 @@ func addBulk(b []byte, e *encoder, records []record) []byte {
 
 var errNoBulk = errors.New("the collector did not return a bulk API response; check that the url ends with _bulk")
 
-// acceptedByBulk counts the accepted records in a bulk response, whose status is 200 even if all were rejected.
+// acceptedByBulk returns how many leading records of a batch Elasticsearch accepted. It must parse the response body,
+// because the bulk API returns status 200 even if it rejected every record.
 func acceptedByBulk(response []byte, records int) (int, error) {
 	var bulk struct {
 		Errors *bool

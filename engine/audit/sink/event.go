@@ -45,7 +45,8 @@ var eventTypes = map[rbac.Event]eventType{
 	rbac.EventUse:        {"api", "access", apiActivity, otherActivity},
 }
 
-// iamResources are the prefixes of the actions whose changes have the ECS category "iam".
+// iamResources lists the resource types (the part of an action name before the first dot) whose changes are reported in
+// the ECS category "iam".
 var iamResources = []string{"application", "approval", "invitation", "passkey", "session", "tenant", "token", "user"}
 
 // eventTypeOf classifies an action.
@@ -62,9 +63,9 @@ func eventTypeOf(action string) eventType {
 	return t
 }
 
-// inferEvent classifies an action that this version does not know, because a newer version logged it before the node
-// was rolled back. If a known action has the same verb and is a specific kind of read or change, its event is used.
-// Otherwise the result is rbac.EventUse.
+// inferEvent classifies an action that this version does not know. Such actions occur if a newer version logged them
+// before the node was rolled back. inferEvent looks for a known action with the same verb (the part after the dot) and
+// uses its event, provided that the event is a specific kind of read or change. Otherwise it returns rbac.EventUse.
 func inferEvent(resource, verb string) rbac.Event {
 	if resource == "crypto" {
 		return rbac.EventUse

@@ -50,7 +50,8 @@ type fileCollector struct {
 	text    []byte
 }
 
-// endLine terminates a line that was truncated by a power failure or a full disk. The record is then sent again in full.
+// endLine appends a newline if the file ends with a partial line, as after a power failure or on a full disk. The sink
+// then writes the truncated record again in full.
 func (c *fileCollector) endLine() error {
 	info, err := c.file.Stat()
 	if err != nil || info.Size() == 0 {
@@ -82,7 +83,7 @@ func (c *fileCollector) send(_ context.Context, records []record) (int, error) {
 	return len(records), nil
 }
 
-// errMoved causes the file to be reopened.
+// errMoved means that the file was moved or deleted, as by logrotate. It makes the sink reopen the path.
 var errMoved = fmt.Errorf("the file was moved: %w", errClosedByCollector)
 
 // follow returns the size of the open file, or errMoved if the path no longer refers to it.

@@ -62,10 +62,10 @@ func appendRecord(b []byte, f Format, l *line) []byte {
 	return appendECS(b, l)
 }
 
-// appendError appends the error event that is sent in place of a tampered or rejected record. The event is the same in
-// every format. For a tampered record, it contains the original line, so that the tampering is visible at the
-// collector. For a record that the collector rejected, it contains the record's hash instead. Collectors may match on
-// the "changed: " and "refused: " prefixes of the reason.
+// appendError appends the error event that is sent in place of a record that was tampered with or that the collector
+// rejected. The event has the same form in every output format. For a tampered record, the event contains the original
+// line, so that the tampering is visible at the collector. For a rejected record, it contains only the record's hash.
+// The reason field starts with "changed: " or "refused: " respectively; collectors may match on these prefixes.
 func (e *encoder) appendError(b []byte, r *record) []byte {
 	b = append(b, `{"@timestamp":"`...)
 	b = timeOf(r.line).UTC().AppendFormat(b, time.RFC3339Nano)

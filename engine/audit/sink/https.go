@@ -19,13 +19,14 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// HTTPS is a Target that sends batches of records in POST requests. A batch that is resent unchanged has the same
-// Idempotency-Key header, NODE/FIRST-LAST-HASH.
+// HTTPS is a Target that sends batches of records in POST requests. Each request has an Idempotency-Key header of the
+// form NODE/FIRST-LAST-HASH, which stays the same if the same batch is resent.
 type HTTPS struct {
 	URL  string
 	Body Body
-	// TLS returns the client TLS configuration. If nil, the default is used. TLS, Token and Key are called again after
-	// each failure, so their files can be replaced while the node is running.
+	// TLS returns the client TLS configuration. If TLS is nil, the default configuration is used. The TLS, Token and
+	// Key functions are called again after each delivery failure, so the files that they read can be replaced while the
+	// node is running.
 	TLS func() (*tls.Config, error)
 	// Token returns the credential that follows Scheme in the Authorization header. If nil, the header is omitted.
 	Token  func() (secret.Bytes, error)
@@ -39,9 +40,11 @@ type HTTPS struct {
 const maxHTTPResponse = 4 << 20
 
 const (
-	// maxReason is how much of an error response is scanned for secrets before its first 200 characters are logged.
+	// maxReason is how many bytes of a collector's error response are checked for secrets to redact. Only the first 200
+	// characters of the result are logged.
 	maxReason = 4 << 10
-	// maxFailure is the length of the longest HTTP client error that is logged, since some errors quote the response.
+	// maxFailure is the maximum length in bytes of an HTTP client error that is logged as is. A longer error may quote
+	// the collector's response, so it is replaced with errBadResponse.
 	maxFailure = 512
 )
 
@@ -94,7 +97,7 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	hash := hashOf(last.line) // include the hash, because a rolled-back log reuses sequence numbers
 	name := fmt.Sprintf("%s/%d-%d-%x", c.encoder.node, records[0].sequence, last.sequence, hash[:idHashBytes])
 	if records[0].rejected != "" {
-		name += "/refused" // a placeholder is sent alone and must not reuse the rejected batch's key
+		name += "/refused" // a placeholder needs a different Idempotency-Key than the rejected record
 	}
 	request.Header.Set("Idempotency-Key", name)
 	if c.token.Len() > 0 {

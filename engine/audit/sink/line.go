@@ -13,7 +13,8 @@ type record struct {
 	// tampered describes the detected tampering. It is empty if the line matches its hash and chains to the previous
 	// line.
 	tampered string
-	// rejected is the collector's response if it rejected the record repeatedly. A placeholder is then sent instead.
+	// rejected is the collector's error response if it rejected the record repeatedly. If it is set, a placeholder
+	// event is sent instead of the record.
 	rejected string
 }
 
@@ -47,8 +48,8 @@ var memberNames = [members]string{
 	"result", "code", "cause", "latency_us", "hash",
 }
 
-// line is a log line split into its members. Values are raw JSON, including quotes and escapes. Every format copies
-// them verbatim, which rules out injection.
+// line is an audit log line split into its JSON members. The values are raw JSON, including quotes and escapes. Every
+// output format copies them verbatim, so a value cannot inject fields into the output.
 type line struct {
 	value [members][]byte // nil when absent
 	// others holds the remaining members, such as those added by later versions, each as `"name":value`.

@@ -6,12 +6,13 @@ import "context"
 // place. The sink backs off between the attempts.
 const maxRejections = 5
 
-// rejection tracks a collector's responses to one record that was sent alone.
+// rejection tracks how often the collector has rejected one particular record when it was sent on its own.
 type rejection struct {
 	sequence uint64
 	times    int
 	response string
-	// placeholderSent reports that the collector accepted the placeholder, which shows that it rejects only this record.
+	// placeholderSent reports that the collector accepted the placeholder event for the record. This shows that the
+	// collector works and rejects only this record.
 	placeholderSent bool
 }
 
@@ -34,12 +35,13 @@ func (s *Sink) sendPlaceholder(ctx context.Context, to collector) error {
 	return nil
 }
 
-// noteRejection counts a rejection, and skips the record if the collector has accepted its placeholder.
+// noteRejection counts a rejection of record r. If the collector has already accepted a placeholder event for r, the
+// sink gives up on r and moves on to the next record.
 func (s *Sink) noteRejection(r *record, response string) {
 	if s.rejection.sequence != r.sequence {
 		s.rejection = rejection{sequence: r.sequence}
 		if s.Status().Rejected.Records > 0 {
-			s.rejection.times = maxRejections - 1 // this collector is known to reject some records permanently
+			s.rejection.times = maxRejections - 1 // the collector has permanently rejected records before, so give up sooner
 		}
 	}
 	s.rejection.times++

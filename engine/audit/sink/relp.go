@@ -22,9 +22,9 @@ type RELP struct{ Stream }
 const (
 	// relpWindow is the maximum number of unacknowledged records. It allows 50,000 records/s at a 20 ms round-trip time.
 	relpWindow = 1024
-	// maxTransaction is the highest transaction number, after which numbering wraps to 1.
+	// maxTransaction is the highest RELP transaction number, after which numbering wraps to 1.
 	maxTransaction = 999_999_999
-	// maxRELPResponse bounds the data of a RELP response.
+	// maxRELPResponse is the maximum size in bytes of the data in a RELP response.
 	maxRELPResponse = 64 << 10
 	// closeTimeout bounds the wait for a collector to close the session.
 	closeTimeout = time.Second
@@ -80,8 +80,9 @@ func (c *relpCollector) frame(b []byte, command string, data []byte) []byte {
 	return append(b, '\n')
 }
 
-// send pipelines records, up to relpWindow at a time, until all are acknowledged. A closed session counts as a
-// rejection, because rsyslog closes it when a record exceeds its maxDataSize.
+// send sends records until the collector has acknowledged all of them, with up to relpWindow records in flight. If the
+// collector closes the session before it acknowledges any, that counts as a rejection, because rsyslog closes the
+// session when a record exceeds its maxDataSize.
 func (c *relpCollector) send(ctx context.Context, records []record) (taken int, err error) {
 	defer func() {
 		c.broken = err != nil

@@ -23,12 +23,12 @@ const (
 	// minBackoff is the initial retry delay. It doubles up to maxBackoff until the collector accepts a record.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 30 * time.Second
-	// cursorLookupTimeout bounds the lookup of the last delivered record.
+	// cursorLookupTimeout is the time limit for finding the last delivered record in the log when a sink starts.
 	cursorLookupTimeout = 5 * time.Second
 	// quietAttempts is the number of consecutive failed attempts after which a warning is logged. Earlier failures are
 	// not logged, so that a brief collector restart causes no warning.
 	quietAttempts = 3
-	// cursorSaveInterval is how often the cursor is saved.
+	// cursorSaveInterval is how often the cursor (the position of the last delivered record) is saved to disk.
 	cursorSaveInterval = 5 * time.Second
 )
 
@@ -68,7 +68,8 @@ type Config struct {
 	Node   string // the node that owns the log
 	Target Target
 	Format Format
-	// Cursor is the path of the cursor file. Store must replace a file atomically.
+	// Cursor is the path of the file that records the last delivered record. Store writes that file and must replace it
+	// atomically.
 	Cursor string
 	Store  func(path string, data []byte) error
 	// Logger receives operational messages.
@@ -86,12 +87,12 @@ type Sink struct {
 	reader     *audit.Reader // nil until the next read opens a reader
 	read       audit.Mark    // the last record that was read
 	batch      []record      // records that were read but not yet sent
-	batchLimit int           // maximum records per send; batchBytes is effectively unlimited
+	batchLimit int           // maximum records per send; the value batchBytes means no limit
 	narrowed   bool          // batchLimit was reduced after a rejection
 	began      time.Time     // when the batch was read
 	backlog    bool          // more records are waiting after this batch
 	rejection  rejection
-	bisecting  bool // searching up to suspect for a record that causes disconnects
+	bisecting  bool // looking for a record, at or before suspect, that causes disconnects
 	suspect    uint64
 
 	// The following fields are owned by checkpointLoop and, after it returns, by Run.
@@ -110,8 +111,8 @@ type Sink struct {
 	rejected    Gap
 }
 
-// pendingAck is a record sent to a collector that does not acknowledge records. It counts as delivered if the
-// connection is still open at the time at.
+// pendingAck is a record sent to a collector that does not acknowledge records. The record counts as delivered if the
+// connection is still open at the time in the at field.
 type pendingAck struct {
 	audit.Mark
 	at time.Time
@@ -167,7 +168,8 @@ func (s *Sink) Status() Status {
 	return Status{Name: s.Name, Waiting: durable - min(s.sent, durable), Oldest: s.oldest, Failing: s.failing, Lost: s.lost, Rejected: s.rejected}
 }
 
-// Needs reports whether a record has not been confirmed as delivered.
+// Needs reports whether the sink still needs the record with the given sequence number, because its delivery is not
+// confirmed yet.
 func (s *Sink) Needs(sequence uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,8 +192,8 @@ func (s *Sink) Run(ctx context.Context) {
 	s.saveCursor()
 }
 
-// validateCursor resets the cursor to the beginning if the log lacks the last delivered record, which means that the
-// log was rolled back.
+// validateCursor checks that the last delivered record is still in the log with the same hash. If the log ends earlier
+// or has a different record there, it was rolled back, and the cursor is reset so that the whole log is sent again.
 func (s *Sink) validateCursor() {
 	taken, last := s.cursor.Taken, s.Log.Status().Durable
 	known := taken.Sequence <= last
@@ -282,7 +284,7 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 		again, s.batchLimit = false, min(2*s.batchLimit, batchBytes)
 		if len(s.batch) == 0 {
 			rest := batchDelay
-			if s.backlog { // catching up uses at most half of one CPU
+			if s.backlog { // limit catching up to half of one CPU
 				rest = min(rest, time.Since(s.began))
 			}
 			pause(ctx, rest)
@@ -377,7 +379,7 @@ func (s *Sink) noteDelivered(last *record) {
 		s.bisecting = s.bisecting && last.sequence < s.suspect
 		s.noteWorking()
 	} else if n := len(s.unacked); n > 0 && time.Until(s.unacked[n-1].at) > wait {
-		s.unacked[n-1].Mark = taken // coalesce, to keep about 30 pending marks
+		s.unacked[n-1].Mark = taken // merge nearby entries to keep the list at about 30
 	} else {
 		s.unacked = append(s.unacked, pendingAck{taken, time.Now().Add(wait + wait/30)})
 	}
@@ -419,7 +421,8 @@ func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 	return min(minBackoff<<min(tries-1, 16), maxBackoff)
 }
 
-// checkpointLoop acknowledges pending records and saves the cursor until ctx is canceled.
+// checkpointLoop periodically advances the cursor past the records that now count as delivered, and saves it to disk.
+// It runs until ctx is canceled.
 func (s *Sink) checkpointLoop(ctx context.Context) {
 	settle, store := time.NewTicker(time.Second), time.NewTicker(cursorSaveInterval)
 	defer settle.Stop()

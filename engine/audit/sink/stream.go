@@ -72,8 +72,8 @@ func connect(conn net.Conn, timeout time.Duration, receive func(net.Conn) error)
 // ms ACK delay would therefore limit throughput.
 type quickAckConn struct{ net.Conn }
 
-// ackReadDelay is the pause before each read from a collector. It lets acknowledgments accumulate, because waking up
-// for every one would dominate CPU time.
+// ackReadDelay is the pause before each read from a collector. It lets several acknowledgments arrive and be read
+// together, because waking up for each one would dominate CPU time.
 const ackReadDelay = time.Millisecond
 
 func (p quickAckConn) Read(b []byte) (int, error) {

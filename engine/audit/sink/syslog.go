@@ -15,9 +15,10 @@ type Syslog struct {
 }
 
 const (
-	// syslogAckDelay is how long a connection must stay open after a record before the record counts as delivered.
+	// syslogAckDelay is how long a connection must stay open after a record was sent before the record counts as
+	// delivered.
 	syslogAckDelay = 30 * time.Second
-	// tcpUserTimeout is how long sent data may remain unacknowledged before the connection is dropped. It is shorter
+	// tcpUserTimeout is how long sent data may go without a TCP ACK before the connection is dropped. It is shorter
 	// than syslogAckDelay, so a record never counts as delivered unless it reached the collector's host.
 	tcpUserTimeout = 20 * time.Second
 )

@@ -3,7 +3,8 @@ package sink
 import "strconv"
 
 const (
-	// facilityLogAudit is the "log audit" facility (RFC 5424 section 6.2.1), scaled for addition to a severity.
+	// facilityLogAudit is the syslog facility "log audit" (13) multiplied by 8, so that adding a severity gives the PRI
+	// value (RFC 5424 section 6.2.1).
 	facilityLogAudit = 13 * 8
 
 	severityError   = 3
@@ -12,8 +13,8 @@ const (
 
 	// maxSequenceID is the largest sequenceId, after which it wraps to 1 (RFC 5424 section 7.3.1).
 	maxSequenceID = 1<<31 - 1
-	// maxMessageID is the maximum length of MSGID. stampDigits is the maximum number of fractional digits in a
-	// TIMESTAMP.
+	// maxMessageID is the maximum length of the syslog MSGID field. stampDigits is the maximum number of fractional
+	// digits in the TIMESTAMP field.
 	maxMessageID = 32
 	stampDigits  = 6
 )
@@ -59,7 +60,7 @@ func (e *encoder) message(b []byte, r *record) []byte {
 	}
 }
 
-// maxField is the length limit for header fields that have no stricter limit.
+// maxField is the maximum length in bytes of a syslog header field that has no stricter limit.
 const maxField = 255
 
 // appendField appends a header field, or a hyphen if the value is empty, too long or not printable ASCII.

@@ -12,13 +12,14 @@ const (
 	hashStart, hashEnd = `,"hash":"`, `"}`
 	previousStart      = `,"prev":"`
 	hashDigits         = 2 * audit.HashBytes
-	// maxPreviousOffset bounds the position of the prev hash in a line, where only two numbers precede it.
+	// maxPreviousOffset is how many bytes at the start of a line are searched for the prev hash. Only a few numeric
+	// fields precede that hash.
 	maxPreviousOffset = 160
 )
 
-// detectTampering describes how a line was tampered with, or returns "". previous is the hash of the previous line, or
-// zero if unknown. It runs for every record, so it is limited to one SHA-256. The descriptions are forwarded in
-// event.reason, where collectors may match on them.
+// detectTampering describes how a line was tampered with, or returns "" if the line is intact. The argument previous is
+// the hash of the previous line, or zero if unknown. The check runs for every record, so it computes only one SHA-256.
+// The descriptions are forwarded in event.reason, where collectors may match on them.
 func detectTampering(line []byte, previous audit.Hash) string {
 	end := len(line) - len(hashStart) - hashDigits - len(hashEnd)
 	if end < 0 || !bytes.HasPrefix(line[end:], []byte(hashStart)) || !bytes.HasSuffix(line, []byte(hashEnd)) || audit.Hash(sha256.Sum256(line[:end])) != hashOf(line) {

@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// maxReadAhead is the number of leaves that a sequential reader prefetches.
+	// maxReadAhead is the maximum number of leaf hashes that leafCache prefetches during sequential access.
 	maxReadAhead = 1 << 16
-	// readTimeout bounds a read of leaves, whose records should already be on disk.
+	// readTimeout is the time limit for reading leaves from the log. Their records should already be on disk, so the
+	// read is not expected to block.
 	readTimeout = 10 * time.Second
 )
 
@@ -49,8 +50,8 @@ func (l *leafCache) get(n int64, first uint64) (tlog.Hash, error) {
 	return l.known[n-l.from], nil
 }
 
-// read returns the hashes of about want leaves, starting at the given record. It returns fewer near the end of the log,
-// but fails if it cannot fill one tile.
+// read returns about want leaf hashes, starting at the record with the given sequence number. It returns fewer near the
+// end of the log, but fails if there are fewer than tileWidth.
 func (l *leafCache) read(sequence uint64, want int) (known []tlog.Hash, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()

@@ -15,7 +15,8 @@ import (
 const (
 	tileHeight = checkpoint.TileHeight
 	tileWidth  = checkpoint.TileWidth
-	// rowCount is the number of subtree hash files, one per tile level. Five levels are enough for 2^40 records.
+	// rowCount is the number of files that store subtree hashes. There is one file for every eighth level of the Merkle
+	// tree, so five files are enough for 2^40 records.
 	rowCount = 5
 )
 

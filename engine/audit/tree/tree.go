@@ -20,10 +20,11 @@ import (
 
 const (
 	headName = "head"
-	// saveInterval is how often the tree head is saved. At startup, records after the saved head are read again.
+	// saveInterval is how often the tree's size and root hash are saved. At startup, the records added since the last
+	// save are read from the log again.
 	saveInterval = 10 * time.Second
-	// runBytes is how much of the log is read at a time. While Grow works through a backlog, it sleeps after each read
-	// for throttleFactor times the duration of that read, to leave CPU time for requests.
+	// runBytes is how many bytes of the log are read at a time. While Grow works through a backlog, it sleeps after
+	// each read for throttleFactor times the duration of that read, to leave CPU time for requests.
 	runBytes       = 1 << 20
 	throttleFactor = 4
 )
@@ -51,11 +52,11 @@ type Tree struct {
 	mu          sync.RWMutex
 	dir         string      // subdirectory of the current tree
 	first       uint64      // sequence number of the first leaf
-	tiledLeaves int64       // number of leaves in complete tiles
+	tiledLeaves int64       // number of leaves in complete tiles (groups of 256)
 	edge        []tlog.Hash // leaf hashes after the last complete tile
 	rows        *rows
-	// removedSubtrees holds the roots of the complete subtrees over records removed by the retention policy, keyed by
-	// stored hash index.
+	// removedSubtrees holds the root hashes of the complete subtrees whose records the retention policy has removed.
+	// The map key is the subtree's tlog.StoredHashIndex.
 	removedSubtrees map[int64]tlog.Hash
 	leafCache       leafCache
 }
@@ -148,7 +149,8 @@ func (t *Tree) resume() error {
 	return t.begin(t.first)
 }
 
-// replay rereads the leaves after the last complete tile and verifies the root hash against head.
+// replay restores the in-memory part of the tree by rereading from the log the leaves that do not fill a complete tile
+// of 256. It then verifies the root hash against head.
 func (t *Tree) replay(head tlog.Tree) error {
 	want := Head{head, t.first}
 	if last := t.Log.Status().Durable; want.Next() > last+1 {
@@ -233,8 +235,8 @@ func (t *Tree) Head() (Head, error) {
 	return Head{tlog.Tree{N: size, Hash: root}, first}, err
 }
 
-// grow adds the next run of records. After an error, such as a full disk, the next call resumes after the last record
-// that was added.
+// grow adds the next records to the tree, reading about limit bytes of the log. After an error, such as a full disk,
+// the next call resumes after the last record that was added.
 func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 	defer func() {
 		if err != nil {

@@ -14,23 +14,24 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// confirmDelay is how long a log must keep presenting the same conflicting checkpoint before an alarm is raised. It
-// exceeds the time that any request spends in flight, so a delayed request cannot cause the alarm.
+// confirmDelay is how long a log must keep presenting the same conflicting checkpoint before an alarm is raised. It is
+// longer than any request stays in flight, so a delayed request cannot cause an alarm.
 const confirmDelay = 5 * time.Second
 
-// maxEvidence limits the number of evidence directories, so that an attacker cannot fill the disk. The oldest ones are
-// kept.
+// maxEvidence limits the number of directories in which conflicting checkpoints are saved as evidence, so that an
+// attacker cannot fill the disk. Once the limit is reached, no new evidence is saved.
 const maxEvidence = 1000
 
 // Alarm reports that a log signed two inconsistent checkpoints.
 //
-// A single checkpoint that conflicts with the cosigned one raises no alarm, unless it is a different tree of the same
-// size. It may be an older checkpoint that was delayed or replayed, in which case the log's next checkpoint extends the
-// cosigned one again. A log that was rolled back or forked keeps sending conflicting checkpoints.
+// A checkpoint with the same size as the cosigned one but a different root hash raises the alarm immediately. Any other
+// conflict needs confirmation, because the checkpoint may just be an older one that was delayed or replayed. In that
+// case, the log's next checkpoint extends the cosigned one again, whereas a log that was rolled back or forked keeps
+// sending conflicting checkpoints.
 //
-// A second conflicting checkpoint raises the alarm. If Config.GracePeriod is zero, the second checkpoint must not be
-// smaller than the first. Otherwise, it must arrive after the grace period has passed without a consistent checkpoint.
-// An alarm is not repeated until the log extends the cosigned checkpoint or the witness restarts.
+// If Config.GracePeriod is zero, a second conflicting checkpoint confirms the conflict, provided that it is not smaller
+// than the first. Otherwise, the second conflicting checkpoint must arrive after the grace period has passed without a
+// consistent one. An alarm is not repeated until the log extends the cosigned checkpoint or the witness restarts.
 type Alarm struct {
 	Origin string
 	// Cosigned is the size of the latest cosigned checkpoint. Shown is the size of the conflicting checkpoint.
@@ -71,14 +72,14 @@ func (w *Witness) stateOf(origin string) *logState {
 	return w.logs[origin]
 }
 
-// contradicts records that the witness rejected the tree shown, and reports whether to raise an Alarm. cosigned is the
-// latest cosigned tree, and patience is Config.GracePeriod.
+// contradicts records that the witness rejected the checkpoint whose tree is shown, and reports whether to raise an
+// Alarm. The argument cosigned is the latest cosigned tree, and patience is Config.GracePeriod.
 func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *RejectionError, patience time.Duration) bool {
 	switch {
 	case cosigned.N == 0 || shown == cosigned:
 		return false
 	case shown.N > cosigned.N && rejection.Status != http.StatusUnprocessableEntity:
-		return false // the log has not learned the witness's size yet
+		return false // not a conflict: the request only had the wrong old size
 	}
 	before := l.conflicting
 	l.conflicting = &shown
@@ -87,7 +88,7 @@ func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *RejectionEr
 	}
 	sure := shown.N == cosigned.N
 	if before != nil && shown != *before {
-		// Replayed checkpoints may arrive in any order.
+		// Replayed checkpoints may arrive in any order, so a second, different conflict is not proof by itself.
 		sure = sure || patience == 0 && shown.N >= before.N || patience > 0 && time.Since(l.since) >= patience
 	} else if before != nil { // an idle log resends the same checkpoint
 		sure = sure || patience == 0 && time.Since(l.since) >= confirmDelay

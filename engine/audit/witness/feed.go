@@ -22,8 +22,8 @@ const AddPath = "/add-checkpoint"
 const (
 	// maxResponseBytes bounds a witness's response, which is a few signature lines or a short reason.
 	maxResponseBytes = 64 << 10
-	// maxAttempts limits the requests for one checkpoint. Two are usually enough: one to learn the witness's size and
-	// one with the matching proof.
+	// maxAttempts limits the add-checkpoint requests for one checkpoint. Two are usually enough: the first learns the
+	// size of the witness's latest cosigned checkpoint, and the second sends a consistency proof from that size.
 	maxAttempts = 4
 )
 
@@ -117,7 +117,7 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 		return nil, ctx.Err()
 	}
 	r := request{signed: signed}
-	if f.size <= c.N { // otherwise submit anyway, and the witness responds with its size
+	if f.size <= c.N { // otherwise send old size 0, and the witness reports its size
 		r.old = f.size
 	}
 	for range maxAttempts {

@@ -42,8 +42,8 @@ type Config struct {
 }
 
 // PublicGracePeriod is the Config.GracePeriod for a publicly reachable witness. Nodes resubmit their latest checkpoint
-// every 10 seconds even if the log is idle, so a healthy log has several chances to answer a replayed checkpoint within
-// this period.
+// every 10 seconds even if the log is idle. If an attacker replays an old checkpoint, a healthy node therefore has
+// several chances to present its current one before the witness raises an alarm.
 const PublicGracePeriod = 35 * time.Second
 
 // Witness cosigns checkpoints. It is safe for concurrent use.
@@ -136,7 +136,7 @@ func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	log.conflicting = nil
 	next := slices.Concat(r.signed, line)
 	if r.shown.Tree == latest && w.signatures(r.shown.Origin, next) <= w.signatures(r.shown.Origin, cosigned) {
-		return line, nil // skip the write: anyone can replay a checkpoint, and writing holds the log's lock
+		return line, nil // nothing new to store; replayed requests must not cause disk writes
 	}
 	if err := atomicfile.Replace(filepath.Join(w.Dir, originHash(r.shown.Origin)+checkpointSuffix), next); err != nil {
 		return nil, fmt.Errorf("store cosigned checkpoint: %w", err)
@@ -193,8 +193,8 @@ func (w *Witness) read(name string) (tlog.Tree, []byte, error) {
 	return tree, signed, nil
 }
 
-// recognize returns the tree of a stored checkpoint that is signed by the witness or by the log. One signature is
-// sufficient, because either key may have changed.
+// recognize verifies a stored checkpoint and returns its tree. A valid signature from either the witness or the log is
+// sufficient, because the other one's key may have changed since the checkpoint was stored.
 func (w *Witness) recognize(name string, signed []byte) (tlog.Tree, error) {
 	c, err := checkpoint.Parse(signed)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/tools/compat"
 )
 
-// packages hold the tests whose names begin with TestCompat.
+// packages lists the packages that contain compatibility tests, whose names begin with TestCompat.
 var packages = []string{
 	"./tools/compat", "./appliance", "./appliance/cmd/cryptoserved", "./appliance/test/clustertest", "./tools/cryptoserve",
 }
@@ -67,7 +67,7 @@ func run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	for _, b := range breaks {
-		_, _ = fmt.Fprintf(out, "\nbroken on purpose: %s\n  because %s\n", b.What, b.Why) // as above
+		_, _ = fmt.Fprintf(out, "\nbroken on purpose: %s\n  because %s\n", b.What, b.Why) // write errors are not actionable
 	}
 	for _, d := range append(differences, failures...) {
 		_, _ = fmt.Fprintln(out, "BROKEN", d)
@@ -112,7 +112,7 @@ func api(ctx context.Context, version string) (lines []compat.Line, differences 
 	return lines, found, nil
 }
 
-// contract returns the changes between two OpenAPI documents that break clients.
+// contract returns the changes between two OpenAPI documents that would break existing clients.
 func contract(ctx context.Context, before, today string) (differences []string, err error) {
 	out, err := tool(ctx, ".", "oasdiff", "breaking", "--format", "json", before, today)
 	if err != nil {
@@ -128,8 +128,8 @@ func contract(ctx context.Context, before, today string) (differences []string, 
 		}
 	}
 	for _, d := range list {
-		// Only level 3 certainly breaks clients; a relaxed pattern does not. Responses may gain enum values, such as
-		// error codes.
+		// Count only oasdiff level 3 (errors), because changes at lower levels, such as a relaxed pattern, need not
+		// break clients. Also allow new enum values in responses, such as new error codes.
 		if d.Level < 3 || d.ID == "response-property-enum-value-added" {
 			continue
 		}
@@ -138,7 +138,8 @@ func contract(ctx context.Context, before, today string) (differences []string, 
 	return differences, nil
 }
 
-// exported returns the incompatible changes in a package's API, and the number of its released names.
+// exported returns the incompatible changes to a Go package's API since a release, and the number of exported names in
+// that release.
 func exported(ctx context.Context, released, path string) (differences []string, names int, err error) {
 	file := filepath.Join(released, "exported")
 	if _, err := tool(ctx, released, "apidiff", "-w", file, path); err != nil {
@@ -157,7 +158,7 @@ func exported(ctx context.Context, released, path string) (differences []string,
 	return differences, bytes.Count(doc, []byte("\n")), err
 }
 
-// tool runs a program of tools/compare/go.mod.
+// tool runs one of the tools declared in tools/compare/go.mod.
 func tool(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
 	mod, err := filepath.Abs("tools/compare/go.mod")
 	if err != nil {
@@ -193,8 +194,8 @@ func tests(ctx context.Context) (lines []compat.Line, failures []string, err err
 	if err := c.Start(); err != nil {
 		return nil, nil, err
 	}
-	said := map[string][]string{} // output of running tests
-	failed := map[string]bool{}   // packages
+	said := map[string][]string{} // output lines by package and test
+	failed := map[string]bool{}   // packages with a reported failure
 	in := bufio.NewScanner(out)
 	in.Buffer(nil, 16<<20)
 	for in.Scan() {
@@ -217,7 +218,8 @@ func tests(ctx context.Context) (lines []compat.Line, failures []string, err err
 		case "build-output":
 			_, _ = os.Stderr.WriteString(e.Output)
 		case "fail":
-			// A package fails when its tests do, or on its own when it does not build or exits early.
+			// go test also reports a failure for the package as a whole. Skip that event if one of the package's tests
+			// has already failed. Otherwise it means that the package did not build or exited early.
 			if e.Test == "" && failed[e.Package] {
 				continue
 			}
