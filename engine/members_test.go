@@ -136,7 +136,7 @@ func TestFaultToleranceInWords(t *testing.T) {
 		"three":           {[]string{"node_2", "node_1", "node_3"}, "node_2", 3, 1, "1 of 3 nodes can fail"},
 		"four":            {[]string{"node_1", "node_2", "node_3", "node_4"}, "node_1", 4, 1, "1 of 4 nodes can fail"},
 		"five":            {[]string{"node_1", "node_2", "node_3", "node_4", "node_5"}, "node_1", 5, 2, "2 of 5 nodes can fail"},
-		"one of five":     {[]string{"node_1", "node_2", "-node_3", "node_4", "node_5"}, "node_1", 5, 1, "4 of 5 nodes are healthy: 1 more can fail; start, repair or replace host-3"},
+		"one of five":     {[]string{"node_1", "node_2", "-node_3", "node_4", "node_5"}, "node_1", 5, 1, "4 of 5 nodes are healthy: the cluster tolerates the failure of 1 more; start, repair or replace host-3"},
 		"one of three":    {[]string{"node_1", "node_2", "-node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops writes; start, repair or replace host-3"},
 		"not healthy":     {[]string{"node_1", "node_2", "!node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops writes; start, repair or replace host-3"},
 		"two of three":    {[]string{"!node_1", "-node_2", "node_3"}, "node_1", 3, -1, "1 of 3 nodes are healthy, which is below quorum"},

@@ -33,13 +33,13 @@ fail() {
 	echo "tour: $*" >&2
 	exit 1
 }
-app() { # N COMMAND...: the application on node N
+app() { # N COMMAND...: runs the CLI as the demo application against node N
 	"$bin"/cryptoserve "${@:2}" --server "$(url "$1")" --ca "$dir/1/ca.pem" --token-file "${token:-$dir/1/app.token}"
 }
-operator() { # N COMMAND...: the operator and owner on node N
+operator() { # N COMMAND...: runs the CLI as the operator and owner against node N
 	"$bin"/cryptoserve "${@:2}" --server "$(url "$1")" --ca "$dir/1/ca.pem" --token-file "$dir/1/owner.token"
 }
-leader() { # N: the number of the leader, as node N knows it
+leader() { # N: prints the number of the leader according to node N
 	operator "$1" cluster status --output json | tr -d ' \n' | sed -n 's/.*"name":"node-\([0-9]\)"[^}]*"leader":true.*/\1/p'
 }
 millis() { date +%s%3N; }

@@ -9,7 +9,7 @@ count=0
 failed=()
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-# Keep the generated corpus where `go test -fuzz` does, for the next run.
+# Store the generated corpus in the same place as `go test -fuzz`, so that the next run can reuse it.
 found=$("$go" env GOCACHE)/fuzz
 packages=$(grep -rlE --include='*_test.go' '^func Fuzz' . | xargs -r -n1 dirname | sort -u)
 for package in $packages; do

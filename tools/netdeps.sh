@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs ip and iptables for the cluster tests, if they are missing: tools/netdeps.sh
 #
-# Those tests run each node in its own network namespace, which needs Linux and root. Otherwise nothing is installed.
+# Those tests run each node in its own network namespace, which needs Linux and root. Without both,
+# this script installs nothing.
 set -euo pipefail
 
 if [ "$(uname -s)" != Linux ] || [ "$(id -u)" != 0 ]; then

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Lints, builds and tests the Python SDK with Debian's packages, against bin/cryptoserved: tools/python.sh DIR
 #
-# Debian has Pydantic 1 and SQLAlchemy 1.4. The tests then run again with version 2 of both, from conda-forge.
-# The wheel and the mypy cache are left in DIR. More arguments go to pytest.
+# The tests run twice: with Debian's Pydantic 1 and SQLAlchemy 1.4, and with version 2 of both from conda-forge.
+# The wheel and the mypy cache are left in DIR. Any further arguments are passed to pytest.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

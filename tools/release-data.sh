@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Records the stored data of a release for the compatibility tests: tools/release-data.sh COMMIT VERSION
 #
-# VERSION is v plus the release's cluster protocol version (engine/record/command/kinds.go). The script builds that
-# commit and creates a node with one object of every kind, in a few minutes. It writes tools/compat/testdata/VERSION.
+# VERSION is the release's cluster protocol version (see engine/record/command/kinds.go) with the prefix v, such as v3.
+# The script builds COMMIT, creates a node with one object of every kind, and stores it in
+# tools/compat/testdata/VERSION. This takes a few minutes.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 [ $# -eq 2 ] || { echo "usage: tools/release-data.sh COMMIT VERSION, such as v1.1.0 v3" >&2; exit 2; }

@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
-# Prints a temporary directory for tests, in memory if there is enough space and it is not noexec: tools/testdir.sh
+# Prints the directory in which tests should create temporary files: tools/testdir.sh
+#
+# It prefers a memory file system, provided that it has enough space and is not mounted noexec.
 set -euo pipefail
 
 memory=/dev/shm

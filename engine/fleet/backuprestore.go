@@ -234,8 +234,8 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	case cluster == nil:
 		return errNoCluster
 	case formatKCV(m.MasterKCV) != formatKCV(cluster.MasterKCV):
-		return conflict("the backup requires the master key with check value %s, but this cluster's is %s; use an "+
-			"HSM that holds the backup's master key",
+		return conflict("the backup requires the master key with check value %s, but this cluster's master key "+
+			"has check value %s; use an HSM that holds the backup's master key",
 			formatKCV(m.MasterKCV), formatKCV(cluster.MasterKCV))
 	case m.Commands > cluster.ProtocolVersion():
 		return conflict("the backup requires cluster protocol version %d, but this cluster uses version %d; run "+
@@ -289,9 +289,9 @@ func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
 		if m.ActiveAt == 0 || i < 0 || here[i].Tenant == m.Tenant && here[i].Check.Equal(&m.Check) {
 			continue
 		}
-		return fault.New(fault.Conflict, opBackup, fmt.Sprintf("master key generation %d has a different key or "+
-			"tenant in the backup, because this cluster rotated its master key before the restore; recreate the "+
-			"cluster and restore the backup before rotating", m.Generation))
+		return fault.New(fault.Conflict, opBackup, fmt.Sprintf("master key generation %d in the backup has a "+
+			"different key or tenant than in this cluster, because this cluster rotated its master key before "+
+			"the restore; recreate the cluster and restore the backup before rotating", m.Generation))
 	}
 	return nil
 }

@@ -166,7 +166,8 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 		return fmt.Sprintf("%d of %d nodes are healthy: one more failure stops writes; start, repair or replace %s",
 			q.Healthy, q.Voters, names)
 	default:
-		return fmt.Sprintf("%d of %d nodes are healthy: %d more can fail; start, repair or replace %s",
+		return fmt.Sprintf("%d of %d nodes are healthy: the cluster tolerates the failure of %d more; start, "+
+			"repair or replace %s",
 			q.Healthy, q.Voters, spare, names)
 	}
 }

@@ -104,9 +104,9 @@ func (f *Fleet) Upgrade() *Upgrade {
 	}
 	u := &Upgrade{
 		Version: newest,
-		Detail: fmt.Sprintf("An upgrade is incomplete: cluster protocol version %d is not finalized, so its "+
-			"features are unavailable and its rule corrections are not in effect. Until it is finalized, each "+
-			"node can be rolled back to the previous version.", newest),
+		Detail: fmt.Sprintf("An upgrade is incomplete: cluster protocol version %d is not finalized, so its new "+
+			"features and behavior fixes are not in effect. Until it is finalized, each node can be rolled back "+
+			"to the previous version.", newest),
 		NextStep: fmt.Sprintf(
 			"Run 'cryptoserve cluster finalise %d' once you have verified the new version.", newest),
 	}

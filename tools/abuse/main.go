@@ -28,9 +28,9 @@ import (
 const maxLatency = time.Second
 
 func main() {
-	daemon := flag.String("daemon", "bin/cryptoserved", "`path` of the daemon")
-	dir := flag.String("dir", ".cache", "parent `directory` of the node's data")
-	seconds := flag.Int("seconds", 60, "duration of each scenario")
+	daemon := flag.String("daemon", "bin/cryptoserved", "`path` to the cryptoserved binary")
+	dir := flag.String("dir", ".cache", "`directory` in which to create the node's temporary data directory")
+	seconds := flag.Int("seconds", 60, "duration of each scenario in seconds")
 	memory := flag.Int("memory", 1024, "memory limit of the node in `MiB`")
 	only := flag.String("only", "", "run only the scenario with this `name`")
 	flag.Parse()
@@ -78,7 +78,8 @@ func runScenario(daemon, parent string, length time.Duration, memory int, w scen
 	}
 	fmt.Printf("| %s | %d | %d | %v | %v | %v | %d |\n", w.name, peak, len(others.latencies), others.percentile(50), others.percentile(99), others.percentile(100), others.failed)
 	if others.percentile(100) > maxLatency || others.failed > 0 {
-		return fmt.Errorf("the client waited up to %v and %d requests failed; last error: %w", others.percentile(100), others.failed, others.lastErr)
+		return fmt.Errorf("the well-behaved client's maximum latency was %v, and %d of its requests failed; last "+
+			"error: %w", others.percentile(100), others.failed, others.lastErr)
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ func TestMistakesAreReported(t *testing.T) {
 		{typeOverrides, "names: {Widget.size: Widget}", "lacks the property width"},
 		{typeOverrides, "layouts: {Widget: [gone]}", "lists gone"},
 		{typeOverrides, "fields: {Widget: {gone: int}}", "no property Widget.gone"},
-		{methodOverrides, "skip: [gone]", "no operation gone"},
+		{methodOverrides, "skip: [gone]", "unknown operation gone"},
 		{methodOverrides, "methods: {paintWidget: {arguments: [gone]}}", "request body lacks gone"},
 		{methodOverrides, "methods: {paintWidget: {result: gone}}", "response lacks gone"},
 		{methodOverrides, "misspelled: 1", "unknown field"},

@@ -238,7 +238,7 @@ func (s *methodSet) addCall(op *operation, result *field, paged bool) error {
 	switch accepted := op.get("responses", "202"); {
 	case accepted != nil:
 		if _, ref := accepted.get("content", jsonType, "schema").resolve(); ref != "Approval" || result != nil {
-			return errors.New("its status 202 is not a plain approval")
+			return errors.New("its 202 response is not a plain Approval object")
 		}
 		results, statements = "(Changed["+response+"], error)", "return callApprovable"+call
 	case result != nil:
@@ -284,7 +284,7 @@ func qualified(goType string) string { return typeName.ReplaceAllString(goType, 
 func (s *methodSet) check() error {
 	for _, id := range slices.Concat(s.config.Skip, s.config.Repeatable, slices.Sorted(maps.Keys(s.config.Methods))) {
 		if !slices.Contains(s.ids, id) {
-			s.errorf("%s: there is no operation %s", methodOverrides, id)
+			s.errorf("%s: unknown operation %s", methodOverrides, id)
 		}
 	}
 	return errors.Join(s.list...)

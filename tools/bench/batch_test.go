@@ -22,11 +22,11 @@ func batchLoad(tb testing.TB, s *server, size int) *load {
 	}
 	return newLoad(tb, s, batchPath, in, func(r wire.BatchEncryptResponse) error {
 		if r.Succeeded != batchItems || len(r.Results) != batchItems {
-			return fmt.Errorf("a batch of which %d of %d items succeeded", r.Succeeded, batchItems)
+			return fmt.Errorf("only %d of %d batch items succeeded", r.Succeeded, batchItems)
 		}
 		for i, item := range r.Results {
 			if len(item.Ciphertext) < size+28 {
-				return fmt.Errorf("item %d: a ciphertext of %d bytes for a plaintext of %d", i, len(item.Ciphertext), size)
+				return fmt.Errorf("item %d: a ciphertext of %d bytes is too short for a plaintext of %d bytes", i, len(item.Ciphertext), size)
 			}
 		}
 		return nil

@@ -17,9 +17,9 @@ type goal struct {
 }
 
 var goals = []goal{
-	{"encrypt, audit relaxed: calls", "single/32B/encrypt/relaxed", "of-bare", 0.85, 0.5, false},
-	{"  processor time", "single/32B/encrypt/relaxed", "cpu-of-bare", 1.25, 2.5, true},
-	{"  slowest of 100", "single/32B/encrypt/relaxed", "p99-of-bare", 1.2, 4, true},
+	{"encrypt, audit relaxed: throughput", "single/32B/encrypt/relaxed", "of-bare", 0.85, 0.5, false},
+	{"  CPU time", "single/32B/encrypt/relaxed", "cpu-of-bare", 1.25, 2.5, true},
+	{"  p99 latency", "single/32B/encrypt/relaxed", "p99-of-bare", 1.2, 4, true},
 	{"encrypt, audit strict", "single/32B/encrypt/strict", "of-bare", 0.62, 0.3, false},
 	{"  64 connections", "single/32B-64/encrypt/strict", "of-bare", 0.82, 0.4, false},
 	{"decrypt, audit relaxed", "single/32B/decrypt/relaxed", "of-bare", 0.78, 0.5, false},
@@ -33,7 +33,7 @@ var goals = []goal{
 	{"sign, Ed25519", "sign/host/Ed25519", "of-library-and-hash", 1.3, 2, true},
 	{"sign, ECDSA-P256", "sign/host/ECDSA-P256", "of-library-and-hash", 1.3, 2, true},
 	{"sign, ML-DSA-65", "sign/host/ML-DSA-65", "of-library-and-hash", 1.3, 2, true},
-	{"second start", "start/relaxed", "second-s", 2, 10, true},
+	{"restart time", "start/relaxed", "second-s", 2, 10, true},
 	{"idle memory", "start/relaxed", "idle-MB", 50, 100, true},
 	{"memory for 64 x 1 MiB", "large/memory/64-at-once", "peak-MB", 250, 400, true},
 }
@@ -45,7 +45,7 @@ var measured = map[string]metrics{}
 // their limits, and the goals that have no result even though their benchmark group ran.
 func verdict(out io.Writer, parts map[string]bool) (behind int, missing []string) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "\nwhat\tmeasured\tgoal\tlimit\t\tunit")
+	_, _ = fmt.Fprintln(w, "\nbenchmark\tmeasured\tgoal\tlimit\t\tunit")
 	for _, g := range goals {
 		value, ok := measured[g.line][g.unit]
 		if !ok {
@@ -57,7 +57,7 @@ func verdict(out io.Writer, parts map[string]bool) (behind int, missing []string
 		word := "reached"
 		switch {
 		case g.missedBy(value, g.limit):
-			word = "TOO FAR BEHIND"
+			word = "FAILED"
 			behind++
 		case g.missedBy(value, g.target):
 			word = "missed"

@@ -57,7 +57,7 @@ func (s *bench) peakMemory(b *testing.B, of *server, size int) {
 		b.Fatal(err)
 	}
 	if served.Load() == 0 {
-		b.Fatalf("%s refused all of %d requests", of.name, refused.Load())
+		b.Fatalf("%s rejected all %d requests", of.name, refused.Load())
 	}
 	show(b, fmt.Sprintf("memory/%d-at-once", manyCallers), metrics{
 		"peak-MB": float64(peak) / 1e6, "served": float64(served.Load()), "refused": float64(refused.Load()),

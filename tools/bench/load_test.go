@@ -80,7 +80,7 @@ func encryptLoad(tb testing.TB, s *server, size int) *load {
 func encryptLoadAt(tb testing.TB, s *server, path string, size int) *load {
 	return newLoad(tb, s, path, wire.EncryptRequest{Plaintext: plaintext(size), Context: benchContext}, func(r wire.EncryptResponse) error {
 		if len(r.Ciphertext) < size+28 {
-			return fmt.Errorf("a ciphertext of %d bytes for a plaintext of %d", len(r.Ciphertext), size)
+			return fmt.Errorf("a ciphertext of %d bytes is too short for a plaintext of %d bytes", len(r.Ciphertext), size)
 		}
 		return nil
 	})
@@ -104,7 +104,7 @@ func decryptLoad(b *testing.B, s *server, size int) *load {
 	}
 	return newLoad(b, s, decryptPath, wire.DecryptRequest{Ciphertext: sealed.Ciphertext, Context: benchContext}, func(r wire.DecryptResponse) error {
 		if !bytes.Equal(r.Plaintext, plaintext(size)) {
-			return errors.New("the plaintext is not the one that was encrypted")
+			return errors.New("the decrypted plaintext does not match the original")
 		}
 		return nil
 	})

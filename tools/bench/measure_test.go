@@ -50,21 +50,27 @@ const (
 var parts = []string{partSingle, partLarge, partStream, partBatch, partSign, partFormat4}
 
 func (o *options) register(flags *flag.FlagSet) {
-	flags.StringVar(&o.daemon, "daemon", "bin/cryptoserved", "the daemon's `program`")
-	flags.StringVar(&o.beside, "beside", "", "another daemon's `program` to compare single calls with, such as that of the parent commit")
-	flags.StringVar(&o.out, "out", "", "write the results to this `file` too")
-	flags.StringVar(&o.dir, "dir", "", "work in a new folder below this `folder`, which should be on the disk whose speed is of interest (default: the system's for temporary files)")
-	flags.StringVar(&o.sizeList, "sizes", "32", "plaintext sizes in `bytes`, with commas between, such as 32,1024,65536")
-	flags.IntVar(&o.connections, "connections", 16, "keep-alive connections")
-	flags.IntVar(&o.rounds, "rounds", 7, "slices of each kind")
-	flags.DurationVar(&o.slice, "slice", 2*time.Second, "length of a slice")
-	flags.DurationVar(&o.settle, "settle", 5*time.Second, "wait before the idle memory is read")
-	flags.BoolVar(&o.bareOnly, "bare-only", false, "measure the bare server only: single calls and streams")
-	flags.BoolVar(&o.short, "short", false, "measure for moments, whatever --rounds, --slice, --settle and --stream-bytes say, and fail only if a goal has no number")
-	flags.StringVar(&o.partList, "only", strings.Join(parts, ","), "`parts` to measure")
-	flags.Int64Var(&o.streamBytes, "stream-bytes", 1<<30, "plaintext of a stream in `bytes`")
-	flags.StringVar(&o.source, "source", ".", "the module's `folder`, whose packages' benchmarks are run")
-	flags.StringVar(&o.goTool, "go", "go", "the Go `program` to run them with")
+	flags.StringVar(&o.daemon, "daemon", "bin/cryptoserved", "`path` to the cryptoserved binary to measure")
+	flags.StringVar(&o.beside, "beside", "", "`path` to a second cryptoserved binary, such as a build of the "+
+		"parent commit, to compare single requests with")
+	flags.StringVar(&o.out, "out", "", "also write the results to this `file`")
+	flags.StringVar(&o.dir, "dir", "", "`directory` in which to create the servers' data; choose one on the disk "+
+		"that you want to measure (default: the system's temporary directory)")
+	flags.StringVar(&o.sizeList, "sizes", "32", "comma-separated plaintext sizes in `bytes` for single requests, "+
+		"such as 32,1024,65536")
+	flags.IntVar(&o.connections, "connections", 16, "number of concurrent keep-alive connections")
+	flags.IntVar(&o.rounds, "rounds", 7, "number of measurement rounds per benchmark")
+	flags.DurationVar(&o.slice, "slice", 2*time.Second, "how long each server is measured in one round")
+	flags.DurationVar(&o.settle, "settle", 5*time.Second, "how long to wait after a daemon starts before "+
+		"measuring its idle memory")
+	flags.BoolVar(&o.bareOnly, "bare-only", false, "measure only the baseline server (single requests and "+
+		"streams), not the daemon")
+	flags.BoolVar(&o.short, "short", false, "run a quick smoke test that overrides --rounds, --slice, --settle "+
+		"and --stream-bytes; missing results fail the run, but slow results do not")
+	flags.StringVar(&o.partList, "only", strings.Join(parts, ","), "comma-separated benchmark `groups` to run")
+	flags.Int64Var(&o.streamBytes, "stream-bytes", 1<<30, "plaintext size of each stream in `bytes`")
+	flags.StringVar(&o.source, "source", ".", "root `directory` of the Go module, used to run the package benchmarks")
+	flags.StringVar(&o.goTool, "go", "go", "`path` to the go command that runs the package benchmarks")
 }
 
 // check parses the list-valued flags, applies the settings implied by --short, and rejects invalid values.
@@ -72,7 +78,7 @@ func (o *options) check() error {
 	for field := range strings.SplitSeq(o.sizeList, ",") {
 		size, err := strconv.Atoi(strings.TrimSpace(field))
 		if err != nil || size < 1 || size > 8<<20 {
-			return fmt.Errorf("--sizes: %q is not a number of bytes from 1 to 8388608", field)
+			return fmt.Errorf("--sizes: %q must be a number of bytes between 1 and 8388608", field)
 		}
 		o.sizes = append(o.sizes, size)
 	}
@@ -80,7 +86,7 @@ func (o *options) check() error {
 	for part := range strings.SplitSeq(o.partList, ",") {
 		part = strings.TrimSpace(part)
 		if !slices.Contains(parts, part) {
-			return fmt.Errorf("--only: %q is none of %s", part, strings.Join(parts, ", "))
+			return fmt.Errorf("--only: %q must be one of %s", part, strings.Join(parts, ", "))
 		}
 		o.only[part] = !o.bareOnly || part == partSingle || part == partStream
 	}
@@ -88,7 +94,8 @@ func (o *options) check() error {
 		o.rounds, o.slice, o.settle, o.streamBytes = 2, 200*time.Millisecond, 0, 64<<20
 	}
 	if o.connections < 1 || o.rounds < 1 || o.slice <= 0 || o.settle < 0 || o.streamBytes < 1 {
-		return errors.New("see --help: connections, rounds, slice and stream-bytes must be more than 0")
+		return errors.New("--connections, --rounds, --slice and --stream-bytes must be positive, and --settle " +
+			"must not be negative")
 	}
 	return nil
 }
@@ -140,11 +147,11 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "bench" {
 		behind, missing := verdict(os.Stdout, flagOptions.only)
 		if behind > 0 && !flagOptions.short {
-			fmt.Printf("%d numbers are behind their limits: see the table\n", behind)
+			fmt.Printf("%d results are worse than their limits; see the table above\n", behind)
 			code = 1
 		}
 		if len(missing) > 0 && flagOptions.short {
-			fmt.Println("goals without a number:", strings.Join(missing, ", "))
+			fmt.Println("goals without a result:", strings.Join(missing, ", "))
 			code = 1
 		}
 	}
@@ -208,7 +215,7 @@ func show(b *testing.B, name string, m metrics) {
 }
 
 func BenchmarkSideBySide(b *testing.B) {
-	fmt.Printf("go: %s\nload: %d connections, %d slices of %v\n", runtime.Version(), flagOptions.connections, flagOptions.rounds, flagOptions.slice)
+	fmt.Printf("go: %s\nload: %d connections, %d rounds of %v\n", runtime.Version(), flagOptions.connections, flagOptions.rounds, flagOptions.slice)
 	if !flagOptions.bareOnly {
 		fmt.Printf("daemon: GOFIPS140=%s\n", moduleOf(flagOptions.daemon))
 	}
@@ -227,7 +234,7 @@ func BenchmarkSideBySide(b *testing.B) {
 // GOFIPS140 setting as the daemon.
 func BenchmarkPackages(b *testing.B) {
 	if flagOptions.short || !flagOptions.only[partSign] && !flagOptions.only[partFormat4] {
-		b.Skip("they belong to the parts sign and format4, and take long")
+		b.Skip("package benchmarks run only for the sign and format4 groups, and not with --short")
 	}
 	for _, p := range []struct{ part, path, pattern string }{
 		{partSign, "./hsm", "^BenchmarkSignDigest$/^" + tokenAlgorithm + "$"},

@@ -89,8 +89,8 @@ func TestStreamAnswers(t *testing.T) {
 		{name: "good", answer: chunked + "3\r\nabc\r\n2\r\nde\r\n0\r\nX-Stream-Status: complete\r\n\r\n"},
 		{name: "no trailer", answer: chunked + "5\r\nabcde\r\n0\r\n\r\n", wantErr: `status ""`},
 		{name: "other trailer", answer: chunked + "5\r\nabcde\r\n0\r\nX-Stream-Status: cut\r\n\r\n", wantErr: `status "cut"`},
-		{name: "short", answer: chunked + "4\r\nabcd\r\n0\r\nX-Stream-Status: complete\r\n\r\n", wantErr: "an answer of 4 bytes"},
-		{name: "long", answer: chunked + "7\r\nabcdefg\r\n0\r\nX-Stream-Status: complete\r\n\r\n", wantErr: "an answer of 7 bytes"},
+		{name: "short", answer: chunked + "4\r\nabcd\r\n0\r\nX-Stream-Status: complete\r\n\r\n", wantErr: "response has 4 bytes"},
+		{name: "long", answer: chunked + "7\r\nabcdefg\r\n0\r\nX-Stream-Status: complete\r\n\r\n", wantErr: "response has 7 bytes"},
 		{name: "cut", answer: chunked + "5\r\nabc", wantErr: "unexpected EOF"},
 		{name: "refused", answer: "HTTP/1.1 403 No\r\nContent-Length: 4\r\n\r\nnope", wantErr: "status 403: nope"},
 		{name: "nothing", wantErr: "EOF"},
@@ -137,12 +137,12 @@ func TestStreamIsRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if took := time.Since(begin); took >= streamLimit {
-		t.Errorf("only its limit ended it, after %v", took)
+		t.Errorf("the stream ran until its timeout, for %v", took)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := l.move(ctx, io.Discard); err == nil {
-		t.Error("a cancelled stream is done")
+		t.Error("a canceled stream succeeded")
 	}
 }
 

@@ -74,7 +74,7 @@ func start(ctx context.Context, name, dir, program string, args ...string) (*ser
 	case s.address = <-ready:
 		s.started = time.Since(begin)
 	case <-s.exited:
-		return nil, fmt.Errorf("%s ended before it was ready:\n%s", name, s.log)
+		return nil, fmt.Errorf("%s exited before it was ready:\n%s", name, s.log)
 	case <-limit.C:
 		return nil, errors.Join(fmt.Errorf("%s was not ready within %v:\n%s", name, startLimit, s.log), s.stop())
 	case <-ctx.Done():
@@ -93,7 +93,7 @@ func (s *server) readFiles(dir string) error {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(ca) {
-		return fmt.Errorf("%s: ca.pem holds no certificate", s.name)
+		return fmt.Errorf("%s: ca.pem contains no certificate", s.name)
 	}
 	host, _, err := net.SplitHostPort(s.address)
 	if err != nil {
@@ -140,7 +140,7 @@ func parseStat(stat []byte) (time.Duration, error) {
 	end := bytes.LastIndexByte(stat, ')')
 	fields := strings.Fields(string(stat[end+1:]))
 	if end < 0 || len(fields) < 13 {
-		return 0, errors.New("/proc/PID/stat is not as expected")
+		return 0, errors.New("unexpected format of /proc/PID/stat")
 	}
 	var ticks int64
 	for _, field := range fields[11:13] {

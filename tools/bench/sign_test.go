@@ -103,7 +103,7 @@ func hashLoad(tb testing.TB, s *server, message []byte) *load {
 	want := sha256.Sum256(message)
 	return newLoad(tb, s, hashPath, wire.HashRequest{Data: message, Algorithm: "SHA-256"}, func(r wire.HashResponse) error {
 		if !bytes.Equal(r.Digest, want[:]) {
-			return errors.New("the digest is not the message's")
+			return errors.New("the digest does not match the message")
 		}
 		return nil
 	})
@@ -130,7 +130,7 @@ func signLoad(tb testing.TB, s *server, algorithm, protection string, message []
 
 func checkSignature(r wire.SignResponse, algorithm string, least int) error {
 	if r.Algorithm != algorithm || len(r.Signature) < least {
-		return fmt.Errorf("a signature of %d bytes by %q, want at least %d by %s", len(r.Signature), r.Algorithm, least, algorithm)
+		return fmt.Errorf("got a signature of %d bytes with algorithm %q, want at least %d bytes with %s", len(r.Signature), r.Algorithm, least, algorithm)
 	}
 	return nil
 }

@@ -141,10 +141,10 @@ func (l *streamLoad) receive(c *conn, sink io.Writer) error {
 		return err
 	}
 	if n < l.least || n > l.most {
-		return fmt.Errorf("an answer of %d bytes, want %d to %d", n, l.least, l.most)
+		return fmt.Errorf("the response has %d bytes, want %d to %d", n, l.least, l.most)
 	}
 	if status := answer.Trailer.Get("X-Stream-Status"); l.told && status != "complete" {
-		return fmt.Errorf("the stream ends with the status %q", status)
+		return fmt.Errorf("the stream ended with status %q", status)
 	}
 	return nil
 }

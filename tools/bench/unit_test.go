@@ -59,7 +59,7 @@ func TestBareRun(t *testing.T) {
 }
 
 func TestDaemonThatDoesNotStart(t *testing.T) {
-	if out, err := runSelf(t, "--daemon", "/bin/false", "--only", "batch"); err == nil || !strings.Contains(out, "ended before it was ready") {
+	if out, err := runSelf(t, "--daemon", "/bin/false", "--only", "batch"); err == nil || !strings.Contains(out, "exited before it was ready") {
 		t.Errorf("got %v\n%s", err, out)
 	}
 }
@@ -241,7 +241,7 @@ func TestVerdict(t *testing.T) {
 	var out strings.Builder
 	behind, missing := verdict(&out, map[string]bool{"single": true, "batch": true})
 	if behind != 2 {
-		t.Errorf("%d numbers are behind, want 2:\n%s", behind, &out)
+		t.Errorf("%d results are worse than their limits, want 2:\n%s", behind, &out)
 	}
 	if want := []string{
 		"single/32B/encrypt/strict of-bare", "single/32B-64/encrypt/strict of-bare", "single/32B/decrypt/strict of-bare", "batch/relaxed of-single",
@@ -249,14 +249,14 @@ func TestVerdict(t *testing.T) {
 		t.Errorf("missing: %q, want %q", missing, want)
 	}
 	for _, want := range []string{
-		`relaxed: calls +0\.9 .* reached`, `processor time +2 .* missed`, `slowest of 100 +9 .* TOO FAR`, `decrypt, audit relaxed +0\.1 .* TOO FAR`,
-		`second start +1 .* reached`,
+		`relaxed: throughput +0\.9 .* reached`, `CPU time +2 .* missed`, `p99 latency +9 .* FAILED`, `decrypt, audit relaxed +0\.1 .* FAILED`,
+		`restart time +1 .* reached`,
 	} {
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("%q is not in\n%s", want, &out)
 		}
 	}
 	if strings.Contains(out.String(), "Ed25519") {
-		t.Errorf("what was not measured has a line:\n%s", &out)
+		t.Errorf("the table has a row for a benchmark that did not run:\n%s", &out)
 	}
 }

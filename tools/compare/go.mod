@@ -1,5 +1,5 @@
-// The programs that compare today's API with a released one have a module of their own, so that their dependencies never mix with
-// those of the product. Run them with: go tool -modfile=tools/compare/go.mod oasdiff
+// This module pins the tools that compare the current API with a released one. It is separate to keep their
+// dependencies out of the product. Run them with: go tool -modfile=tools/compare/go.mod oasdiff
 module cryptoserve/tools/compare
 
 go 1.26.0

@@ -22,7 +22,7 @@ func TestCompatNamesWhatIsGone(t *testing.T) {
 		"a value":        {strings.Replace(released, `bills`, `notes`, 1), `.key is "notes", was "bills"`},
 		"a record":       {strings.Replace(released, `{"version":1,"state":"active"},`, ``, 1), ".versions[0].version is 2, was 1"},
 		"another type":   {`{"key":"bills","versions":1,"detail":""}`, ".versions is 1, not a list"},
-		"all in a list":  {`{"key":"bills","versions":[],"detail":""}`, `.versions has nothing like {"state":"active","version":1}`},
+		"all in a list":  {`{"key":"bills","versions":[],"detail":""}`, `.versions has no element that matches {"state":"active","version":1}`},
 		"a worded field": {strings.Replace(released, `"detail"`, `"text"`, 1), ".detail is missing"},
 	} {
 		got, err := MissingFields([]byte(tt.today), []byte(released))

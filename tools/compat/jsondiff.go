@@ -77,7 +77,7 @@ func missingFields(at string, got, want any, prose []string) (list []string) {
 				}
 				return len(missing) == 0
 			}) {
-				list = append(list, append(nearest, fmt.Sprintf("%s has nothing like %.200s", at, text(w)))[0])
+				list = append(list, append(nearest, fmt.Sprintf("%s has no element that matches %.200s", at, text(w)))[0])
 			}
 		}
 	default:

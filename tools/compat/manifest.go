@@ -247,7 +247,7 @@ func (m *Manifest) Check(ctx context.Context, c *http.Client, url string, q *Req
 	case status != q.Status:
 		return fmt.Errorf("status %d, want %d: %.300s", status, q.Status, answer)
 	case q.Answer == nil && !bytes.Equal(answer, q.Bytes):
-		return fmt.Errorf("got %d bytes that differ from the release's %d", len(answer), len(q.Bytes))
+		return fmt.Errorf("the response (%d bytes) differs from the recorded response (%d bytes)", len(answer), len(q.Bytes))
 	case q.Answer == nil:
 		return nil
 	}

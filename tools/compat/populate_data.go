@@ -34,7 +34,7 @@ func (m *populator) contexts() (names []string) {
 					"name": name, "algorithm": a["name"], "format": format, "derivation": derivation, "rotation_days": 0,
 				})
 				if !ok {
-					m.Log("no context %s: %v", name, answer["detail"])
+					m.Log("skipping context %s: %v", name, answer["detail"])
 					continue
 				}
 				names = append(names, name)

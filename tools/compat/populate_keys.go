@@ -31,7 +31,7 @@ func (m *populator) keys() {
 	}); ok {
 		m.useKey("public-encryption", "aes-hsm")
 	} else {
-		m.Log("no HSM-protected AES key: %v", answer["detail"])
+		m.Log("skipping the HSM-protected AES key: %v", answer["detail"])
 	}
 	// Record signatures with non-default formats and options.
 	for _, form := range []object{

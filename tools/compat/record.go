@@ -98,7 +98,7 @@ func settle(q *Request, a, b response) error {
 	q.Status = a.status
 	if q.Answer == nil {
 		if !bytes.Equal(a.answer, q.Bytes) || !bytes.Equal(b.answer, q.Bytes) {
-			return fmt.Errorf("%s %s: other bytes", q.Kind, q.Name)
+			return fmt.Errorf("%s %s: the response body differs from the expected bytes", q.Kind, q.Name)
 		}
 		return nil
 	}
@@ -174,7 +174,7 @@ func (r Recorder) start(ctx context.Context, args ...string) (*daemonProcess, er
 	}
 	lines := bufio.NewScanner(out)
 	if !lines.Scan() {
-		return nil, fmt.Errorf("%s ended: %w", r.Daemon, n.cmd.Wait())
+		return nil, fmt.Errorf("%s exited before it was ready: %w", r.Daemon, n.cmd.Wait())
 	}
 	n.url = strings.TrimPrefix(lines.Text(), "ready ")
 	go func() { _, _ = io.Copy(io.Discard, out) }() // keep the pipe from filling up
@@ -205,7 +205,7 @@ func Client(dir string) (*http.Client, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, errors.New("ca.pem holds no certificate")
+		return nil, errors.New("ca.pem contains no certificate")
 	}
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS13}}}, nil
 }

@@ -73,7 +73,7 @@ func untar(raw []byte, dir string) error {
 			continue
 		}
 		if !filepath.IsLocal(h.Name) {
-			return fmt.Errorf("%s is outside of the archive", h.Name)
+			return fmt.Errorf("archive entry %s points outside the destination directory", h.Name)
 		}
 		path := filepath.Join(dir, h.Name) //nolint:gosec // G305: validated by IsLocal
 		if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {

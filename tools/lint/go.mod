@@ -1,4 +1,4 @@
-// The linters have a module of their own, so that their dependencies never mix with those of the product.
+// This module pins the linters. It is separate to keep their dependencies out of the product.
 // Run them with: go tool -modfile=tools/lint/go.mod golangci-lint run
 module cryptoserve/tools/lint
 

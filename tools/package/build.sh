@@ -31,7 +31,7 @@ v[0-9]*)
 *) version=0~$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${version//[^A-Za-z0-9]/.} ;;
 esac
 
-# The index files are the only outputs whose names another apt repository could use.
+# Do not overwrite the index files of another apt repository. No other output has a name that could collide.
 for index in Packages Packages.gz Release InRelease; do
 	if [ -e "$out/$index" ] && ! grep -qsx 'Origin: CryptoServe' "$out/Release"; then
 		echo "package: $out/$index is not part of a CryptoServe repository; set PACKAGES to another directory" >&2
@@ -97,7 +97,8 @@ for kind in deb rpm; do
 done
 tools/package/repository.sh "$version" "$repository"
 
-# Copy first, so that a full disk replaces nothing. Then rename, packages before the index that lists them.
+# Copy all files before renaming any into place, so that a full disk leaves the existing repository intact. Rename the
+# packages before the index that lists them.
 cp "$repository"/* "$incoming"
 mv -f -t "$out" "$incoming"/cryptoserve* "$incoming"/{Release,Packages,Packages.gz,InRelease}
 echo "package: wrote the packages and their apt repository to $out"

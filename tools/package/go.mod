@@ -1,4 +1,4 @@
-// The tools that make the packages have a module of their own, so that their dependencies never mix with those of the product.
+// This module pins the packaging tools. It is separate to keep their dependencies out of the product.
 // Run them with: go tool -modfile=tools/package/go.mod nfpm
 module cryptoserve/tools/package
 

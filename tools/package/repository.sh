@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Turns the packages in DIR into a signed, flat apt repository: tools/package/repository.sh VERSION DIR
 #
-# It signs with every secret key in the GnuPG home SIGNING (default .signing), and generates one if there is none.
-# Back up that directory: hosts trust only its keys. To rotate, sign with both keys for a year, then remove the old one.
+# It signs with every secret key in the GnuPG home directory $SIGNING (default .signing), and generates a key if there
+# is none. Back up that directory, because hosts trust only the keys in it. To rotate the signing key, add a new key,
+# sign with both for a year, and then remove the old key.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 

@@ -1,5 +1,5 @@
-// Programs of others, which the tests have cosign our checkpoints and check our audit log, have a module of their own, so that their
-// dependencies never mix with those of the product. `make witnesses` builds and uses them.
+// This module pins the third-party tools that the tests use to cosign checkpoints and verify the audit log. It is
+// separate to keep their dependencies out of the product. `make witnesses` builds and uses them.
 module cryptoserve/tools/witnesses
 
 go 1.26.4

@@ -7,7 +7,7 @@ from typing import Any, Iterator
 
 import cryptoserve_appliance
 
-# The documented modules. The others are internal, except for what the package exports from them.
+# The documented modules. All other modules are internal; only the names that the package re-exports are public.
 MODULES = ("calls", "errors", "fastapi", "wire")
 
 

@@ -4,7 +4,8 @@ version: 1
 
 # The address of the API. To accept clients from other hosts, change it to 0.0.0.0:8443 and set names.
 listen: 127.0.0.1:8443
-# The DNS names under which clients reach this host, its own first. The certificate covers them and the host in listen.
+# The DNS names that clients use to reach this host, starting with the host's own name. The API certificate covers these
+# names and the host part of the listen address.
 #names: [node-1.example.com]
 
-# 'cryptoserve init' and 'cryptoserve join' prompt for the other settings. A setting in this file overrides the answer.
+# 'cryptoserve init' and 'cryptoserve join' prompt for the other settings. A setting in this file takes precedence.

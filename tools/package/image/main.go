@@ -90,7 +90,7 @@ func tagOf(version string) string {
 // with the classic image store.
 func writeLayout(image v1.Image, tag, dir string) error {
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
-		return fmt.Errorf("%s is not empty; name a new directory", dir)
+		return fmt.Errorf("%s is not empty; specify a new or empty directory", dir)
 	}
 	path, err := layout.Write(dir, empty.Index)
 	if err != nil {

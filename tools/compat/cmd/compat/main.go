@@ -67,14 +67,14 @@ func run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	for _, b := range breaks {
-		_, _ = fmt.Fprintf(out, "\nbroken on purpose: %s\n  because %s\n", b.What, b.Why) // write errors are not actionable
+		_, _ = fmt.Fprintf(out, "\ndeliberate incompatibility: %s\n  reason: %s\n", b.What, b.Why) // write errors are not actionable
 	}
 	for _, d := range append(differences, failures...) {
 		_, _ = fmt.Fprintln(out, "BROKEN", d)
 	}
 	if n := len(differences) + len(failures); n > 0 {
-		return fmt.Errorf("%d released interfaces no longer work; fix them, or give the reason in "+
-			"tools/compat/breaks.txt", n)
+		return fmt.Errorf("found %d incompatibilities with previous releases; fix them, or list them with a "+
+			"reason in tools/compat/breaks.txt", n)
 	}
 	return nil
 }

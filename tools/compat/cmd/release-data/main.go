@@ -12,10 +12,10 @@ import (
 
 func main() {
 	r := compat.Recorder{Log: func(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }}
-	flag.StringVar(&r.Daemon, "daemon", "", "the released cryptoserved")
-	flag.StringVar(&r.Command, "command", "", "the released cryptoserve")
-	flag.StringVar(&r.Legacy, "legacy", "tools/cryptoserve/testdata/daemon/legacy.txtar", "what import-legacy reads")
-	out := flag.String("out", "", "the archive to write")
+	flag.StringVar(&r.Daemon, "daemon", "", "`path` to the released cryptoserved binary")
+	flag.StringVar(&r.Command, "command", "", "`path` to the released cryptoserve binary")
+	flag.StringVar(&r.Legacy, "legacy", "tools/cryptoserve/testdata/daemon/legacy.txtar", "txtar `file` with the input for 'cryptoserve import-legacy'")
+	out := flag.String("out", "", "write the node archive to this `file`")
 	flag.Parse()
 	if err := run(r, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "release-data:", err)
