@@ -21,7 +21,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// parseApplicationKey parses the credential of an application that holds its own private key.
+// parseApplicationKey parses the public key or client certificate, and its proof of possession, of an application that
+// manages its own private key.
 func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
 	var key iam.ApplicationKey
 	if in.PublicKey != "" {
@@ -203,7 +204,7 @@ func grantedContexts(app *directory.Application) []string {
 func (s *Server) verifyToken(x *exchange, in *wire.TokenVerifyRequest) error {
 	verified, err := s.config.Auth.Verify(in.AccessToken)
 	if err != nil {
-		verified = nil // the reason is not revealed
+		verified = nil // do not tell the caller why the token is invalid
 	}
 	app, err := s.config.Engine.VerifyToken(x.r.Context(), &x.call, verified)
 	if err != nil {

@@ -55,8 +55,8 @@ func (s *Server) keyDecrypt(x *exchange, in *wire.KeyDecryptRequest) error {
 	return x.respondSecret("plaintext", &res, err)
 }
 
-// respondSecret writes a response that has a secret in the named member: wire.DecapsulateResponse, wire.AgreeResponse
-// or wire.KeyDecryptResponse.
+// respondSecret writes a wire.DecapsulateResponse, wire.AgreeResponse or wire.KeyDecryptResponse. name is the JSON
+// field that holds the secret.
 func (x *exchange) respondSecret(name string, res *engine.SecretResult, err error) error {
 	if err != nil {
 		return err

@@ -14,8 +14,8 @@ func auditProofRoutes(l Limits) []route {
 
 var textPlain = []string{"text/plain; charset=utf-8"}
 
-// getInclusionProof returns a proof in the c2sp.org/tlog-proof format. The path ends with the value of an Audit-Receipt
-// header.
+// getInclusionProof returns the proof that a record is included in the audit log, in the c2sp.org/tlog-proof format.
+// The URL path ends with the record's receipt, the value of an Audit-Receipt header.
 func (s *Server) getInclusionProof(x *exchange) error {
 	receipt := x.params.ByName("node") + "/" + x.params.ByName("sequence") + "/" + x.params.ByName("hash")
 	proof, err := s.config.Engine.ProveRecord(x.r.Context(), &x.call, receipt)
@@ -26,7 +26,7 @@ func (s *Server) getInclusionProof(x *exchange) error {
 	return nil
 }
 
-// getAuditPolicy returns a policy in the format of c2sp.org/tlog-policy.
+// getAuditPolicy returns the trust policy (c2sp.org/tlog-policy), which lists the keys that sign the audit logs.
 func (s *Server) getAuditPolicy(x *exchange) error {
 	policy, err := s.config.Engine.AuditPolicy(x.r.Context(), &x.call)
 	if err != nil {
@@ -36,7 +36,7 @@ func (s *Server) getAuditPolicy(x *exchange) error {
 	return nil
 }
 
-// getAuditFile returns a checkpoint or a tile (c2sp.org/tlog-tiles).
+// getAuditFile returns a signed checkpoint or a Merkle tree tile of a node's audit log (c2sp.org/tlog-tiles).
 func (s *Server) getAuditFile(x *exchange) error {
 	var node, path string
 	if err := parseQuery(x.r.URL.RawQuery, &queryParams{texts: map[string]*string{"node": &node, "path": &path}}); err != nil {
@@ -46,6 +46,6 @@ func (s *Server) getAuditFile(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	x.contentType, x.out, x.outShared = applicationOctetStream, file, true // the node may cache file
+	x.contentType, x.out, x.outShared = applicationOctetStream, file, true // file may be cached; do not reuse it
 	return nil
 }

@@ -15,7 +15,8 @@ import (
 const (
 	backupsPath        = "/api/v1/backups"
 	backupSchedulePath = "/api/v1/backup-schedule"
-	// backupTimeout limits operations that read or write the entire state. It also replaces the connection timeouts.
+	// backupTimeout is the time limit for backup operations, which read or write the entire replicated state. It also
+	// replaces the connection's read and write timeouts for these requests.
 	backupTimeout = 30 * time.Minute
 )
 

@@ -13,7 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// frameOverhead is the typical number of bytes by which a ciphertext frame is longer than its plaintext.
+// frameOverhead is the typical number of bytes by which a ciphertext, including its header, is longer than its
+// plaintext.
 const frameOverhead = 320
 
 func (s *Server) encryptBatch(x *exchange) error {
@@ -58,11 +59,11 @@ func (x *exchange) runBatch(
 	return nil
 }
 
-// respondCiphertexts writes a wire.BatchEncryptResponse. Like all data responses it is encoded manually; tests check
-// that the output matches the wire type's encoding.
+// respondCiphertexts writes a wire.BatchEncryptResponse. It builds the JSON by hand for speed; tests check that the
+// output matches the wire type's encoding.
 func (x *exchange) respondCiphertexts(res *engine.BatchResult) {
 	out := x.beginBatch(res)
-	var same *engine.BatchItemResult // the item that tail was built for; consecutive items usually share it
+	var same *engine.BatchItemResult // tail holds this item's JSON suffix, which later items usually share
 	var tail []byte
 	var failure itemErrorCache
 	for i := range res.Items {
@@ -84,7 +85,8 @@ func (x *exchange) respondCiphertexts(res *engine.BatchResult) {
 	x.out = append(codec.AppendStrings(out, res.Warnings), '}')
 }
 
-// appendItemSuffix appends the members that follow the ciphertext of a batch item.
+// appendItemSuffix appends the JSON fields that follow the ciphertext in a batch response item: algorithm, key ID and
+// format.
 func appendItemSuffix(tail []byte, item *engine.BatchItemResult) []byte {
 	tail = append(tail, `","algorithm":`...)
 	tail = codec.AppendQuoted(tail, item.Algorithm)
@@ -118,13 +120,15 @@ func (x *exchange) respondPlaintexts(res *engine.BatchResult) {
 	x.out = append(appendCounts(out, res), '}')
 }
 
-// itemOverhead is the space reserved for a response item, excluding its data, reference and error text.
+// itemOverhead is the number of buffer bytes reserved for each item of a batch response, in addition to the item's
+// data, its caller-supplied reference and its error text.
 const itemOverhead = 256
 
 // maxEscapeBytes is the maximum length of one byte after JSON escaping.
 const maxEscapeBytes = 6
 
-// beginBatch starts a batch response in a buffer sized to make reallocation rare.
+// beginBatch writes the opening JSON of a batch response into a buffer that is usually large enough for the whole
+// response.
 func (x *exchange) beginBatch(res *engine.BatchResult) []byte {
 	size := responseOverhead
 	for i := range res.Items {

@@ -33,7 +33,7 @@ const (
 func clusterRoutes(l Limits) []route {
 	approve := writeRoute(l, http.MethodPost, joinsPath+"/:join/approve", rbac.DecideJoin,
 		withBody((*Server).approveJoin))
-	approve.timeout = l.KeyTimeout // wrapping the keys in the HSM needs a security officer login
+	approve.timeout = l.KeyTimeout // approval wraps keys in the HSM, which needs a security officer login
 	return []route{
 		getRoute(l, clusterPath, rbac.ReadCluster, (*Server).getCluster),
 		withSecretResponse(writeRoute(l, http.MethodPost, joinInvitationsPath, rbac.InviteMember,
@@ -118,7 +118,7 @@ func (s *Server) getCluster(x *exchange) error {
 			})
 		}
 		if n := m.Status; n != nil {
-			one.Program = cmp.Or(n.Program, one.Program) // a node's own report is newer than its record
+			one.Program = cmp.Or(n.Program, one.Program) // prefer the version that the node reports to the stored one
 			one.Now = &wire.MemberState{
 				Reachable: n.Reachable, Healthy: n.Healthy, Reason: n.Reason, Leader: n.ID == status.Leader,
 				Voter: n.Voter, Applied: n.Applied, LastIndex: n.LastIndex, Term: n.Term, LeaseMS: n.Lease,
@@ -184,7 +184,8 @@ func (s *Server) listJoins(x *exchange) error {
 const joinAccessWarning = "the node will receive the cluster keys, so anyone with the node and its HSM PIN can " +
 	"decrypt all tenants' data"
 
-// joinKeyWarning is shown to the operator who approves a key transfer.
+// joinKeyWarning is shown to the operator who approves a join in which the cluster keys are wrapped under the joining
+// node's public key (the join key).
 const joinKeyWarning = "the cluster cannot verify that the join key is held in an HSM; the fingerprint only " +
 	"identifies the key, so confirm with the node's operator where it is stored"
 

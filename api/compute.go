@@ -57,8 +57,9 @@ func (s *Server) random(x *exchange, in *wire.RandomRequest) error {
 // maxPasswordHashBytes is the maximum length of an encoded password hash.
 const maxPasswordHashBytes = 1 << 10
 
-// Field indexes for password requests. The bodies have the shape of wire.PasswordHashRequest and
-// wire.PasswordVerifyRequest, but those types are not used because Go strings cannot be zeroized.
+// Indexes into passwordHashFields and passwordVerifyFields. Password requests are decoded with these field tables
+// instead of wire.PasswordHashRequest and wire.PasswordVerifyRequest, which would hold the password in a Go string that
+// cannot be zeroized.
 const (
 	passwordField = iota
 	passwordAlgorithmField

@@ -44,8 +44,8 @@ func (x *exchange) authenticateBrowser() (*rbac.Subject, error) {
 // application.
 const upstreamSDKCookie = "access_token"
 
-// hasSDKCookie reports whether a non-browser client sent upstreamSDKCookie. This node never sets that cookie, and a
-// browser that received it from another host would also send Origin or Sec-Fetch-Site.
+// hasSDKCookie reports whether a non-browser client sent upstreamSDKCookie. The node never sets that cookie, but a
+// browser could have received it from another host. Such requests are excluded by their Origin or Sec-Fetch-Site header.
 func (x *exchange) hasSDKCookie() bool {
 	h := x.r.Header
 	return len(h["Origin"]) == 0 && len(h["Sec-Fetch-Site"]) == 0 && len(x.r.CookiesNamed(upstreamSDKCookie)) > 0

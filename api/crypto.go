@@ -8,8 +8,8 @@ import (
 	"cryptoserve/engine"
 )
 
-// responseOverhead is the space reserved for everything but the data in a response or ciphertext, so that its buffer is
-// not reallocated.
+// responseOverhead is the number of extra buffer bytes reserved for the metadata in a response or ciphertext, so that
+// the buffer does not have to be reallocated.
 const responseOverhead = 1 << 10
 
 // Encrypt, decrypt and batch responses are encoded manually because they are the hot path: base64 is written directly
@@ -53,7 +53,8 @@ func (x *exchange) respondCiphertext(res *engine.EncryptResult) {
 	x.out = append(codec.AppendStrings(out, res.Warnings), '}')
 }
 
-// rewrap accepts a decrypt request and returns an encrypt response.
+// rewrap re-encrypts a ciphertext under the active key version. Its request has the fields of a decrypt request, and
+// its response those of an encrypt response.
 func (s *Server) rewrap(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, codec.DecryptFields); err != nil {
 		return err

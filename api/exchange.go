@@ -43,13 +43,13 @@ type exchange struct {
 	bodyUnread bool      // the request body was not fully read
 	outShared  bool      // out is shared between responses and must not be modified
 
-	reservation   quota.Hold   // the request's share of Server.memory
+	reservation   quota.Hold   // memory quota reserved from Server.memory
 	reservedBytes int64        // body bytes included in reservation
-	interrupter   *interrupter // nil until the request has to wait for its client
+	interrupter   *interrupter // aborts a stalled request; nil until it first waits for its client
 
 	listStarted      bool // part of a long list has been sent
 	hasListSlot      bool // holds one of Server.listSlots
-	connBusy         bool // see setBusy
+	connBusy         bool // this request marks its connection as not idle; see setBusy
 	hasAnonymousSlot bool // holds one of Server.anonymousSlots
 
 	status      int
@@ -74,8 +74,8 @@ func (s *Server) serve(row *route, w http.ResponseWriter, r *http.Request, p htt
 	x.call.Source = s.clientAddress(r)
 	x.call.UserAgent = r.UserAgent()
 	x.reusable, x.bodyUnread = true, r.ContentLength != 0
-	// run recovers from its own panics. A panic elsewhere reaches net/http, which only closes the connection, so defer
-	// the release of the request's resources.
+	// x.run recovers from panics in handlers. A panic outside x.run reaches net/http, which only closes the connection,
+	// so the request's resources are released in a deferred call.
 	defer x.finish()
 
 	err := x.run()
@@ -115,7 +115,7 @@ func (x *exchange) run() (err error) {
 		}
 	}()
 	if !x.hasCredential() {
-		if x.r.ProtoMajor > 1 { // HTTP/2 multiplexes many requests on one connection
+		if x.r.ProtoMajor > 1 { // with HTTP/2, the connection limit does not limit requests
 			if err := x.reserveRequest(); err != nil {
 				return err
 			}
@@ -134,7 +134,7 @@ func (x *exchange) run() (err error) {
 			return err
 		}
 	}
-	if x.route.audited() && !x.reservation.Acquired() { // health probes use little memory and must not fail under load
+	if x.route.audited() && !x.reservation.Acquired() { // health probes skip the memory quota so they work under load
 		if err := x.reserveRequest(); err != nil {
 			return err
 		}
@@ -164,7 +164,7 @@ func (x *exchange) run() (err error) {
 			return err
 		}
 	}
-	if x.route.audited() { // the handler may block
+	if x.route.audited() { // the handler may block, so do not hold the semaphore
 		x.releaseAnonymousSlot()
 	}
 	return x.route.handle(x.server, x)
@@ -175,9 +175,9 @@ func (x *exchange) hasCredential() bool {
 	return len(h["Authorization"]) > 0 || len(h["Cookie"]) > 0 || x.r.TLS != nil && len(x.r.TLS.PeerCertificates) > 0
 }
 
-// acquireAnonymousSlot limits how many requests without credentials use the CPU concurrently, so that a flood of them
-// cannot starve authenticated requests. The slot must be released with releaseAnonymousSlot before any blocking
-// operation.
+// acquireAnonymousSlot waits for the semaphore that limits how many requests without credentials use the CPU
+// concurrently, so that a flood of them cannot starve authenticated requests. Call releaseAnonymousSlot before any
+// blocking operation.
 func (x *exchange) acquireAnonymousSlot() {
 	x.server.anonymousSlots <- struct{}{}
 	x.hasAnonymousSlot = true
@@ -306,7 +306,8 @@ func (x *exchange) writeResponse() {
 	}
 }
 
-// setCommonHeaders sets the headers that every response has. id is a one-element slice that stores the request ID value.
+// setCommonHeaders sets the headers that every response has. id is a caller-allocated one-element slice that becomes
+// the value of the X-Request-Id header.
 func (x *exchange) setCommonHeaders(h http.Header, id []string) {
 	h["Content-Type"] = x.contentType
 	h["Cache-Control"] = conn.NoStore
@@ -322,7 +323,7 @@ func (x *exchange) setCommonHeaders(h http.Header, id []string) {
 func (x *exchange) log() {
 	took := time.Since(x.call.Start)
 	x.recordTraffic(took)
-	// The duration of a stream or long list depends on the client.
+	// Streams and long lists are never logged as slow, because their duration depends on the client.
 	slow := took >= x.server.config.Limits.SlowRequest && !x.route.streams && !x.listStarted
 	if x.status < http.StatusInternalServerError && !slow {
 		return

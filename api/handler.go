@@ -15,7 +15,7 @@ import (
 // handler handles the request of an exchange.
 type handler func(*Server, *exchange) error
 
-// withBody returns a handler that reads the body into a wire type first.
+// withBody returns a handler that decodes the JSON request body into an In and passes it to handle.
 func withBody[In any](handle func(*Server, *exchange, *In) error) handler {
 	return func(s *Server, x *exchange) error {
 		var in In
@@ -37,7 +37,7 @@ func withOptionalBody[In any](handle func(*Server, *exchange, *In) error) handle
 	}
 }
 
-// withoutBody returns a handler whose body must be absent or an empty object.
+// withoutBody returns a handler that calls handle only if the request body is absent or an empty JSON object.
 func withoutBody(handle handler) handler {
 	return func(s *Server, x *exchange) error {
 		if len(x.body) > 0 {
@@ -60,7 +60,7 @@ func respondAs[T, W any](x *exchange, convert func(T) W) func(T, error) error {
 	}
 }
 
-// respondOrError responds with a wire type, unless err is set.
+// respondOrError returns err if it is not nil, and otherwise responds with v as JSON.
 func (x *exchange) respondOrError(v any, err error) error {
 	if err != nil {
 		return err
@@ -104,7 +104,8 @@ func (x *exchange) appendJSON(v any) error {
 	return err
 }
 
-// newObjectWriter starts a response whose byte strings have the given total size.
+// newObjectWriter starts a JSON response object. size is the total length in bytes of its binary fields before base64
+// encoding.
 func (x *exchange) newObjectWriter(size int) codec.ObjectWriter {
 	return append(codec.Grow(x.out, codec.Base64.EncodedLen(size)+responseOverhead), '{')
 }

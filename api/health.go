@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// live reports that the process is alive. It checks nothing else, so that an HSM outage does not cause the node to be
-// restarted.
+// live is the liveness probe. It only reports that the process is running, so that an HSM outage does not cause a
+// supervisor to restart the node.
 func (s *Server) live(x *exchange) error { return x.respond(wire.Health{Status: "ok"}) }
 
 // ready reports whether the node can serve requests.

@@ -91,8 +91,8 @@ func wireKey(info engine.KeyInfo) wire.Key {
 	return out
 }
 
-// keyFIPS reports the FIPS status of a key's algorithm and implementation. An HSM is never reported as validated,
-// because the node cannot determine that.
+// keyFIPS reports the FIPS status of a key's algorithm and implementation. For an HSM-protected key it never reports a
+// validated module, because the node cannot determine whether the HSM is FIPS-validated.
 func keyFIPS(o *keys.Object) wire.KeyFIPS {
 	row, _ := algs.Lookup(o.Algorithm)
 	f := wire.KeyFIPS{ApprovedAlgorithm: row.Approval.String(), RunsIn: row.Runs.String()}

@@ -57,8 +57,8 @@ func (s *Server) listKeyUsage(x *exchange) error {
 	return x.respondVersions(s.config.Engine.KeyUsage, "", "context")
 }
 
-// respondVersions responds with the key versions of the context or key called name. If name is empty, the context query
-// parameter is used.
+// respondVersions responds with a page of the key versions that use lists for name, which is a context or a named key.
+// If name is empty, the "context" query parameter is passed instead.
 func (x *exchange) respondVersions(
 	use func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[engine.VersionInfo], error),
 	name string, extraParams ...string,

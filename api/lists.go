@@ -16,12 +16,12 @@ import (
 // maxPageSize is the maximum value of the limit parameter.
 const maxPageSize = 1000
 
-// listChunkBytes is the approximate number of bytes of a list that are buffered before they are sent. A shorter list is
-// sent as an ordinary response.
+// listChunkBytes is the approximate number of bytes of a list response that are buffered before they are sent. A longer
+// list is streamed in chunks of this size; a shorter one is sent in a single write.
 const listChunkBytes = 64 << 10
 
-// fullListWait is how long a request for an entire, unpaginated list waits for the same caller's previous such request
-// to finish.
+// fullListWait is how long an unpaginated list request waits if the same caller already has one in progress. Each
+// caller may run only one at a time.
 const fullListWait = 5 * time.Second
 
 var errFullListBusy = &fault.Error{
@@ -150,7 +150,7 @@ func (x *exchange) flushList() error {
 	n, err := x.w.Write(x.out)
 	x.reservation.Transferred(n)
 	if err != nil {
-		x.out = nil // see writeResponse
+		x.out = nil // net/http may still be reading the buffer
 		return fault.Wrap(fault.Malformed, "api.list", "the response was interrupted", err)
 	}
 	x.reservation.Working()

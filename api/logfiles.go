@@ -11,7 +11,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// LogFilesPath is the path prefix of the signed audit log files (/tlog/NODE/FILE), if they are public.
+// LogFilesPath is the path prefix under which the audit log's checkpoints and Merkle tree tiles are served without
+// authentication (/tlog/NODE/FILE), if Config.LogFiles is set.
 const LogFilesPath = "/tlog/"
 
 // serveLogFile serves a checkpoint or tile of a node's audit log. These files contain only hashes, and tiles are
@@ -45,8 +46,9 @@ func (s *Server) serveLogFile(w http.ResponseWriter, q *http.Request) {
 // logFileTimeout limits the total time spent queuing for and reading a file.
 const logFileTimeout = 5 * time.Second
 
-// readLogFile reads an audit log file. A tile may have to be computed from the log or fetched from another node, so
-// reads are serialized per client network and limited overall.
+// readLogFile reads a checkpoint or Merkle tree tile of an audit log. This can be expensive, because a tile may have to
+// be computed from the log or fetched from another node. Each client network therefore gets one read at a time, and the
+// total number of concurrent reads is limited.
 func (s *Server) readLogFile(q *http.Request, node, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), logFileTimeout)
 	defer cancel()

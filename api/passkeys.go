@@ -52,7 +52,8 @@ func (s *Server) passkeyOrigin() string {
 	return s.config.Passkeys.Origin()
 }
 
-// respondCeremony begins a WebAuthn ceremony that the engine has allowed and responds with it.
+// respondCeremony starts a WebAuthn ceremony with begin and responds with its options and state. allowed and err are
+// the results of the engine's authorization check; if err is not nil, it is returned instead.
 func respondCeremony[T any](
 	x *exchange, allowed T, err error, begin func(*passkey.RelyingParty, T) (passkey.Ceremony, error),
 ) error {
@@ -85,7 +86,8 @@ var passkeyResponseFields = []codec.Field{
 	{Name: "answer", Kind: codec.Text, Required: true, Max: maxAuthenticatorResponseBytes},
 }
 
-// signInWithPasskey creates a session. For a confirmation ceremony, the new session replaces the request's session.
+// signInWithPasskey verifies a passkey response and creates a session. If a logged-in user is confirming their identity
+// with the passkey, the new session replaces the current one.
 func (s *Server) signInWithPasskey(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, passkeyResponseFields); err != nil {
 		return err

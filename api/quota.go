@@ -105,8 +105,8 @@ func (x *exchange) releaseReservation() {
 	x.reservation.Evict, x.interrupter, x.reservedBytes = nil, nil, 0
 }
 
-// readBodyIncrementally reads a body of length bytes, or of unknown size if length is negative. It reserves memory as
-// data arrives, at most four times the amount received so far.
+// readBodyIncrementally reads a request body of length bytes, or of unknown size if length is negative. It reserves
+// memory quota as the data arrives, and never reserves more than four times the amount received so far.
 func (x *exchange) readBodyIncrementally(length, limit int64) error {
 	x.awaitClient(false)
 	defer x.reservation.Working()
@@ -164,7 +164,8 @@ func (x *exchange) checkHeaderSize() error {
 	return nil
 }
 
-// writeChunkBytes is the size of each write of a response, so that the client's progress is visible.
+// writeChunkBytes is the size of each write of a large response. Writing in chunks lets the memory quota tell a client
+// that is reading slowly from one that has stalled.
 const writeChunkBytes = 64 << 10
 
 // http2ConnBufferBytes is the amount of unread request body data that net/http buffers per HTTP/2 connection.
@@ -172,9 +173,9 @@ const http2ConnBufferBytes = 1 << 20
 
 // writeBody writes the response body, which counts against the caller's memory quota until it has been sent.
 //
-// Small HTTP/1.1 responses do not count, because a connection has one response at a time and it fits in the
-// connection's buffers. HTTP/2 responses are flushed, because net/http would otherwise send the remainder after the
-// quota has been released.
+// Small HTTP/1.1 responses are not charged, because a connection has only one response at a time and a small one fits
+// in the connection's buffers. Other responses are flushed before returning, because net/http would otherwise still
+// hold part of the body after the quota has been released.
 func (x *exchange) writeBody() error {
 	if x.r.ProtoMajor == 1 && len(x.out) <= baseBodyBytes {
 		_, err := x.w.Write(x.out)
@@ -205,7 +206,7 @@ func (x *exchange) reserveResponse() error {
 	if !x.reservation.Acquired() { // rejected before reserving memory, or a health probe
 		if err := x.reserveRequest(); err != nil && len(x.out) <= baseBodyBytes {
 			caller := x.call.Caller()
-			return x.server.errorResponses.Acquire(&x.reservation, &caller, 1) // so that the error still reaches the caller
+			return x.server.errorResponses.Acquire(&x.reservation, &caller, 1) // a separate pool lets the error reach the caller
 		} else if err != nil {
 			return err
 		}
@@ -228,5 +229,5 @@ func (x *exchange) reserveResponse() error {
 	if err := x.reservation.Resize(quota.RequestBytes + n); err != nil && x.call.Receipt.Sequence == 0 {
 		return err
 	}
-	return nil // the operation was executed, so respond even if over quota
+	return nil // the operation has already run, so respond even if over quota
 }

@@ -24,17 +24,19 @@ type route struct {
 	access access
 	// bodyBytes is the maximum body size. Zero means that the route accepts no body.
 	bodyBytes int64
-	// timeout limits how long the engine may work on a request. It is zero for cryptographic data operations, to avoid
-	// a timer per request; the engine limits its own waits for those.
+	// timeout limits how long the engine may work on a request. It is zero for cryptographic operations such as
+	// encrypt, to avoid creating a timer for each request. For those operations the engine applies its own timeouts
+	// when it has to wait.
 	timeout time.Duration
 	// secretResponse marks a response that must be zeroized before its buffer is reused.
 	secretResponse bool
 	// query marks a route that accepts query parameters. Other routes reject them.
 	query bool
-	// sdkCookie lets non-browser clients send their session token in upstreamSDKCookie.
+	// sdkCookie lets non-browser clients send their session token in the cookie that upstream CryptoServe's SDK uses
+	// (upstreamSDKCookie).
 	sdkCookie bool
-	// exact marks a route that is matched by its full path before the router runs. httprouter does not allow a fixed
-	// segment and a parameter at the same position.
+	// exact marks a route that is matched by its full path before httprouter runs. This is needed when one route has a
+	// fixed path segment where another has a parameter, which httprouter does not allow.
 	exact  bool
 	handle handler
 	// stream, if set, handles requests whose body is a stream instead of JSON.
@@ -85,7 +87,7 @@ func routes(l Limits) []route {
 		})
 }
 
-// dataRoutes returns the routes that encrypt and decrypt data in contexts.
+// dataRoutes returns the routes that encrypt and decrypt data with the keys of an encryption context.
 func dataRoutes(l Limits) []route {
 	limit := l.CryptoBodyBytes
 	encrypt := withStream(cryptoRoute("encrypt", rbac.Encrypt, limit, (*Server).encrypt), rbac.EncryptStream,

@@ -55,25 +55,25 @@ type TokenIssuer interface {
 
 // Limits bounds the resources that clients can use. A zero field takes the default shown in its comment.
 type Limits struct {
-	CryptoBodyBytes   int64         // data operation body, except streams; 16 MiB
-	ImportBodyBytes   int64         // key import body; 1 MiB
-	BodyBytes         int64         // any other body; 64 KiB
-	RequestMemory     int64         // total for all requests; 192 MiB. Processing may use three times a body's size on top
-	HeaderBytes       int           // request line and headers; 16 KiB
-	ReadHeaderTimeout time.Duration // also bounds the TLS handshake; 15 s, to allow for client runtimes that start slowly
+	CryptoBodyBytes   int64         // max body of a non-streaming crypto request; 16 MiB
+	ImportBodyBytes   int64         // max body of a key import; 1 MiB
+	BodyBytes         int64         // max body of any other request; 64 KiB
+	RequestMemory     int64         // memory quota for all requests; 192 MiB. Processing may need 3x a body's size in addition
+	HeaderBytes       int           // max size of the request line and headers; 16 KiB
+	ReadHeaderTimeout time.Duration // also limits the TLS handshake; 15 s, because some clients start slowly
 	ReadTimeout       time.Duration // from the first byte of a request to the last of its body; 30 s
 	WriteTimeout      time.Duration // from the end of the request headers to the end of the response; 60 s
 	IdleTimeout       time.Duration // between requests on a connection; 2 min
-	ChangeTimeout     time.Duration // operations that wait for the cluster; 10 s
-	KeyTimeout        time.Duration // key generation, which is slow for RSA; 25 s
-	Streams           int           // concurrent streams, about 200 KiB each; 256
+	ChangeTimeout     time.Duration // time limit for operations that wait for the cluster; 10 s
+	KeyTimeout        time.Duration // time limit for key generation, which is slow for RSA; 25 s
+	Streams           int           // max concurrent streams, each using about 200 KiB; 256
 	StreamIdle        time.Duration // idle timeout that replaces ReadTimeout and WriteTimeout for streams; 60 s
 	ShutdownGrace     time.Duration // time for idle connections to send a final request at shutdown; 500 ms
 	SlowRequest       time.Duration // threshold for logging slow requests; 1 s
-	Connections       int           // open connections; 4096. When full, the heaviest user's longest-idle one is closed
+	Connections       int           // max open connections; 4096. At the limit, an idle one of the network with the most is closed
 	HTTP2Streams      int           // concurrent requests per HTTP/2 connection; 128
 
-	linger time.Duration // how long to drain a rejected HTTP/1.1 stream; tests increase it
+	linger time.Duration // how long to discard the body of a rejected HTTP/1.1 stream; tests increase it
 }
 
 // DefaultLimits returns the defaults.
@@ -108,7 +108,8 @@ type Config struct {
 	// State returns the node's state. It is called for every error response, so it must be fast and make no remote
 	// calls.
 	State func() wire.State
-	// Health returns the state with all findings, for /health/state and the overview. If nil, State is used.
+	// Health returns the node's state including all problems that require operator action, for /health/state and the
+	// overview. If nil, State is used.
 	Health func() wire.State
 	// Ready returns nil if the node can serve requests, or the reason that it cannot. It must be fast and make no
 	// remote calls.
@@ -135,16 +136,18 @@ type Config struct {
 	// LogFiles reads the signed audit log files that are served without authentication under LogFilesPath. If nil, they
 	// are not served.
 	LogFiles func(ctx context.Context, node, path string) ([]byte, error)
-	// Now is the engine's clock, which decides whether a record is shown as expired. If nil, time.Now is used.
+	// Now returns the current time and should be the engine's clock. It determines whether a record is reported as
+	// expired. If nil, time.Now is used.
 	Now func() time.Time
 }
 
-// spoolMinFreeBytes is the disk space that the spool leaves free, because the audit log may share the disk.
+// spoolMinFreeBytes is the disk space that must remain free when stream uploads are buffered on disk, because the audit
+// log may be on the same disk.
 const spoolMinFreeBytes = 2 << 30
 
-// streamWindow is the HTTP/2 flow control window for each request. net/http queues window updates behind response data,
-// so a client that sends its whole body before reading would deadlock with a small window. The 1 MiB connection window
-// still bounds memory.
+// streamWindow is the HTTP/2 flow control window for each request, in bytes. With a small window, a client that sends
+// its whole body before reading would deadlock, because net/http queues window updates behind response data. Memory use
+// is still bounded by the 1 MiB window of the connection.
 //
 // The value exceeds the maximum that net/http documents; TestWriteAllThenRead checks that net/http accepts it.
 const streamWindow = math.MaxInt32
@@ -167,10 +170,10 @@ type Server struct {
 	// Resource quotas.
 	connections, memory, streams, spoolQuota *quota.Pool
 
-	errorResponses *quota.Pool        // error responses to callers that were denied memory
+	errorResponses *quota.Pool        // quota for error responses when the memory quota is exhausted
 	spool          *spool.Store       // nil if spooling is disabled
-	fullListLocks  *usecase.KeyedLock // one unpaginated list per subject
-	logFileLocks   *usecase.KeyedLock // one audit log file read per network
+	fullListLocks  *usecase.KeyedLock // allows one unpaginated list request per caller at a time
+	logFileLocks   *usecase.KeyedLock // allows one audit log file read per client network at a time
 	logFileSlots   chan struct{}      // semaphore for unauthenticated audit log file reads
 	listSlots      chan struct{}      // semaphore for encoding long lists
 	anonymousSlots chan struct{}      // semaphore for CPU use by requests without credentials
@@ -265,7 +268,8 @@ func New(c Config) (*Server, error) {
 		ConnContext:    conn.NewContext,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: c.Limits.HTTP2Streams, MaxReceiveBufferPerStream: streamWindow,
-			// A connection retains a buffer as large as the largest frame it has received.
+			// Keep HTTP/2 frames small, because a connection retains a buffer as large as the largest frame it has
+			// received.
 			MaxReadFrameSize: 16 << 10,
 		},
 		// Reject and audit "OPTIONS *" like any other unknown request.

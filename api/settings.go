@@ -92,7 +92,7 @@ func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 	next.Revision++
 	changed := wireSettings(&next)
 	if in.PasskeyRoles == nil {
-		changed.PasskeyRoles = nil // unchanged
+		changed.PasskeyRoles = nil // omit the setting, which the request left unchanged
 	}
 	return x.respond(changed)
 }

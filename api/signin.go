@@ -107,7 +107,8 @@ func (s *Server) login(x *exchange) error {
 	return x.respondSessionWithCookie(token, info)
 }
 
-// maxCodeLength exceeds the length of every code that this node generates.
+// maxCodeLength is the maximum accepted length of an invitation code or device code. The codes that the node generates
+// are shorter.
 const maxCodeLength = 64
 
 var acceptFields = []codec.Field{

@@ -23,8 +23,9 @@ import (
 
 // Streams pass a body of any size through the engine in constant memory, reading and writing concurrently.
 //
-// A response without a range is always chunked and ends with trailers, so a client can detect truncation both from the
-// HTTP framing and from X-Stream-Status. A range response has a Content-Length instead.
+// The response to a request without a Range header is always chunked and ends with trailers, so a client can detect
+// truncation both from the HTTP framing and from the X-Stream-Status trailer. The response to a range request has a
+// Content-Length instead.
 
 const (
 	octetStream = "application/octet-stream"
@@ -160,12 +161,12 @@ type transfer struct {
 	body          conn.ReadAhead
 	bytesRead     int64  // body bytes passed to the engine
 	started       bool   // the response has started
-	lastByte      []byte // the last byte of a range
+	lastByte      []byte // last byte of a range response, held back until finishRange
 }
 
-// Read reads from the request body. Until the response starts, the engine buffers everything that it reads: a small
-// prefix of a streamed ciphertext, but the whole of a non-streaming one. Beyond a small allowance, Read therefore
-// charges those bytes to the caller's memory quota.
+// Read reads from the request body. Until the response starts, the engine keeps everything that it reads in memory.
+// That is only a small prefix for a ciphertext in the streaming format, but the whole input for any other ciphertext.
+// Read therefore charges these bytes to the caller's memory quota once they exceed 128 KiB.
 func (t *transfer) Read(p []byte) (int, error) {
 	t.extendDeadlines()
 	n, err := t.body.Read(p)
@@ -198,9 +199,9 @@ func (t *transfer) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// extendDeadlines resets the connection deadlines. It skips the reset if one happened recently, because on HTTP/2 each
-// reset goes through the connection's event loop. A stream can therefore time out up to one eighth of the idle timeout
-// early.
+// extendDeadlines moves the connection's deadlines forward by the idle timeout. It does nothing if they were set within
+// the last eighth of that timeout, because on HTTP/2 each update goes through the connection's event loop. A stream can
+// therefore time out up to one eighth of the idle timeout early.
 func (t *transfer) extendDeadlines() {
 	const part = 8
 	now := time.Now()
@@ -219,7 +220,7 @@ func (t *transfer) extendDeadlines() {
 // setWriteTimeout overrides the write deadline that extendDeadlines set.
 func (t *transfer) setWriteTimeout(d time.Duration) {
 	_ = t.control.SetWriteDeadline(time.Now().Add(d))
-	t.deadlineSetAt.Store(0) // reset last, so that extendDeadlines does not assume its deadline is still set
+	t.deadlineSetAt.Store(0) // cleared last, so the next extendDeadlines call sets the deadlines again
 }
 
 // begin sends the response headers. It implements engine.Begin.
@@ -276,9 +277,10 @@ func (t *transfer) setTrailers() {
 	}
 }
 
-// finishRange drains the request body beyond the requested range, then sends the last byte of the response. Closing an
-// HTTP/1 connection with unread data could discard the response. Also, some clients (curl 7.88) stop reading once they
-// have the full response, which blocks their HTTP/2 upload.
+// finishRange discards the rest of the request body after the requested range has been decrypted, then sends the last
+// byte of the response. The order matters for two reasons. Closing an HTTP/1 connection that has unread data could
+// discard the response. Also, some clients (curl 7.88) stop reading once they have the full response, which blocks
+// their HTTP/2 upload.
 func (t *transfer) finishRange() error {
 	var err error
 	if !t.body.EOF() {
@@ -296,14 +298,16 @@ func (t *transfer) finishRange() error {
 	return nil
 }
 
-// How long to drain the body of a rejected stream. Over HTTP/2, the response does not end until draining does.
+// How long the server keeps discarding the request body of a rejected stream. The time is shorter for HTTP/2, where the
+// error response is not complete until the server stops.
 const (
 	defaultLinger = 2 * time.Second
 	lingerHTTP2   = 100 * time.Millisecond
 )
 
-// linger briefly drains the body of a rejected stream so that the client receives the error. It does not send 100
-// Continue to a client that is waiting for it.
+// linger briefly reads and discards the request body of a rejected stream, so that a client that is still sending
+// receives the error response. It does nothing if the client is waiting for 100 Continue, because reading would prompt
+// the client to send the body.
 func (x *exchange) linger() {
 	asked := x.transfer != nil && x.transfer.bytesRead > 0 || len(x.r.Header["Expect"]) == 0
 	if !asked || x.r.ContentLength == 0 || (x.transfer != nil && x.transfer.body.EOF()) {

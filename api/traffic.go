@@ -14,8 +14,8 @@ import (
 // routeStats counts the responses of a route.
 type routeStats struct {
 	latency  latency.Histogram // successful responses
-	untimed  atomic.Uint64     // successful responses whose duration depends on the client
-	rejected []atomic.Uint64   // indexed like problem.Codes()
+	untimed  atomic.Uint64     // successful streams and long lists, which are not timed
+	rejected []atomic.Uint64   // error responses by code, indexed like problem.Codes()
 }
 
 func newRouteStats() *routeStats {
@@ -27,7 +27,7 @@ func (t *routeStats) recordRejection(code string) { t.rejected[problem.Index(cod
 // recordTraffic counts the response in the route's statistics.
 func (x *exchange) recordTraffic(took time.Duration) {
 	t := x.route.stats
-	if t == nil { // fallback route
+	if t == nil { // the request matched no route
 		t = x.server.unmatched
 	}
 	switch {
@@ -45,7 +45,8 @@ type Traffic struct {
 	// Route is the method and path as in openapi.yaml, with the suffix " (stream)" for streaming requests. It is
 	// "other" for unmatched requests.
 	Route string
-	// Operation names a data operation, such as "encrypt" or "mac/verify". It is empty for other routes.
+	// Operation is the name of a cryptographic operation, such as "encrypt" or "mac/verify". It is empty for other
+	// routes.
 	Operation string
 	Answered  uint64
 	Refused   map[string]uint64 // by error code; zero counts are omitted
@@ -130,7 +131,7 @@ func (r *route) displayName() string {
 	return r.method + " " + strings.Join(parts, "/")
 }
 
-// CryptoPath is the path prefix of all data operations.
+// CryptoPath is the path prefix of all cryptographic operations, such as encrypt and sign.
 const CryptoPath = "/api/v1/crypto/"
 
 func operationOf(path string) string {

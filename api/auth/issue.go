@@ -30,19 +30,20 @@ type Authority interface {
 	AccessSigner(ctx context.Context, applicationID string) (key crypto.Signer, keyID string, err error)
 	// RefreshKey derives the 32-byte MAC key for refresh tokens. The caller must destroy it.
 	RefreshKey(ctx context.Context) (secret.Bytes, error)
-	// StartRefresh records a new refresh token family.
+	// StartRefresh records a new refresh token family: a refresh token and all tokens that later replace it.
 	StartRefresh(ctx context.Context, call *usecase.Call, family directory.RefreshFamily) error
 	// RotateRefresh replaces a refresh token. Presenting a token whose successor has been used revokes the family and
 	// returns fault.Unauthenticated.
 	RotateRefresh(ctx context.Context, call *usecase.Call, rotation iam.RefreshRotation) error
 	// RetryCredential is called when this node has no record of a credential, which another node may have just created.
-	// It returns nil if the caller should look the credential up again. Otherwise it returns the error to respond with.
+	// It returns nil if the credential should be looked up again. Otherwise it returns the error to send to the client.
 	RetryCredential(ctx context.Context, call *usecase.Call, refusal error) error
 	// RevokeToken revokes a refresh token family, an access token or a session.
 	RevokeToken(ctx context.Context, call *usecase.Call, what iam.Revocation) error
 }
 
-// contextsClaimBytes limits the size of the contexts claim, to keep a token well below MaxTokenBytes.
+// contextsClaimBytes is the maximum size of an access token's "contexts" claim. It keeps the token well below
+// MaxTokenBytes.
 const contextsClaimBytes = 4 << 10
 
 // Tokens is an application's access token and refresh token.
@@ -77,12 +78,12 @@ func NewIssuer(authority Authority, now func() time.Time) (*Issuer, error) {
 	}, nil
 }
 
-// IssueAccess returns an access token restricted to the contexts that the application is currently granted. If the list
-// is too long for a token, the token is unrestricted; the application's record is enforced either way. It returns the
-// errors of Authority.AccessSigner.
+// IssueAccess returns an access token that lists the contexts for which the application currently has grants. If the
+// list is too long for a token, it is omitted. In both cases each request is still checked against the application's
+// current grants. IssueAccess returns the errors of Authority.AccessSigner.
 //
-// Immediately after the application's tokens are revoked, it blocks for about a second so that the new token can be
-// distinguished from the revoked ones.
+// Immediately after the application's tokens are revoked, IssueAccess blocks for about a second. Issue times are in
+// whole seconds, and the new token's must be later than the revocation.
 func (i *Issuer) IssueAccess(ctx context.Context, app *directory.Application) (token string, expires time.Time, err error) {
 	return i.issueAccess(ctx, app, "")
 }
@@ -115,8 +116,8 @@ func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, fa
 	return token, c.ExpiresAt.time(), nil
 }
 
-// waitUntilValid waits until issuedAt is at most leeway ahead of the clock, so that verifiers accept a token with that
-// issue time. It returns an error instead if the wait would exceed twice the leeway.
+// waitUntilValid waits until issuedAt is ahead of the clock by no more than the tolerated clock skew (leeway), so that
+// verifiers accept a token with that issue time. It returns an error instead if the wait would exceed twice the leeway.
 func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error {
 	ahead := issuedAt.time().Sub(i.now().Add(leeway))
 	switch {
@@ -150,9 +151,9 @@ func (i *Issuer) Issue(ctx context.Context, call *usecase.Call, app *directory.A
 	return t, nil
 }
 
-// Revoke revokes an access token, a session, or a refresh token's whole family, including the access tokens issued from
-// it. An unknown, expired or already revoked token is not an error (RFC 7009 section 2.2). It returns the errors of
-// Authority.
+// Revoke revokes an access token, a session token or a refresh token. Revoking a refresh token also revokes the other
+// refresh tokens in its family and the access tokens issued with them. An unknown, expired or already revoked token is
+// not an error (RFC 7009 section 2.2). Revoke returns the errors of Authority.
 func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) error {
 	var what iam.Revocation
 	if strings.HasPrefix(token, SessionPrefix) {
@@ -268,7 +269,8 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 }
 
 // verifyRefresh verifies a refresh token and returns its claims, its application and the MAC key. The caller must
-// destroy the key, even on error. Tokens of a disabled application are accepted only if disabled is true.
+// destroy the MAC key, even on error. Tokens of a disabled application are accepted only if the disabled argument is
+// true.
 //
 // The MAC key is derived only after the application has been found, so a token for an unknown application costs no HSM
 // call.

@@ -27,13 +27,13 @@ type recentToken struct {
 func (r *recentTokens) slot(token string) *atomic.Pointer[recentToken] {
 	var at byte
 	if n := len(token); n > 3 {
-		at = token[n-3]<<5 + token[n-2] // the end of the signature, skipping the low-entropy last character
+		at = token[n-3]<<5 + token[n-2] // last signature characters; the final one has little entropy
 	}
 	return &r.slots[at]
 }
 
-// get returns the subject of a recently verified token, or nil. The comparison processes many bytes at once, so its
-// timing does not allow guessing a token byte by byte.
+// get returns the subject of a recently verified token, or nil. The token comparison is not constant-time, but Go
+// compares strings many bytes at a time, so an attacker cannot use the timing to guess a token byte by byte.
 func (r *recentTokens) get(token string, now time.Time) *rbac.Subject {
 	if t := r.slot(token).Load(); t != nil && t.token == token && now.Before(t.expires) {
 		return t.subject

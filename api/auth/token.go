@@ -31,7 +31,8 @@ const (
 	accessType      = "access"
 	refreshType     = "refresh"
 
-	// leeway is how far ahead the issuer's clock may be. It does not extend a token's lifetime.
+	// leeway is the tolerated clock skew: how far a token issuer's clock may be ahead of this node's. It does not
+	// extend a token's lifetime.
 	leeway = iam.TokenLeeway
 )
 
@@ -47,7 +48,8 @@ type claims struct {
 	Tenant    string      `json:"tid"`
 	ID        string      `json:"jti"`
 
-	// Access tokens only. A non-nil Contexts restricts the token to those contexts.
+	// These claims appear only in access tokens. A non-nil Contexts restricts the token to the listed encryption
+	// contexts.
 	Name        string   `json:"name,omitzero"`
 	Team        string   `json:"team,omitzero"`
 	Environment string   `json:"env,omitzero"`
@@ -85,12 +87,12 @@ type unixSeconds int64
 
 func (s unixSeconds) time() time.Time { return time.Unix(int64(s), 0) }
 
-// maxSeconds is the end of the year 9999.
+// maxSeconds is the latest accepted time claim: the end of the year 9999, in Unix seconds.
 const maxSeconds = 253402300799
 
 // UnmarshalJSON reads any JSON number from 0 to maxSeconds.
 func (s *unixSeconds) UnmarshalJSON(b []byte) error {
-	var n float64 // exact to the second for 285 million years
+	var n float64 // float64 represents all valid whole seconds exactly
 	if err := json.Unmarshal(b, &n); err != nil {
 		return err
 	}
@@ -142,7 +144,8 @@ func isJWT(typ string) bool {
 	}
 }
 
-// Causes of authentication failure, for the audit log and tests. The caller sees only Detail.
+// Causes of authentication failure, for the audit log and tests. The client is not told the cause; it always receives
+// the message in Detail.
 const (
 	errMissing            fault.Cause = "no-token"        // no bearer token
 	errMalformed          fault.Cause = "malformed-token" // not a well-formed token
@@ -151,9 +154,9 @@ const (
 	errExpired            fault.Cause = "expired"
 	errNotYetValid        fault.Cause = "not-yet-valid"
 	errClaims             fault.Cause = "claims"       // wrong issuer, audience, type, tenant or lifetime
-	errKeyID              fault.Cause = "key-id"       // not the application's current key
-	errUnknownApplication fault.Cause = "application"  // unknown or disabled
-	errNoSession          fault.Cause = "session"      // unknown or revoked
+	errKeyID              fault.Cause = "key-id"       // kid is not the application's current signing key
+	errUnknownApplication fault.Cause = "application"  // the application is unknown or disabled
+	errNoSession          fault.Cause = "session"      // the session is unknown or revoked
 	errBadHeader          fault.Cause = "token-header" // duplicate member or critical extension
 	errCertificateUsage   fault.Cause = "certificate-usage"
 )
@@ -178,7 +181,7 @@ func unauthenticated(reason error) error {
 
 // profile defines the required header and claims of one kind of token. It is immutable.
 type profile struct {
-	algorithms []string // the registered names of one algorithm
+	algorithms []string // accepted "alg" values, all naming the same algorithm
 	kind       string
 	lifetime   time.Duration
 	parser     *jwt.Parser
@@ -206,19 +209,21 @@ func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.D
 		jwt.WithStrictDecoding(),
 		jwt.WithTimeFunc(now),
 	}
-	// A refresh token that was issued while the clock was ahead must still work, and be revocable, once the clock is
-	// corrected. Only the appliance can sign one, and its family's record decides whether it is valid.
+	// Skip the issue time check for refresh tokens. A refresh token issued while the clock was ahead must remain usable
+	// and revocable after the clock is corrected. This is safe because only the appliance can sign refresh tokens, and
+	// the stored record of the token's family decides whether it is valid.
 	if kind != refreshType {
 		options = append(options, jwt.WithIssuedAt())
 	}
 	return profile{algorithms: algorithms, kind: kind, lifetime: lifetime, now: now, parser: jwt.NewParser(options...)}
 }
 
-// keyFunc returns the key that must have signed a token, given its key ID and its claims, which are not yet verified.
-// Its errors reach the caller of parse unchanged.
+// keyFunc returns the key for verifying a token's signature, given the token's key ID and its still unverified claims.
+// profile.parse returns the function's errors unchanged.
 type keyFunc func(keyID string, c *claims) (any, error)
 
-// parse verifies a token's format, signature and claims. It returns one of the causes above or an error from key.
+// parse verifies a token's format, signature and claims. Its error is a fault.Cause, such as errExpired, or the error
+// that the key function returned.
 func (p profile) parse(token string, key keyFunc) (*claims, error) {
 	if len(token) > MaxTokenBytes || !wellFormed(token) {
 		return nil, errMalformed
@@ -260,8 +265,8 @@ func (p profile) check(c *claims) error {
 	}
 }
 
-// wellFormed reports whether a token consists of three base64url parts (RFC 7515). Go's base64 decoder skips line
-// breaks, which would allow many encodings of one token.
+// wellFormed reports whether a token consists of exactly three base64url parts (RFC 7515). The check is needed because
+// Go's base64 decoder skips line breaks, so one token could otherwise be written in many ways.
 func wellFormed(token string) bool {
 	dots := 0
 	for i := range len(token) {

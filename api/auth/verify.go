@@ -46,8 +46,8 @@ type Verifier struct {
 	// fill the cache. Hits are lock-free.
 	verified *otter.Cache[[sha256.Size]byte, *rbac.Subject]
 	recent   recentTokens
-	// certified caches subjects by the SHA-256 of their client certificate, so that all requests with one certificate
-	// share a subject. A hit does not skip any check.
+	// certified caches subjects by the SHA-256 of their client certificate, so that all requests with the same
+	// certificate share one *rbac.Subject. The certificate is still fully checked on a cache hit.
 	certified *otter.Cache[[sha256.Size]byte, *rbac.Subject]
 }
 
@@ -165,8 +165,8 @@ func newAccessProfile(now func() time.Time) profile {
 	return newProfile(jwt.SigningMethodEdDSA, accessAudience, accessType, AccessLifetime, now)
 }
 
-// accessKey returns app's public key after checking the token's tenant and key ID against it. app is nil if the
-// application is unknown.
+// accessKey returns the public key that verifies app's access tokens, after checking that the token's tenant and key ID
+// match app. app is nil if the application is unknown.
 func accessKey(app *directory.Application, keyID string, c *claims) (any, error) {
 	switch {
 	case app == nil:

@@ -26,11 +26,11 @@ import (
 type Setup interface {
 	// SetupPlace returns information about the host.
 	SetupPlace(context.Context) (wire.SetupPlace, error)
-	// CheckFirstRun validates the setup answers without applying them.
+	// CheckFirstRun validates the operator's settings for initial setup without applying them.
 	CheckFirstRun(context.Context, *wire.FirstRun) (wire.FirstRunCheck, error)
 	// FirstRun performs initial setup and returns the setup record, which holds the new cluster's initial secrets.
-	// Until the caller confirms the record, a call with the same answers returns the same record, and a call with
-	// different answers restarts the setup.
+	// Until ConfirmFirstRun is called, repeating the call with the same settings returns the same record, and calling
+	// it with different settings restarts the setup.
 	FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunRecord, error)
 	ConfirmFirstRun(context.Context, *wire.ConfirmFirstRun) error
 	// JoinCluster starts joining a cluster, or reports the progress of a join that has started.
@@ -39,7 +39,7 @@ type Setup interface {
 
 // Config configures a Server.
 type Config struct {
-	State wire.State // must have at least one reason
+	State wire.State // State.Reasons must not be empty
 	Code  *SetupCode
 	// Setup provisions an unprovisioned node. Unseal logs in to the HSM of a sealed node.
 	Setup  Setup
@@ -147,7 +147,7 @@ func New(config Config) (*Server, error) {
 			}
 		},
 	}
-	s.http.Protocols.SetHTTP1(true) // no multiplexing, so the connection quota also bounds requests
+	s.http.Protocols.SetHTTP1(true) // HTTP/1 only, so the connection limit also limits requests
 	return s, nil
 }
 

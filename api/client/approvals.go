@@ -42,8 +42,8 @@ func (c *Client) PlanAct(ctx context.Context, req wire.ActRequest) (wire.ActPlan
 
 type planKey struct{}
 
-// WithPlan returns a context that makes a destructive operation conditional on its plan, the preview of its effects
-// that PlanAct returned. digest identifies that plan. If the effects have changed since the preview, the server rejects
+// WithPlan returns a context that makes a destructive operation conditional on a preview of its effects. digest
+// identifies the preview (the plan) that PlanAct returned. If the effects have changed since then, the server rejects
 // the operation and returns the current plan in Error.ActPlan.
 func WithPlan(ctx context.Context, digest string) context.Context {
 	return context.WithValue(ctx, planKey{}, digest)

@@ -41,8 +41,8 @@ func (c *Client) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.Audit
 	return get[wire.AuditResponse](ctx, c, from)
 }
 
-// AuditUsage returns monthly request counts per caller from the audit logs of all nodes. It fetches pages until it
-// reaches q.Limit, and sets Next if more rows remain.
+// AuditUsage returns monthly request counts per caller from the audit logs of all nodes. It fetches pages until it has
+// q.Limit rows, and sets the response's Next cursor if more rows remain.
 func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.AuditUsageResponse, error) {
 	whole := wire.AuditUsageResponse{Usage: []wire.AuditUsage{}, Missing: []wire.AuditMissing{}, More: wire.More{Next: q.After}}
 	for {
@@ -92,7 +92,7 @@ func (c *Client) AuditLogs(ctx context.Context, from, to time.Time) (wire.AuditL
 }
 
 // AuditLines returns about 1 MiB of raw lines from one node's audit log, in order, or nothing at the end of the log. To
-// continue, pass the seq of the last line as q.After.
+// continue, pass the sequence number (the "seq" field) of the last line as q.After.
 func (c *Client) AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte, error) {
 	values := url.Values{"node": {q.Node}}
 	for name, n := range map[string]uint64{"after": q.After, "last": q.Last} {

@@ -44,8 +44,9 @@ func (c *Client) ConfirmWithPasskey(ctx context.Context, req wire.PasskeyAnswer)
 	return call[wire.SessionResponse](ctx, c, post(apiPath("auth/passkey"), req))
 }
 
-// ProveKey returns the proof of possession (wire.ApplicationKey.Proof) that registers a key for an application. The
-// tenant and application are names or IDs. The proof does not contain the private key.
+// ProveKey returns a proof of possession for key: a PEM certificate request that names the tenant and the application,
+// each by name or ID. Pass it as wire.ApplicationKey.Proof when registering the public key for that application. The
+// proof does not contain the private key.
 func ProveKey(key crypto.Signer, tenant, application string) (string, error) {
 	const longest = 64 // maximum common name length (RFC 5280)
 	if name := []rune(application); len(name) > longest {

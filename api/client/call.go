@@ -65,11 +65,12 @@ type operation struct {
 	method string
 	endpoint
 	body any // nil: no body
-	// authenticated operations send the access token. Other operations omit it to limit its exposure.
+	// authenticated reports whether the request carries the access token. Other requests omit the token to limit its
+	// exposure.
 	authenticated bool
 	// repeatable operations are safe to execute twice.
 	repeatable bool
-	// acceptUnavailable operations return their normal body with status 503 as well.
+	// acceptUnavailable reports that a 503 response with a JSON body is a normal result, not an error.
 	acceptUnavailable bool
 	// mediaType is the type of a non-JSON response, which is stored undecoded in a *[]byte. Empty means JSON.
 	mediaType string
@@ -79,11 +80,12 @@ type operation struct {
 
 // endpoint is a path of the API, or the error that prevented building it.
 type endpoint struct {
-	path string // escaped
+	path string // URL-escaped
 	err  error
 }
 
-// missingNameErrors has the message for a missing name or ID, by collection.
+// missingNameErrors maps a collection in an API path, such as "keys", to the error message for a call that omits the
+// item's name or ID.
 var missingNameErrors = map[string]string{
 	"approvals": "an approval request ID is required", "contexts": "a context name is required",
 	"device-requests": "a device request ID is required", "invitations": "an invitation ID is required", "key-imports": "a key import ID is required",
@@ -91,8 +93,8 @@ var missingNameErrors = map[string]string{
 	"policies": "a policy name is required", "sessions": "a session ID is required", "users": "a user ID is required",
 }
 
-// apiPath returns the endpoint of a collection, of one of its items, or of a part of that item. Only the item's name
-// or ID is escaped.
+// apiPath returns the endpoint /api/v1/collection/parts[0]/parts[1]/... The first part is an item's name or ID and is
+// URL-escaped; the other parts are used as they are.
 func apiPath(collection string, parts ...string) endpoint {
 	path := "/api/v1/" + collection
 	for i, part := range parts {
@@ -113,14 +115,14 @@ func get[T any](ctx context.Context, c *Client, from endpoint) (T, error) {
 	return call[T](ctx, c, operation{method: http.MethodGet, endpoint: from, authenticated: true, repeatable: true})
 }
 
-// compute calls an operation under /api/v1/crypto, all of which are repeatable.
+// compute calls an operation under /api/v1/crypto. All of these operations are safe to retry.
 func compute[T any](ctx context.Context, c *Client, name string, body any) (T, error) {
 	return call[T](ctx, c, operation{
 		method: http.MethodPost, endpoint: apiPath("crypto/" + name), body: body, authenticated: true, repeatable: true,
 	})
 }
 
-// post returns an authenticated POST that is not repeatable.
+// post returns an authenticated POST operation that is not safe to execute twice.
 func post(to endpoint, body any) operation {
 	return operation{method: http.MethodPost, endpoint: to, body: body, authenticated: true}
 }
@@ -199,8 +201,9 @@ func neverSent(err error) bool {
 func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
 	var apiErr *Error
 	if errors.As(err, &apiErr) {
-		// Rate-limited requests and requests to a stale replica are rejected before they execute. After any other
-		// retryable error, such as a commit timeout, the operation may have taken effect or may still do so.
+		// A rate-limited request, or a request to a node that has lost contact with the cluster (a stale replica), is
+		// rejected before it executes. After any other retryable error, such as a commit timeout, the operation may
+		// have taken effect or may still do so.
 		untouched := apiErr.Status == http.StatusTooManyRequests || apiErr.Code == codeStaleReplica
 		return apiErr.Retryable && (repeatable || untouched), apiErr.RetryAfter
 	}

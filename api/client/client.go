@@ -106,7 +106,8 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// proxyRejection names the proxy when it rejects a tunnel. net/http would report only the status text.
+// proxyRejection returns an error that names the HTTP proxy if the proxy rejects a CONNECT request. net/http would
+// report only the status text.
 func proxyRejection(_ context.Context, proxy *url.URL, _ *http.Request, response *http.Response) error {
 	if response.StatusCode == http.StatusOK {
 		return nil

@@ -29,7 +29,7 @@ var errBatchLength = fmt.Errorf("client: %w: the number of results differs from 
 // Error is an error response from the server.
 type Error struct {
 	Status    int    // HTTP status, never 200
-	Code      string // stable code such as "forbidden"; empty without a problem document
+	Code      string // stable code such as "forbidden"; empty if the body is not problem+json
 	Title     string // summary of the error code
 	Detail    string // explanation specific to this request
 	State     string // node state, such as "operational"
@@ -38,8 +38,8 @@ type Error struct {
 	Fields    []wire.ProblemField
 	// RetryAfter is the delay that the server requested before a retry, or 0.
 	RetryAfter time.Duration
-	// Plan lists the current effects of an incident response. It is set if the server rejected the request because
-	// those effects have changed since the caller previewed them.
+	// Plan lists what an incident response (a bulk revocation after a compromise) would do now. It is set if the server
+	// rejected the request because these effects have changed since the caller previewed them.
 	Plan *wire.IncidentPlan
 	// ActPlan lists the current effects of a destructive operation. It is set if they differ from the preview whose
 	// digest was passed to WithPlan.

@@ -14,9 +14,9 @@ const codeStaleReplica = "stale-replica"
 
 type fenceKey struct{}
 
-// WithFence returns a context that measures revocation latency. Each revocation made with it adds to *took the time
-// until the revocation was effective on all nodes. Other calls and single-node clusters add nothing. Calls that share
-// the context must not run concurrently.
+// WithFence returns a context that measures how long revocations take to become effective on all nodes. Each call that
+// uses the context and revokes access adds that duration to *took. Other calls, and calls to a single-node cluster, add
+// nothing. Calls that share the context must not run concurrently.
 func WithFence(ctx context.Context, took *time.Duration) context.Context {
 	return context.WithValue(ctx, fenceKey{}, took)
 }

@@ -18,15 +18,15 @@ func (c *Client) PublicKey(ctx context.Context, name string, version uint32) (wi
 	return get[wire.PublicKeyResponse](ctx, c, from)
 }
 
-// CancelLegacyDestruction cancels the scheduled destruction of an imported master key.
+// CancelLegacyDestruction cancels the scheduled destruction of a master key that was imported from upstream CryptoServe.
 func (c *Client) CancelLegacyDestruction(ctx context.Context, master uint32) error {
 	to := apiPath("legacy-imports", strconv.FormatUint(uint64(master), 10), "cancel-destroy")
 	_, err := call[struct{}](ctx, c, post(to, nil))
 	return err
 }
 
-// DestroyLegacyImport schedules the destruction of an imported master key with all of its key versions, which may need
-// approval.
+// DestroyLegacyImport schedules the destruction of a master key that was imported from upstream CryptoServe, together
+// with all of its key versions. The operation may require approval.
 func (c *Client) DestroyLegacyImport(ctx context.Context, master uint32, reason string) (Changed[struct{}], error) {
 	to := apiPath("legacy-imports", strconv.FormatUint(uint64(master), 10), "destroy")
 	return callApprovable[struct{}](ctx, c, post(to, wire.CompromiseRequest{Reason: reason}))

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// nodeCooldown is how long a node is avoided after a failure, unless no other one is available.
+	// nodeCooldown is how long the client avoids a node after a request to it fails. The node is still used if no other
+	// node is available.
 	nodeCooldown = 5 * time.Second
 	// probeTimeout bounds a readiness probe, and probeInterval is how often all nodes are probed.
 	probeTimeout  = 3 * time.Second
@@ -33,7 +34,8 @@ type clusterNode struct {
 	cooldownUntil atomic.Int64 // Unix nanoseconds
 }
 
-// newNodePool parses comma-separated base URLs. The pool is nil for a single one.
+// newNodePool parses a comma-separated list of base URLs and returns the first URL and a pool of all nodes. The pool is
+// nil if the list has only one URL.
 func newNodePool(servers string) (first string, _ *nodePool, err error) {
 	n := &nodePool{ready: make(chan struct{})}
 	for server := range strings.SplitSeq(servers, ",") {
@@ -49,7 +51,8 @@ func newNodePool(servers string) (first string, _ *nodePool, err error) {
 	return n.all[0].server, n, nil
 }
 
-// pickNode returns the client for the next attempt and its node, which is nil when there is only one.
+// pickNode selects the node for the next attempt and returns a Client that targets it. If only one server is
+// configured, it returns c and a nil node.
 func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 	n := c.nodes
 	if n == nil {
@@ -73,7 +76,8 @@ func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 	return &on, best
 }
 
-// best returns the lowest-latency node that is not on cooldown, or else the node whose cooldown expires first.
+// best returns the lowest-latency node that has not failed within the last nodeCooldown. If all nodes have, it returns
+// the node that failed longest ago.
 func (n *nodePool) best(now time.Time) *clusterNode {
 	best := n.all[0]
 	for _, node := range n.all[1:] {
@@ -128,7 +132,7 @@ func (n *clusterNode) probe(ctx context.Context, c *Client) bool {
 	resp, err := c.http.Do(req)
 	if err == nil {
 		_, err = c.readBody(resp)
-		_ = resp.Body.Close() // already read
+		_ = resp.Body.Close() // the body has already been read
 	}
 	if err != nil || resp.StatusCode != http.StatusOK {
 		n.cooldownUntil.Store(c.now().Add(nodeCooldown).UnixNano())
@@ -139,7 +143,8 @@ func (n *clusterNode) probe(ctx context.Context, c *Client) bool {
 	return true
 }
 
-// failOver puts a node on cooldown after a node failure, and reports whether another node can be tried immediately.
+// failOver reports whether a failed request can be retried immediately on another node. If the error means that the
+// node is not serving, failOver also marks the node to be avoided for nodeCooldown.
 func (c *Client) failOver(node *clusterNode, failed error) bool {
 	if node == nil || !isNodeFailure(failed) {
 		return false

@@ -49,7 +49,8 @@ func newSource(r io.Reader) (*source, error) {
 	return s, nil
 }
 
-// rewind resets the source for a retry and reports whether it succeeded. All earlier uploads must be closed.
+// rewind resets the source for a retry and reports whether it succeeded. The request bodies (uploads) of all earlier
+// attempts must be closed first.
 func (s *source) rewind() bool {
 	if s.seeker == nil {
 		return !s.started.Load()

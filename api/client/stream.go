@@ -22,14 +22,15 @@ type StreamInfo struct {
 	KeyID     string
 	Algorithm string
 	Format    int
-	Rewrap    bool // the key version is no longer active
+	Rewrap    bool // the key version is no longer active; re-encrypt the data
 	Warnings  []string
 	RequestID string
 	// Length is the number of bytes that can be read, -1 if it is not known.
 	Length int64
-	// First is the offset of the first byte in the plaintext. It is 0 except for a range.
+	// First is the plaintext offset at which the stream starts. It is 0 except for DecryptRange.
 	First int64
-	// Total is the length of the complete plaintext for a range. It is -1 if unknown or if the stream is not a range.
+	// Total is the length in bytes of the complete plaintext, for a DecryptRange stream. It is -1 for other streams, or
+	// if unknown.
 	Total int64
 }
 
@@ -51,8 +52,9 @@ type Stream struct {
 	err       error // returned by all further reads
 }
 
-// EncryptStream encrypts src, of any size, in constant memory. DecryptStream decrypts the result given the same context
-// and associated data. Contexts that use a key pair reject streams with the code "algorithm-disallowed".
+// EncryptStream encrypts src, of any size, in constant memory. DecryptStream decrypts the result given the same
+// contextName and associated data. If the named encryption context uses a key pair, the server rejects the stream with
+// the code "algorithm-disallowed".
 //
 // Another goroutine reads src until the Stream ends; Close does not wait for a read in progress. If src is an
 // io.Seeker, its length is fixed at the time of the call, and a failed attempt is retried from the initial offset.

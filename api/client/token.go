@@ -70,7 +70,8 @@ func (c *Client) Refresh(ctx context.Context, refreshToken string) (wire.Refresh
 type RefresherConfig struct {
 	// Client sends the refresh requests. Its TokenSource is not used.
 	Client *Client
-	// RefreshToken is the latest token of its family. Using a superseded token revokes the family.
+	// RefreshToken must be the most recently issued refresh token. Using one that has been superseded makes the server
+	// revoke all related tokens (the token family).
 	RefreshToken string
 	// AccessToken is used until 5 minutes before it expires. If it is empty, the first call fetches one.
 	AccessToken string
@@ -91,7 +92,7 @@ type Refresher struct {
 	expiry      time.Time
 	refresh     string
 	nextRefresh time.Time     // earliest next refresh while the access token is valid
-	lastErr     error         // of the last refresh
+	lastErr     error         // error of the last refresh, or nil
 	revoked     bool          // the server rejected the refresh token; do not retry
 	inFlight    chan struct{} // closed when the current refresh finishes; nil if idle
 }
@@ -125,7 +126,8 @@ func (r *Refresher) Token(ctx context.Context) (string, error) {
 	}
 	if r.inFlight == nil {
 		r.inFlight = make(chan struct{})
-		// Do not cancel the refresh with the call that started it: its response contains the next refresh token.
+		// Finish the refresh even if the call that started it is canceled, because the response contains the next
+		// refresh token.
 		go r.renew(context.WithoutCancel(ctx), r.refresh, r.inFlight)
 	}
 	done := r.inFlight
@@ -171,7 +173,8 @@ func (r *Refresher) renew(ctx context.Context, refresh string, done chan struct{
 	if r.lastErr = err; err == nil {
 		r.access, r.expiry, r.refresh = answer.AccessToken, ends, answer.RefreshToken
 	}
-	// Back off after a success too, or a token with a lifetime below refreshMargin would be refreshed on every call.
+	// Delay the next refresh after a success too. Otherwise an access token whose lifetime is shorter than
+	// refreshMargin would be refreshed on every call.
 	r.nextRefresh = r.now().Add(refreshBackoff)
 	var apiErr *Error
 	r.revoked = errors.As(err, &apiErr) && apiErr.Status == http.StatusUnauthorized

@@ -22,8 +22,8 @@ const maxTokenFileBytes = 64 << 10
 // The file is replaced atomically. If it cannot be written, the new access token is still used, and the stored refresh
 // token remains valid because the server supersedes it only when its successor is used.
 type TokenFile struct {
-	// Warn receives the warning of ScrubCredentials, which runs before the file is first used. The default logs it with
-	// slog. Set it before the first call of Token.
+	// Warn is called if the token file turns out to contain secrets that do not belong there (see ScrubCredentials).
+	// The default logs the warning with slog. Set Warn before the first call of Token.
 	Warn func(warning string)
 
 	client *Client
@@ -75,8 +75,8 @@ func (f *TokenFile) invalidate(credential [32]byte) bool {
 	return true
 }
 
-// renew loads the tokens from the file and refreshes them if they are about to expire, unless another process already
-// has.
+// renew loads the tokens from the file. If the stored access token is about to expire, and no other process has
+// refreshed it in the meantime, renew refreshes the tokens and saves them.
 func (f *TokenFile) renew(ctx context.Context) error {
 	if !f.scrubbed {
 		f.scrubbed = true
@@ -110,7 +110,7 @@ func (f *TokenFile) renew(ctx context.Context) error {
 	f.access, f.expiry = answer.AccessToken, tokenExpiry(answer.AccessToken)
 	doc.SetTokens(answer.AccessToken, answer.RefreshToken)
 	if path, err := filepath.EvalSymlinks(f.path); err == nil {
-		_ = credentials.Save(path, doc) // see TokenFile
+		_ = credentials.Save(path, doc) // on failure, the stored refresh token remains valid
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (f *TokenFile) read() (doc credentials.Document, fresh bool, err error) {
 	if access == f.rejected {
 		ends = time.Time{}
 	}
-	if f.access == "" || ends.After(f.expiry) { // a read-only file holds an older token
+	if f.access == "" || ends.After(f.expiry) { // keep our token if it is newer, as when the file is read-only
 		f.access, f.expiry = access, ends
 	}
 	return doc, f.now().Before(f.expiry.Add(-refreshMargin)), nil

@@ -12,8 +12,8 @@ import (
 // locked, because an update replaces it.
 const lockSuffix = ".lock"
 
-// Lock waits for the lock under which the file at path is updated. The caller resolves symbolic links first, so that
-// all links to a file share its lock.
+// Lock acquires the lock that guards updates to the credential file at path, waiting if necessary. The caller must
+// resolve symbolic links first, so that all links to a file share one lock.
 func Lock(ctx context.Context, path string) (*filelock.Lock, error) {
 	return filelock.Wait(ctx, path+lockSuffix)
 }

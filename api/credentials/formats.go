@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// maxFileBytes bounds a credential file: a CA bundle and tokens.
+// maxFileBytes is the maximum size of a credential file. It leaves room for a CA bundle and tokens.
 const maxFileBytes = 2 << 20
 
 // Session is the login state saved for later CLI commands and the SDKs.
@@ -22,17 +22,17 @@ type Session struct {
 	Token     string `json:"token"`
 	User      string `json:"user"`
 	ExpiresAt string `json:"expires_at"`
-	// Local is set if the login named no server and so connected directly to the node on this host. Later commands then
-	// connect directly too.
+	// Local is set if the user logged in without specifying a server, so the CLI connected directly to the node on this
+	// host. Later commands then connect the same way.
 	Local bool `json:"local,omitempty"`
 	// ServerURL and SessionCookie are upstream CryptoServe's names for Server and Token.
 	ServerURL     string `json:"server_url,omitempty"`
 	SessionCookie string `json:"session_cookie,omitempty"`
 }
 
-// applyUpstreamLogin replaces Server and Token with the fields that upstream CryptoServe writes, if the values differ.
-// This CLI writes the same values to both sets of fields, so a difference means that the user has since logged in with
-// the upstream CLI.
+// applyUpstreamLogin replaces Server and Token with ServerURL and SessionCookie, the fields that upstream CryptoServe's
+// CLI writes. The appliance's CLI writes the same values to both pairs, so a difference means that the user has since
+// logged in with the upstream CLI.
 func (s *Session) applyUpstreamLogin() {
 	if s.ServerURL != "" && !SameCluster(s.ServerURL, s.Server) {
 		s.Server, s.CA = s.ServerURL, ""
@@ -61,7 +61,7 @@ type App struct {
 	// Server and CA tell the application how to reach the appliance.
 	Server string `json:"server,omitempty"`
 	CA     string `json:"ca,omitempty"`
-	// Contexts and ServerURL are only in the file for the upstream SDK.
+	// Contexts and ServerURL are stored only for the benefit of upstream CryptoServe's SDK.
 	Contexts  []string `json:"contexts,omitempty"`
 	ServerURL string   `json:"server_url,omitempty"`
 }
@@ -145,7 +145,7 @@ func Encode(w io.Writer, content any) error {
 // Save atomically replaces path with a Session, an App or a Document. The file has mode 0600.
 func Save(path string, content any) error { return save(path, content, nil) }
 
-// save is like Save, but if like is not nil, the new file gets the owner and mode that like describes.
+// save is like Save, but if the like argument is not nil, the new file gets its owner and mode from that FileInfo.
 func save(path string, content any, like fs.FileInfo) error {
 	file, err := atomicfile.New(path, atomicfile.Options{})
 	if err != nil {

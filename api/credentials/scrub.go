@@ -18,12 +18,13 @@ import (
 // scrubLockWait limits how long Scrub waits for a file's lock while another process refreshes the tokens in that file.
 const scrubLockWait = 30 * time.Second
 
-// setupRecordText matches the secrets of a setup record: its title, a password, a share or an invitation.
+// setupRecordText matches text from a setup record, the document with the secrets from initial setup: the record's
+// title, an initial password, a recovery share or a join invitation.
 var setupRecordText = regexp.MustCompile(`RECORD OF A FIRST RUN|first password|recovery share|(\d{7} ){3}\d{7}|csj1_`)
 
-// Certificates extracts the X.509 certificates from PEM text. Use it before storing or forwarding a CA file, which may
-// also contain a private key or a setup record. The result is never nil, so input without certificates does not select
-// the system roots when used as a CA.
+// Certificates extracts the X.509 certificates from PEM text. Use it before storing or forwarding a CA file, because
+// such a file may also contain a private key or the secrets from initial setup. The result is empty but not nil if
+// there are no certificates, because a nil CA would make a client trust the system roots.
 func Certificates(text []byte) []byte {
 	certificates := []byte{}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -37,9 +38,9 @@ func Certificates(text []byte) []byte {
 	return certificates
 }
 
-// Scrub removes everything except certificates from the "ca" member of credentials.json or an application's token file.
-// If the member contained secrets, it returns a warning that lists the secrets to rotate, even if the file cannot be
-// rewritten. It ignores a path that is not a readable credential file.
+// Scrub removes everything except certificates from the "ca" field of credentials.json or of an application's token
+// file. If that field contained secrets, Scrub returns a warning that lists the secrets to rotate, even if the file
+// cannot be rewritten. It ignores a path that is not a readable credential file.
 func Scrub(ctx context.Context, path string) (warning string) {
 	_, ca := loadStripped(path)
 	if ca == "" {
@@ -67,9 +68,10 @@ func Scrub(ctx context.Context, path string) (warning string) {
 		path, strings.Join(leaked, " and "), outcome, strings.Join(rotate, "; "))
 }
 
-// loadStripped loads a credential file and applies stripCA to it.
+// loadStripped loads a credential file and removes everything except certificates from its "ca" field. If anything was
+// removed, formerCA is the field's original value.
 func loadStripped(path string) (doc Document, formerCA string) {
-	// Reading a pipe would consume it.
+	// Skip anything but regular files: reading a pipe here would consume the data that the caller needs later.
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxFileBytes {
 		return nil, ""
 	}
@@ -93,7 +95,8 @@ func (d Document) stripCA() (former string) {
 	return ca
 }
 
-// rewrite strips the CA of a credential file under its lock, keeping its owner and mode.
+// rewrite locks a credential file, removes everything except certificates from its "ca" field, and saves the file with
+// the same owner and mode.
 func rewrite(ctx context.Context, path string) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
@@ -114,7 +117,7 @@ func rewrite(ctx context.Context, path string) error {
 	}
 	defer func() { _ = lock.Close() }()
 	if uid, gid, ok := atomicfile.Owner(info); ok {
-		_ = os.Lchown(path+lockSuffix, uid, gid) // so that the owner can still lock it; save reports a failure
+		_ = os.Lchown(path+lockSuffix, uid, gid) // best effort: the file's owner must be able to take the lock
 	}
 	doc, ca := loadStripped(path)
 	if ca == "" {

@@ -32,8 +32,8 @@ const HomeVariable = "CRYPTOSERVE_HOME"
 // Store is the credential directory. The zero Store has no directory and holds nothing; callers must not write to it.
 type Store struct{ Dir string }
 
-// Locate returns the store at override, which is the value of HomeVariable, or else the one in the user's home
-// directory. If both are empty it returns the zero Store.
+// Locate returns the store in the directory override, which is the value of $CRYPTOSERVE_HOME. If override is empty, it
+// returns the store in userHome/.cryptoserve. If both are empty, it returns the zero Store.
 func Locate(override, userHome string) Store {
 	if override != "" || userHome == "" {
 		return Store{override}
@@ -53,7 +53,7 @@ func (s Store) Files() []string {
 		return nil
 	}
 	paths := []string{s.SessionPath()}
-	entries, _ := os.ReadDir(s.AppsDir()) // there may be none
+	entries, _ := os.ReadDir(s.AppsDir()) // the directory may not exist
 	for _, entry := range entries {
 		if filepath.Ext(entry.Name()) == ".json" {
 			paths = append(paths, filepath.Join(s.AppsDir(), entry.Name()))
@@ -96,7 +96,8 @@ func (s Store) RemoveSession() error {
 	return nil
 }
 
-// FindApp returns the most recently changed APP-ID.json that match accepts, or "".
+// FindApp returns the path of the most recently modified token file (apps/APP-ID.json) for which match returns true, or
+// "" if there is none.
 func (s Store) FindApp(match func(*App) bool) (found string) {
 	var newest time.Time
 	for _, path := range s.Files() {
@@ -119,8 +120,8 @@ func (s Store) LockRegistration(ctx context.Context) (*filelock.Lock, error) {
 	return filelock.Wait(ctx, filepath.Join(s.AppsDir(), "register.lock"))
 }
 
-// SameCluster reports whether two server settings name a common node. Each is a base URL or a comma-separated list of
-// the nodes of one cluster. A saved token is sent only to the cluster that issued it.
+// SameCluster reports whether a and b have a node in common. Each is a base URL or a comma-separated list of the nodes
+// of one cluster. Callers use it to send a saved token only to the cluster that issued the token.
 func SameCluster(a, b string) bool {
 	named := origins(b)
 	return slices.ContainsFunc(origins(a), func(origin string) bool { return slices.Contains(named, origin) })

@@ -28,7 +28,8 @@ const (
 	tempSuffix     = ".new" // marks a file being written
 
 	manifestFormat = "cryptoserve-audit"
-	// hashMember introduces the manifest's last member, the hash of all preceding bytes.
+	// hashMember is the JSON text that starts the manifest's last field. That field holds the SHA-256 of all preceding
+	// bytes.
 	hashMember = ",\n  \"hash\": \""
 	// maxFileBytes limits the size of files that are read into memory. Log files are streamed instead.
 	maxFileBytes = 64 << 20
@@ -45,7 +46,8 @@ type Manifest struct {
 	Missing []wire.AuditMissing `json:"missing,omitempty"`
 	// Complete reports that the export finished.
 	Complete bool `json:"complete"`
-	// Files maps file names to SHA-256 digests. Log files are omitted because each line has its own hash.
+	// Files maps file names to SHA-256 digests. Audit log files are not listed, because each of their lines has its own
+	// hash.
 	Files map[string]string `json:"files"`
 
 	// Kept reports that the directory already held the complete export and was not modified.
@@ -68,8 +70,8 @@ func (m *Manifest) hasLines(name string) bool {
 // Part describes the exported range of one node's log.
 type Part struct {
 	Node string `json:"node"`
-	// First and Last are sequence numbers, or 0 if there are no records. They give the requested range until Complete
-	// is set, and the exported range afterward.
+	// First and Last are the sequence numbers of the first and last record, or 0 if there are no records. While
+	// Complete is false, they give the range to be exported; afterward they give the range that was exported.
 	First    uint64 `json:"first"`
 	Last     uint64 `json:"last"`
 	Complete bool   `json:"complete"`
@@ -159,7 +161,8 @@ func (f exportDir) replaceOptions(name string) atomicfile.Options {
 	return atomicfile.Options{Root: f.Root, TempPath: name + tempSuffix, NoSync: true}
 }
 
-// create creates an empty file with mode 0600, because an existing directory may be readable by other users.
+// create creates an empty file. It uses mode 0600 because the export directory may have existed before and be readable
+// by other users.
 func (f exportDir) create(name string) (*os.File, error) {
 	return f.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 }

@@ -12,7 +12,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// eventTable describes an evidence pack table that holds a subset of the records.
+// eventTable describes one of the CSV tables in an evidence pack (see Pack). Each table lists the audit records of one
+// category, such as logins.
 type eventTable struct {
 	name, title, description string
 
@@ -40,7 +41,8 @@ var eventTables = []eventTable{
 
 const (
 	failuresTable = "refused"
-	// approvalRequested is a pseudo-action for approval requests, which are logged under the requested action.
+	// approvalRequested is a made-up action name that selects the records of approval requests for a table. In the
+	// audit log, such a record has the action of the operation that needs approval.
 	approvalRequested = "approval.asked"
 )
 
@@ -56,9 +58,9 @@ func (k *eventTable) includes(act string) bool {
 	return (!k.mutatingOnly || mutatingActions[act]) && slices.ContainsFunc(k.actionPrefixes, func(begin string) bool { return strings.HasPrefix(act, begin) })
 }
 
-// recordActions returns the actions that decide which event tables list a record. An operation that needs approval has
-// no record of its own, so the records of its approval request and decision are also listed under the operation's
-// action.
+// recordActions returns the action names that determine which event tables list an audit record. An operation that
+// needs approval has no audit record of its own. The records of the approval request and of the decision are therefore
+// also listed under that operation's action.
 func recordActions(r *wire.AuditRecord) []string {
 	switch {
 	case r.Cause == "approval-asked":
@@ -93,7 +95,8 @@ type eventWriter struct {
 	unfinished map[operationKey]*wire.AuditRecord // started, with no outcome yet
 }
 
-// operationKey matches the record of an operation's start with that of its end.
+// operationKey identifies an operation, so that the audit record of its start can be matched with the record of its
+// outcome.
 type operationKey struct{ node, request, action string }
 
 func (w *eventWriter) open() (err error) {

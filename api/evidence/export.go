@@ -38,13 +38,13 @@ type Export struct {
 	// Progress, if not nil, is called periodically with a node's exported and total record counts.
 	Progress func(node string, have, of uint64)
 
-	partBytes int64 // zero selects the default, as for sheetRows
+	partBytes int64 // part file size; 0 here and in sheetRows means the default
 	sheetRows int
 }
 
 const (
-	// checkpointTimeout limits the wait for a checkpoint that covers the last record. Nodes sign a checkpoint every
-	// second.
+	// checkpointTimeout is how long an export waits for a signed checkpoint that covers the last record to be exported.
+	// Nodes sign a checkpoint every second.
 	checkpointTimeout = 10 * time.Second
 	checkpointPoll    = 300 * time.Millisecond
 )
@@ -109,7 +109,8 @@ func (x *exporter) write(ctx context.Context) (*Manifest, error) {
 	return x.manifest, errors.Join(append(failed, err, x.dir.writeManifest(x.manifest))...)
 }
 
-// fetchLogs downloads the policy and the logs, and returns an error for each log that failed.
+// fetchLogs downloads the trust policy and each node's audit log. failed has one error for each log that could not be
+// downloaded.
 func (x *exporter) fetchLogs(ctx context.Context) (failed []error, err error) {
 	if err := x.fetchRanges(ctx); err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func (x *exporter) fetchLogs(ctx context.Context) (failed []error, err error) {
 	if err == nil {
 		err = x.dir.write(policyName, policy)
 	}
-	if err != nil && !hasStatus(err, http.StatusServiceUnavailable, http.StatusNotFound) { // the logs are not signed
+	if err != nil && !hasStatus(err, http.StatusServiceUnavailable, http.StatusNotFound) { // 503 or 404 means that the logs are unsigned
 		return nil, err
 	}
 	for i := range x.manifest.Logs {
@@ -175,7 +176,7 @@ func (x *exporter) fetchRanges(ctx context.Context) error {
 			x.manifest.Logs = append(x.manifest.Logs, Part{Node: l.Node, First: l.First, Last: l.Last, Complete: l.First == 0})
 		}
 	}
-	x.manifest.Missing, x.manifest.Complete, x.manifest.Files = logs.Missing, false, nil // the tables must be rebuilt
+	x.manifest.Missing, x.manifest.Complete, x.manifest.Files = logs.Missing, false, nil // clearing Files makes write regenerate the tables
 	return x.dir.writeManifest(x.manifest)
 }
 
@@ -214,7 +215,8 @@ func (x *exporter) fetchLog(ctx context.Context, l *Part, signed bool) error {
 	return x.dir.writeManifest(x.manifest)
 }
 
-// fetchCheckpoint returns a checkpoint that covers the last requested record, or the latest one after checkpointTimeout.
+// fetchCheckpoint returns a signed checkpoint that covers the last requested record. If the node signs none within
+// checkpointTimeout, it returns the node's latest checkpoint.
 func (x *exporter) fetchCheckpoint(ctx context.Context, l *Part) ([]byte, error) {
 	name := l.file(checkpointName)
 	if signed, err := x.dir.read(name); err == nil { // saved by an interrupted export
@@ -269,7 +271,8 @@ func (x *exporter) fetchLines(ctx context.Context, l *Part, last uint64) (first,
 	return w.first, w.last, nil
 }
 
-// reachedEndTime reports whether the last line is later than the exported period.
+// reachedEndTime reports whether the last line exported for a node is dated at or after the end of the export period. A
+// withheld line, whose time is unknown, also counts.
 func (x *exporter) reachedEndTime(node string) bool {
 	parts, err := x.dir.parts(node)
 	if err != nil || len(parts) == 0 {
@@ -288,7 +291,8 @@ func (x *exporter) reachedEndTime(node string) bool {
 	}
 }
 
-// fetchTiles downloads the tiles that connect the lines to the checkpoint.
+// fetchTiles downloads the Merkle tree tiles that are needed to verify records first through last against the signed
+// checkpoint.
 func (x *exporter) fetchTiles(ctx context.Context, node string, tree *signedTree, first, last uint64) error {
 	first, last = max(first, tree.first), min(last, tree.lastSequence())
 	if first > last {
@@ -314,7 +318,8 @@ func (x *exporter) fetchTiles(ctx context.Context, node string, tree *signedTree
 	return x.dir.writeHashes(node)
 }
 
-// fetchFirstProof downloads the proof of the first line, because earlier records of its tile were removed.
+// fetchFirstProof downloads the inclusion proof for a node's first exported line. The proof is needed when the node has
+// removed earlier records and no longer serves the Merkle tree tile that contains the line.
 func (x *exporter) fetchFirstProof(ctx context.Context, node string) (err error) {
 	r, err := x.dir.lines(node)
 	if err != nil {
@@ -339,7 +344,8 @@ func (x *exporter) fetchFirstProof(ctx context.Context, node string) (err error)
 	return x.dir.write(node+"/"+proofName, proof)
 }
 
-// lineWriter writes log lines to size-limited part files.
+// lineWriter writes a node's audit log lines to a series of files, starting a new file when the current one reaches
+// partBytes.
 type lineWriter struct {
 	dir         exportDir
 	partBytes   int64
@@ -349,7 +355,8 @@ type lineWriter struct {
 	first, last uint64 // range of records written
 }
 
-// resume returns a writer positioned after the last complete line.
+// resume returns a writer that continues a node's exported log after the last complete line that an earlier export
+// wrote.
 func (x *exporter) resume(node string) (*lineWriter, error) {
 	w := &lineWriter{dir: x.dir, partBytes: x.partBytes, node: node}
 	parts, err := x.dir.parts(node)

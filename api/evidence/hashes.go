@@ -49,8 +49,8 @@ func (f exportDir) writeHashes(node string) (err error) {
 	return file.Commit()
 }
 
-// readLeaves returns count leaves from the hashes file, starting at index first (0 is the first exported line). They
-// are untrusted until verified against the tree.
+// readLeaves returns count Merkle tree leaves from a node's hashes file, starting at index first (0 is the first
+// exported line). The leaves are untrusted until they are verified against the signed tree.
 func (f exportDir) readLeaves(node string, first, count int64) (leaves []tlog.Hash, err error) {
 	file, err := f.Open(node + "/" + hashesName)
 	if err != nil {

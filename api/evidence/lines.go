@@ -17,7 +17,7 @@ const (
 	// partBytes is the size at which an exported log continues in a new file, called a part. It keeps files manageable
 	// for file systems and editors.
 	partBytes = 128 << 20
-	// lineBufferBytes exceeds the maximum line length.
+	// lineBufferBytes is the size of the I/O buffers for log files. It is larger than the longest audit log line.
 	lineBufferBytes = 1 << 20
 )
 
@@ -25,7 +25,8 @@ func partName(node string, first uint64) string {
 	return fmt.Sprintf("%s/%020d%s", node, first, linesSuffix)
 }
 
-// firstSequence parses the sequence number of a part's first record from its file name.
+// firstSequence returns the sequence number of the first record in an exported log file, which it parses from the
+// file's name.
 func firstSequence(part string) uint64 {
 	n, _ := strconv.ParseUint(strings.TrimSuffix(path.Base(part), linesSuffix), 10, 62) // 0 if invalid
 	return n

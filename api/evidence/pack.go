@@ -31,8 +31,9 @@ var _ Records = (*client.Client)(nil)
 // ErrChanged indicates that the exported logs failed verification. Verify reports the details.
 var ErrChanged = errors.New("cannot create the evidence pack: the audit logs failed verification")
 
-// Pack creates an evidence pack: an export, tables of permissions and events, and a report that maps compliance
-// requirements to them. Like Write, it resumes after an interruption. It does not modify a finished pack.
+// Pack creates an evidence pack for auditors in dir. The pack consists of an audit log export, CSV tables of
+// permissions and events, and a report that lists which of these address each compliance requirement. Like Write, Pack
+// resumes after an interruption. It does not modify a finished pack.
 func Pack(ctx context.Context, from Records, dir string, e Export) (*Manifest, error) {
 	e.Tables = nil // the pack writes its own tables
 	m, err := Write(ctx, from, dir, e)
@@ -99,7 +100,8 @@ func (p *packer) pack(ctx context.Context, verified *Report) error {
 	return p.dir.writeManifest(p.manifest)
 }
 
-// writeInventory writes a table of current objects. The table is omitted if the caller may not read them.
+// writeInventory writes a table that lists the current objects of one kind, such as users. The table is omitted if the
+// exporting user may not read those objects.
 func (p *packer) writeInventory(of packTable, columns []string, rows func(write func(...string) error) error) error {
 	to, err := p.createCSV(of.Name, columns...)
 	if err != nil {

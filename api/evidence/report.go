@@ -15,7 +15,7 @@ const pageName = "report.html"
 type requirement struct {
 	Standard, Where, What string
 	Parts                 []string // table names, or "logs" for the signed logs
-	Beyond                string   // limits of the evidence
+	Beyond                string   // what the pack does not show
 }
 
 const (

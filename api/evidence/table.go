@@ -25,7 +25,7 @@ const (
 
 const tableName = "records"
 
-// recordCursor is the current line of one node, with a reader for the following ones.
+// recordCursor iterates over the lines of one node's exported log. It holds the current line and its time.
 type recordCursor struct {
 	lines *lineReader
 	text  []byte

@@ -20,11 +20,11 @@ type Finding struct {
 	// Node and Record identify the first invalid record. Record is 0 if the finding concerns a whole file.
 	Node   string `json:"node,omitempty"`
 	Record uint64 `json:"record,omitempty"`
-	// Last is set if the failure can only be narrowed to the range Record through Last, as when an attacker recomputed
-	// the hash chain.
+	// Last is set if the invalid record cannot be identified exactly, as when an attacker recomputed the hash chain. It
+	// is then one of the records from Record through Last.
 	Last    uint64 `json:"last,omitempty"`
 	File    string `json:"file"`
-	Line    int    `json:"line,omitempty"` // 1-based; the record's actual or expected line
+	Line    int    `json:"line,omitempty"` // 1-based line where the record is or should be
 	Problem string `json:"problem"`
 }
 
@@ -77,13 +77,13 @@ type Log struct {
 
 // Check holds the trusted inputs of a verification.
 type Check struct {
-	// Policy lists the trusted signing keys (c2sp.org/tlog-policy). If it is nil, the export's own policy is used,
-	// which does not establish the export's origin.
+	// Policy lists the trusted signing keys (c2sp.org/tlog-policy). If it is nil, the policy file in the export is
+	// used, and verification then does not prove which cluster the export came from.
 	Policy []byte
 	// Receipt, if set, is an Audit-Receipt value whose record must be in the export.
 	Receipt string
 
-	unfinished bool // ignore unlisted files from an interrupted pack
+	unfinished bool // do not report unlisted files, which an interrupted Pack leaves
 }
 
 // Verify verifies an export. It returns an error if the export cannot be read; verification failures are listed in the
@@ -216,7 +216,7 @@ func (r *Report) readPolicy(f exportDir, text []byte) (*checkpoint.Policy, error
 	return policy, err
 }
 
-// checkPolicyNodes reports the nodes that are in the policy but not in the export.
+// checkPolicyNodes adds a note to r.Unproven for each node that the trust policy lists but the export does not.
 func (r *Report) checkPolicyNodes(policy []byte) {
 	known := map[string]bool{}
 	for _, l := range r.Manifest.Logs {

@@ -19,25 +19,25 @@ import (
 type logVerifier struct {
 	dir      exportDir
 	report   *Report
-	declared Part // according to the manifest
-	actual   Log  // found in the files
+	declared Part // record range according to the manifest
+	actual   Log  // record range found in the files
 
 	lines *lineReader
 	chain audit.Chain
 	tree  *signedTree       // nil without a valid checkpoint
-	proof *checkpoint.Proof // for the first line, if its tile is unavailable
+	proof *checkpoint.Proof // inclusion proof for the first line, if its tile is unavailable
 
 	receipt audit.Receipt // record to look for; zero if none
 	hash    [audit.HashBytes]byte
-	text    []byte // its line, without the newline
+	text    []byte // log line of the receipt's record, without the newline
 
 	leaves    []tlog.Hash // exported leaves of the current tile
 	positions []linePosition
 	firstLeaf int64 // tree index of leaves[0]
 
-	// coversStart and coversEnd report that the export includes a record from before and after the period,
-	// respectively. startWithheld and endWithheld report that the time of that boundary record is unknown, because the
-	// exporting user may not read the record.
+	// coversStart reports that the export includes a record from before the export period, which proves that no record
+	// is missing at the start. coversEnd is the same for the end. startWithheld and endWithheld report that the first
+	// or last record's time is unknown, because the exporting user may not read the record.
 	coversStart, coversEnd, startWithheld, endWithheld bool
 	// removedByRetention reports that a retention rule removed the records before the first exported record.
 	removedByRetention bool
@@ -136,7 +136,8 @@ func (c *logVerifier) addFinding(first, last uint64, at linePosition, problem st
 	c.report.addFinding(Finding{Node: c.declared.Node, Record: first, Last: last, File: at.file, Line: at.line, Problem: problem})
 }
 
-// addRecord adds a record to the current tile. It returns false if the previous tile failed verification.
+// addRecord adds a record's hash to the Merkle tree tile that is being collected. If the record starts a new tile,
+// addRecord first verifies the previous tile and returns false if that fails.
 func (c *logVerifier) addRecord(line *audit.Line) bool {
 	if c.actual.First == 0 {
 		c.actual.First = line.Sequence
@@ -180,13 +181,13 @@ func (c *logVerifier) inTree(sequence uint64) bool {
 
 func (c *logVerifier) indexOf(sequence uint64) int64 { return int64(sequence - c.tree.first) } // #nosec G115 -- less than the size of the tree
 
-// sequenceOf returns the sequence number of a leaf of the current tile.
+// sequenceOf returns the sequence number of the record whose hash is c.leaves[leaf].
 func (c *logVerifier) sequenceOf(leaf int) uint64 {
 	return c.tree.first + uint64(c.firstLeaf) + uint64(leaf)
 } // #nosec G115 -- indexes
 
-// verifyTile checks the leaves of a tile against the tree and advances to the next tile. It returns false if they
-// differ.
+// verifyTile checks the record hashes collected in c.leaves against the signed Merkle tree and clears them for the next
+// tile. If the check fails, it adds a finding and returns false.
 func (c *logVerifier) verifyTile() bool {
 	if len(c.leaves) == 0 {
 		return true
@@ -210,7 +211,8 @@ func (c *logVerifier) verifyTile() bool {
 
 const problemRewritten = "the record was rewritten: it does not match the signed checkpoint"
 
-// errRemoved indicates that a tile was removed together with some of its records.
+// errRemoved indicates that a Merkle tree tile is unavailable because the node removed some of the records that it
+// covers.
 var errRemoved = errors.New("removed")
 
 // findMismatch returns the smallest known range [bad, end) of c.leaves that contains a mismatch with the tree. end is 0
@@ -241,7 +243,8 @@ func (c *logVerifier) findMismatch() (bad, end int, err error) {
 	return 0, 0, err
 }
 
-// signedLeaves returns the signed leaves of the current tile, starting at c.firstLeaf.
+// signedLeaves returns the authentic record hashes of the current tile, starting at c.firstLeaf, for comparison with
+// c.leaves.
 func (c *logVerifier) signedLeaves() ([]tlog.Hash, error) {
 	leaves, err := c.tree.leaves(c.firstLeaf, c.firstLeaf+int64(len(c.leaves)))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -256,8 +259,9 @@ func (c *logVerifier) signedLeaves() ([]tlog.Hash, error) {
 	return nil, err
 }
 
-// proven reports whether leaves, which must extend from c.firstLeaf to the end of a tile, are authentic. A full tile is
-// checked against the signed tree. A partial tile is checked against the inclusion proof of the first exported line.
+// proven reports whether the record hashes in leaves are authentic. They must extend from c.firstLeaf to the end of a
+// Merkle tree tile. A full tile is checked against the signed tree. A partial tile is checked against the inclusion
+// proof of the first exported line.
 func (c *logVerifier) proven(leaves []tlog.Hash) (bool, error) {
 	if len(leaves) == tileWidth {
 		want, err := c.tree.tile(c.firstLeaf >> tileHeight)
@@ -294,8 +298,9 @@ func provesLeaves(p *checkpoint.Proof, leaves []tlog.Hash) bool {
 	return true
 }
 
-// reportBrokenChain reports the first invalid record after a chain error. A line rewritten with a recomputed hash
-// breaks the chain only at the next line, so the tree decides which of the two was modified.
+// reportBrokenChain adds a finding for the first invalid record after a hash chain error. If an attacker rewrote a line
+// and recomputed its hash, the chain breaks only at the next line. The signed Merkle tree is therefore used to
+// determine which line was modified.
 func (c *logVerifier) reportBrokenChain(problem error) {
 	at, due := c.lines.position, c.chain.NextSequence()
 	if errors.Is(problem, audit.ErrBrokenChain) && len(c.leaves) > 0 {

@@ -17,11 +17,12 @@ type Question struct {
 	Default     string // empty if an answer is required
 	// Choices lists the allowed or suggested answers. It is nil for free text.
 	Choices    []string
-	configKeys []string // the question is skipped if any of these is configured
+	configKeys []string // skip the question if the configuration file sets any of these
 	set        func(in *wire.FirstRun, text string)
 }
 
-// Custodians is the field of the custodian question, which also accepts the contents of a ceremony.pem file.
+// Custodians is the Field of the question about recovery share custodians. Besides its listed choices, that question
+// accepts the contents of a ceremony.pem file, which refers to existing shares.
 const Custodians = "custodians"
 
 // Questions returns the questions for the first node of a new cluster.
@@ -121,7 +122,8 @@ func configSetter(name string) func(*wire.FirstRun, string) {
 	}
 }
 
-// QuestionFor returns the most specific question for a rejected field, or nil.
+// QuestionFor returns the question to ask again when the server rejects a field of the setup request: the question
+// whose Field is the longest prefix of field. It returns nil if there is none.
 func QuestionFor(questions []Question, field string) *Question {
 	var best *Question
 	for i := range questions {

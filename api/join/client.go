@@ -82,7 +82,8 @@ func (c *Client) Status(ctx context.Context, id string, secret Secret) (Status, 
 	return out, nil
 }
 
-// Complete proves that the node's HSM holds the cluster keys, which makes the node a member. It is idempotent.
+// Complete sends signed proof that the joining node's HSM holds the cluster keys. The cluster then makes the node a
+// member. Complete is idempotent.
 func (c *Client) Complete(ctx context.Context, id string, secret Secret, check directory.KeyCheckValues, node crypto.Signer) error {
 	digest := directory.JoinCompleteDigest(id, &check)
 	signature, err := node.Sign(rand.Reader, digest[:], crypto.SHA256)
@@ -166,9 +167,9 @@ func (c *Client) post(ctx context.Context, address, path string, body []byte, ou
 	}
 }
 
-// clockSkew returns how far the local clock is ahead of a remote one, or a negative value if it is behind. The remote
-// time has one-second resolution and was read between the local times from and to, so the result is the smallest offset
-// that is consistent with these times.
+// clockSkew returns how far the local clock is ahead of a remote clock, or a negative value if it is behind. The remote
+// time has one-second resolution and was read at some point between the local times from and to. The result is the
+// smallest offset that is consistent with these times.
 func clockSkew(remote, from, to time.Time) time.Duration {
 	if before := from.Sub(remote.Add(time.Second)); before > 0 {
 		return before

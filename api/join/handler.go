@@ -24,7 +24,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxBodyBytes limits the size of a request. One with an RSA-4096 key is about 2000 bytes.
+// maxBodyBytes is the maximum size of a request body. A join request with an RSA-4096 public key is about 2000 bytes.
 const maxBodyBytes = 16 << 10
 
 // requestTimeout limits how long a request waits for the cluster.

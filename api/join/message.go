@@ -28,9 +28,9 @@ type Request struct {
 	API            string // API address, host:port; may be empty
 	Method         directory.JoinMethod
 	NodeKey        []byte // SubjectPublicKeyInfo, DER
-	JoinKey        []byte // SubjectPublicKeyInfo, DER; wrap method only, with the hash named by OAEP
+	JoinKey        []byte // public key to wrap the cluster keys under (DER); "wrap" method only
 	OAEP           string
-	Check          directory.KeyCheckValues // for keys already in the HSM; unused with the wrap method
+	Check          directory.KeyCheckValues // check values of the cluster keys in the HSM; unused with "wrap"
 	CommandVersion uint32
 	Program        string
 	Signature      []byte // ECDSA, ASN.1 DER
@@ -56,8 +56,8 @@ func (r *Request) Sign(node crypto.Signer) error {
 // Accepted describes a join request that is pending operator approval.
 type Accepted struct {
 	ID string
-	// Fingerprint is the joining node's fingerprint as the cluster computed it. The joining node must not display this
-	// value to the operator, but the fingerprint that it computes itself.
+	// Fingerprint is the joining node's fingerprint as the cluster computed it. Do not show it to the operator for
+	// verification: the joining node must display the fingerprint that it computes itself.
 	Fingerprint string
 	// ClockSkew is how far this host's clock is ahead of the responding node's, or negative if it is behind. It is a
 	// lower bound that excludes network delay and fractions of a second.
@@ -75,11 +75,11 @@ type Status struct {
 type Approved struct {
 	ClusterID     string
 	CACertificate []byte // DER
-	CAKey         []byte // wrapped under cs-wrap-private
-	// Transfer holds the cluster keys, wrapped under the joining node's join key. It is set only if the node joins with
-	// the "wrap" method, and only until the node has become a member.
+	CAKey         []byte // CA private key, wrapped under the HSM key cs-wrap-private
+	// Transfer holds the cluster keys, wrapped under the public key that the joining node sent in Request.JoinKey. It
+	// is set only if the node joins with the "wrap" method, and only until the node has become a member.
 	Transfer *directory.KeyTransfer
-	// Check holds the check values of the keys that the node's HSM must have.
+	// Check holds the key check values (KCVs) of the cluster keys that the joining node's HSM must hold.
 	Check   directory.KeyCheckValues
 	Members []Member
 	// CommandVersion is the finalized cluster protocol version.
@@ -155,7 +155,7 @@ type transferBody struct {
 	WrapPrivate []byte      `json:"wrap_private"`
 	WrapSecret  []byte      `json:"wrap_secret"`
 	Check       checkValues `json:"check"`
-	OAEP        string      `json:"oaep_hash"` // the hash that the cluster's HSM used for wrapping
+	OAEP        string      `json:"oaep_hash"` // RSA-OAEP hash that the cluster's HSM used for wrapping
 }
 
 type memberBody struct {

@@ -16,8 +16,9 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// serverName is the TLS server name for local connections. It is a reserved name (RFC 6761) that no corporate
-// certificate covers, so the node responds with its own certificate, which setup.json authenticates.
+// serverName is the TLS server name for local connections. It is a reserved name (RFC 6761), so no certificate from an
+// organization's CA covers it. The node therefore presents its own certificate, which the client verifies against
+// setup.json.
 const serverName = "local-node.invalid"
 
 const connectTimeout = 3 * time.Second
@@ -46,10 +47,11 @@ func Dial(ctx context.Context, access *wire.SetupAccess) (net.Conn, error) {
 		},
 	}
 	address := access.Address
-	if address == "" { // written by a previous version
+	if address == "" { // older releases do not write Address to setup.json
 		address = strings.TrimPrefix(access.Server, "https://")
 	}
-	// The handshake has no timeout, because a starting node accepts connections only once it is ready.
+	// The timeout covers only the TCP connection. The TLS handshake has none, because a node that is starting does not
+	// respond until it is ready.
 	plain, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err

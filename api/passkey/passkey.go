@@ -85,7 +85,7 @@ type Ceremony struct {
 // ceremonyState is the state of a ceremony between its two requests.
 type ceremonyState struct {
 	Challenge string   `json:"c"`           // encoded as the browser returns it
-	User      string   `json:"u,omitzero"`  // the required user; empty allows any
+	User      string   `json:"u,omitzero"`  // the user who must authenticate; empty allows any user
 	Session   [32]byte `json:"s,omitzero"`  // the session that registers the passkey
 	COSE      []int    `json:"a,omitempty"` // algorithms allowed for registration; empty for authentication
 	IssuedAt  int64    `json:"t"`           // Unix milliseconds
@@ -146,7 +146,8 @@ func (p *RelyingParty) descriptors(u *directory.User) []protocol.CredentialDescr
 	return list
 }
 
-// BeginRegistration starts registering a passkey for a user. The ceremony is bound to session.
+// BeginRegistration starts registering a passkey for a user. session is the hash of the user's session token; only that
+// session can finish the registration.
 func (p *RelyingParty) BeginRegistration(owner iam.PasskeyOwner, session [32]byte) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {

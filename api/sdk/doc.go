@@ -14,7 +14,7 @@
 //
 // # Local operations
 //
-// Hash, MAC, NewHash and NewMAC run locally. App.Seal and App.Open are equivalent to Encrypt and Decrypt, but if an
-// administrator allows it for the context, they run locally with a short-lived key issued by a node. This raises
-// throughput from thousands to hundreds of thousands of messages per second.
+// Hash, MAC, NewHash and NewMAC run locally. App.Seal and App.Open are equivalent to Encrypt and Decrypt, but they run
+// locally with a short-lived key issued by a node if an administrator has allowed that for the encryption context. This
+// raises throughput from thousands to hundreds of thousands of messages per second.
 package sdk

@@ -24,8 +24,8 @@ type options struct {
 // but not secret, and is not stored in the ciphertext.
 func Bind(data []byte) Option { return func(o *options) { o.associatedData = data } }
 
-// Usage lets the appliance choose the encryption algorithm for a usage: "at_rest", "in_transit", "in_use" or
-// "streaming".
+// Usage states how the data is used, so that the appliance can choose a suitable encryption algorithm: "at_rest",
+// "in_transit", "in_use" or "streaming".
 func Usage(usage string) Option { return func(o *options) { o.usage = usage } }
 
 // Algorithm overrides the context's default encryption algorithm with another that the context allows.

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// Layout of a format 4 frame, in bytes (package envelope documents the full format):
+// Sizes in bytes of the parts of a format 4 ciphertext, which is called a frame. Package envelope documents the full
+// format:
 //
 //	head  = header length (2) || header (JSON) || KEM ciphertext, if the header has "kem_ct_len"
 //	frame = head || nonce (12) || ciphertext || tag (16)
@@ -24,14 +25,14 @@ const (
 
 var errInvalidFrame = errors.New("sdk: not a CryptoServe ciphertext")
 
-// messageKey is a short-lived key that a node issued for local encryption and decryption. It applies to the ciphertext
-// frames that start with the bytes in head. It is safe for concurrent use.
+// messageKey is a short-lived key that a node issued for local encryption and decryption. All ciphertexts under the key
+// start with the same header bytes, which are stored in head. It is safe for concurrent use.
 type messageKey struct {
 	head      []byte
-	prefixLen int // authenticated part of head: length and header
+	prefixLen int // length of the part of head that is authenticated: length field and header
 	aead      cipher.AEAD
 	expires   time.Time
-	remaining atomic.Int64 // messages
+	remaining atomic.Int64 // number of messages that the key may still process
 }
 
 func newMessageKey(head, key []byte, messages int, expires time.Time) (*messageKey, error) {
@@ -63,7 +64,7 @@ func (k *messageKey) seal(plaintext, associated []byte) []byte {
 	return k.aead.Seal(frame, nil, plaintext, k.additionalData(associated)) //nolint:gosec // the AEAD generates a random nonce
 }
 
-// open decrypts body, the part of a frame after the head.
+// open decrypts body, the part of a ciphertext that follows k.head.
 func (k *messageKey) open(body, associated []byte) ([]byte, error) {
 	return k.aead.Open(nil, nil, body, k.additionalData(associated))
 }
@@ -84,8 +85,9 @@ func framePrefixLen(frame []byte) (int, bool) {
 	return n, n <= lengthBytes+maxHeaderBytes && n <= len(frame)
 }
 
-// splitFrame splits a ciphertext frame into its head and the rest (nonce, ciphertext and tag). It returns false for
-// ciphertexts that cannot be decrypted with a message key: streams, and formats before 4.
+// splitFrame splits a ciphertext into its head (the header and any KEM ciphertext) and its body (nonce, encrypted data
+// and tag). It returns false for ciphertexts that cannot be decrypted locally with a message key: streams, and formats
+// before 4.
 func splitFrame(frame []byte) (head, body []byte, ok bool) {
 	n, ok := framePrefixLen(frame)
 	if !ok {

@@ -19,8 +19,8 @@ import (
 type Config struct {
 	// Name and Environment identify the registration. The default Environment is "development".
 	Name, Environment string
-	// Contexts are granted to a newly registered application; the default is "default". Adding contexts later does not
-	// change an existing application's grants.
+	// Contexts lists the encryption contexts that the application is granted when Open registers it. The default is the
+	// context named "default". Changing the list later does not change an existing application's grants.
 	Contexts []string
 	// Team and Description are informational.
 	Team, Description string
@@ -28,9 +28,9 @@ type Config struct {
 	// Open uses $CRYPTOSERVE_TOKEN_FILE, or else looks up Name in the apps directory of $CRYPTOSERVE_HOME (default
 	// ~/.cryptoserve).
 	TokenFile string
-	// Client configures the underlying client. Server and CA default to $CRYPTOSERVE_SERVER and the file
-	// $CRYPTOSERVE_CA, and then to the values saved with the tokens or by 'cryptoserve login'. If Token is set, no
-	// token file is used.
+	// Client configures the underlying client. If Client.Server or Client.CA is not set, Open uses $CRYPTOSERVE_SERVER
+	// or the file that $CRYPTOSERVE_CA names. Failing that, it uses the values saved with the tokens or by 'cryptoserve
+	// login'. If Client.Token is set, no token file is used.
 	Client client.Config
 }
 
@@ -105,7 +105,7 @@ func (c *Config) useTokenFile(ctx context.Context, path string, login *credentia
 		return fmt.Errorf("token file: %w", withFileHint(err))
 	}
 	if login != nil && login.CA != s.CA && sameCluster(cmp.Or(c.Client.Server, s.Server), login.Server) {
-		s.CA += "\n" + login.CA // the appliance may have been set up again
+		s.CA += "\n" + login.CA // also trust the login's CA, in case the appliance was set up again
 	}
 	c.applySavedServer(s.Server, strings.TrimSpace(s.CA))
 	if login != nil {
@@ -129,8 +129,8 @@ func (c *Config) useTokenFile(ctx context.Context, path string, login *credentia
 	return nil
 }
 
-// applySavedServer fills in missing settings from a saved server and CA. It uses the saved CA only if the resulting
-// server belongs to the same cluster as the saved one.
+// applySavedServer uses a saved server URL and CA for the client settings that are still unset. It uses the saved CA
+// only if the client's server belongs to the same cluster as the saved server.
 func (c *Config) applySavedServer(server, ca string) {
 	if c.Client.Server == "" {
 		c.Client.Server = server
@@ -140,7 +140,8 @@ func (c *Config) applySavedServer(server, ca string) {
 	}
 }
 
-// register uses the developer's session to find or create the application, unless another process has just done so.
+// register registers the application, or obtains new tokens for it, using the developer's login session. If another
+// process has just saved tokens for the application, register uses those instead.
 func (c *Config) register(ctx context.Context, store credentials.Store, login *credentials.Session) error {
 	switch {
 	case login == nil:

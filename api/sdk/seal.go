@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// initialMessages is how many messages the SDK asks to process locally with its first message key. The number
-	// doubles whenever a key is used up, to at most maxMessages.
+	// initialMessages is the number of messages for which the SDK requests its first message key (a short-lived key for
+	// local encryption or decryption). The number doubles whenever a key is used up before it expires, to at most
+	// maxMessages.
 	initialMessages = 1000
 	maxMessages     = 1 << 20
 	// deniedBackoff is how long the SDK waits before it requests a message key again after a node denied the request.
@@ -27,7 +28,7 @@ const (
 type keyCache struct {
 	mu   sync.RWMutex
 	seal map[string]*keySlot // by context
-	open map[string]*keySlot // by context and frame prefix
+	open map[string]*keySlot // by context name and ciphertext header
 }
 
 // keySlot holds the current key of one cache entry.
@@ -35,11 +36,12 @@ type keySlot struct {
 	key atomic.Pointer[messageKey]
 
 	mu          sync.Mutex // held while requesting a key
-	messages    int        // quota to request
+	messages    int        // number of messages to request the next key for
 	deniedUntil time.Time  // no key is requested before this time
 }
 
-// acquire returns a key for one message, calling ask for a new key if necessary. It returns nil if no key is available.
+// acquire returns a message key that may process one more message, calling ask for a new key if necessary. It returns
+// nil if no key is available, and the caller must then send the message to a node.
 func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.MessageKeyResponse, error)) (*messageKey, error) {
 	if key := l.key.Load(); key.tryUse(clock()) {
 		return key, nil
@@ -57,8 +59,8 @@ func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.M
 	}
 	resp, err := ask(l.messages)
 	if errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrAlgorithmDisallowed) || errors.Is(err, client.ErrNotFound) {
-		// Do not return the error, because the caller falls back to having a node process the message. If the
-		// application may not use the context at all, that request reports it.
+		// The node denied the message key, but that is not an error: the caller falls back to sending the message to a
+		// node. If the application may not use the context at all, that request fails with the proper error.
 		l.deniedUntil = now.Add(deniedBackoff)
 		return nil, nil // fall back to the server
 	}
@@ -72,10 +74,10 @@ func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.M
 		return nil, err
 	}
 	if !key.tryUse(clock()) {
-		return nil, nil // expired in transit
+		return nil, nil // the key expired before the response arrived
 	}
 	l.key.Store(key)
-	time.AfterFunc(life, func() { l.key.CompareAndSwap(key, nil) }) // drop the key even when idle
+	time.AfterFunc(life, func() { l.key.CompareAndSwap(key, nil) }) // drop the expired key even if no more calls come
 	return key, nil
 }
 
@@ -101,8 +103,8 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 }
 
 // Open is like Decrypt, but optimized for many small messages from Seal. If the context allows it, Open requests the
-// message key from a node and decrypts locally. Most keys encrypt only one message, so Open has a node decrypt the
-// first message under each key and requests the key only for a second one.
+// message key from a node and decrypts locally. The first message under each key is still decrypted by a node, because
+// most keys encrypt only one message. Open requests the key when it sees a second message under the same key.
 func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
 	o := applyOptions(with)
 	prefix, ok := framePrefixLen(ciphertext)
@@ -116,7 +118,7 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 	key, err := l.acquire(a.now, func(messages int) (wire.MessageKeyResponse, error) {
 		head, _, ok := splitFrame(ciphertext)
 		if !ok {
-			return wire.MessageKeyResponse{}, client.ErrForbidden // the frame has no message key
+			return wire.MessageKeyResponse{}, client.ErrForbidden // this ciphertext cannot be decrypted locally
 		}
 		resp, err := a.client.OpenMessageKey(ctx, wire.OpenMessageKeyRequest{Context: contextName, Head: head, Messages: messages})
 		resp.Head = bytes.Clone(head)
@@ -125,7 +127,7 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 	switch {
 	case err != nil:
 		return nil, err
-	case key == nil || !bytes.HasPrefix(ciphertext, key.head): // a hybrid head extends past the prefix
+	case key == nil || !bytes.HasPrefix(ciphertext, key.head): // same header, but a different KEM ciphertext
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
 	plaintext, err := key.open(ciphertext[len(key.head):], o.associatedData)
@@ -137,7 +139,8 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 
 var errDecryptFailed = &client.Error{Status: 400, Code: client.ErrDecryptFailed.Code(), Title: "Decryption failed", Detail: "decryption failed"}
 
-// slot returns the slot with a name, creating it if necessary, and whether it existed.
+// slot returns the entry for name in the cache map in, creating the entry if necessary. known reports whether it
+// already existed.
 func (k *keyCache) slot(in map[string]*keySlot, name string) (_ *keySlot, known bool) {
 	k.mu.RLock()
 	l := in[name]

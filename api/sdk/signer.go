@@ -15,7 +15,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// keyCallTimeout bounds a signature or decryption, since the interfaces of package crypto have no context.
+// keyCallTimeout is the time limit for one signing or decryption request. crypto.Signer and crypto.Decrypter take no
+// context.Context, so the caller cannot set a deadline.
 const keyCallTimeout = 30 * time.Second
 
 // errRotated reports that the key was rotated, so that new signatures no longer match the Signer's public key.

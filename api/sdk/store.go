@@ -36,7 +36,7 @@ func withFileHint(err error) error {
 	return err
 }
 
-// sameCluster is credentials.SameCluster, except that an empty list matches any.
+// sameCluster is like credentials.SameCluster, but also returns true if either server list is empty.
 func sameCluster(a, b string) bool { return a == "" || b == "" || credentials.SameCluster(a, b) }
 
 // findTokenFile returns the newest token file of the configured application, or "".

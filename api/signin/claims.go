@@ -25,8 +25,9 @@ func (c claims) lookup(path string) any {
 	return nil
 }
 
-// isDistributed reports whether the provider marks a claim as omitted: as a distributed or aggregated claim (OpenID
-// Connect Core 1.0 section 5.6.2), or with the group overage marker of Entra ID.
+// isDistributed reports whether the provider indicates that it left a claim out of the token. That is the case for a
+// distributed or aggregated claim (OpenID Connect Core 1.0 section 5.6.2), and for Entra ID's "hasgroups" marker, which
+// replaces the groups of a user who has too many.
 func (c claims) isDistributed(name string) bool {
 	names, _ := c["_claim_names"].(map[string]any)
 	_, named := names[name]
@@ -44,7 +45,8 @@ func isTrue(claim any) bool {
 }
 
 // parseGroups parses a groups claim, which is a string, a list of strings, or an object keyed by group name (Zitadel).
-// Groups for which wanted returns true are always kept; the others are subject to maxGroups and maxGroupBytes.
+// Groups for which wanted returns true are always kept. Other groups are dropped if the name is longer than
+// maxGroupBytes or the result already has maxGroups entries.
 func parseGroups(claim any, wanted func(string) bool) []string {
 	var groups []string
 	add := func(v any) {
@@ -70,9 +72,9 @@ func parseGroups(claim any, wanted func(string) bool) []string {
 	return groups
 }
 
-// emailVerifiedClaim returns the name of the claim that marks the email address as verified. Entra ID has no
-// email_verified claim and lets any tenant's administrator set any address; its xms_edov claim indicates that domain
-// ownership was verified.
+// emailVerifiedClaim returns the name of the claim that marks the email address as verified. For Entra ID this is
+// xms_edov, which indicates that ownership of the domain was verified. Entra ID has no email_verified claim, and the
+// administrator of any Entra tenant can set any address.
 func (p *ProviderConfig) emailVerifiedClaim() string {
 	if p.Preset == Azure {
 		return "xms_edov"
@@ -87,8 +89,9 @@ func (p *ProviderConfig) missingClaims(c claims) (groups, email bool) {
 	return groups, email
 }
 
-// merge adds the claims from the UserInfo response that the ID token lacks. vouching names the claim that marks the
-// email address as verified. That claim and the address are always taken from the same source.
+// merge adds the claims from the UserInfo response that the ID token lacks. vouching is the name of the claim that
+// marks the email address as verified, such as email_verified. That claim and the address are always taken from the
+// same source, so that one source cannot vouch for the other's address.
 func (c claims) merge(info claims, vouching string) {
 	if c["email"] == nil || c[vouching] == nil {
 		delete(c, "email")

@@ -44,8 +44,9 @@ const DefaultTimeout = 10 * time.Second
 // DefaultUsedStates is the default capacity of the replay cache for state values.
 const DefaultUsedStates = 1 << 16
 
-// GitHubEndpoints overrides GitHub's endpoints. If empty, they are derived from the issuer. If set, the identity's
-// issuer is the origin of Authorize, so its accounts cannot be mistaken for github.com accounts.
+// GitHubEndpoints overrides GitHub's endpoint URLs. If it is empty, the URLs are derived from the configured issuer. If
+// it is set, the origin of the Authorize URL becomes the issuer of each Identity, so that accounts on that server
+// cannot be mistaken for github.com accounts.
 type GitHubEndpoints struct {
 	Authorize string // ".../login/oauth/authorize"
 	Token     string // ".../login/oauth/access_token"
@@ -59,8 +60,9 @@ type ProviderConfig struct {
 	// DisplayName is shown to users. It defaults to the preset's name, or to Name.
 	DisplayName string
 	Preset      Preset
-	// Issuer is required for okta and oidc. For google and azure it is fixed and can be overridden only with a loopback
-	// address. For github it is the URL of a GitHub Enterprise server, or empty for github.com.
+	// Issuer is the provider's issuer URL. The okta and oidc presets require it. The google and azure presets have a
+	// fixed issuer, which only tests can override, with a loopback address. For the github preset it is the URL of a
+	// GitHub Enterprise server, or empty for github.com.
 	Issuer string
 	// TenantID is the GUID of the Azure tenant. Multi-tenant values such as "common" are rejected.
 	TenantID     string
@@ -254,8 +256,8 @@ func (p *ProviderConfig) applyGitHubPreset(loopback bool) error {
 	return nil
 }
 
-// resolveGitHubServer sets the issuer and returns the API's URL: a subdomain for github.com and ghe.com, a path on an
-// Enterprise server.
+// resolveGitHubServer sets the issuer and returns the base URL of GitHub's REST API: https://api.HOST for github.com
+// and ghe.com, or https://HOST/api/v3 for a GitHub Enterprise server.
 func (p *ProviderConfig) resolveGitHubServer(loopback bool) (api string, err error) {
 	p.Issuer = strings.TrimSuffix(cmp.Or(p.Issuer, githubIssuer), "/")
 	if err := checkURL(p.Issuer, loopback); err != nil {

@@ -28,7 +28,7 @@ const (
 	CauseState        fault.Cause = "state"        // missing state, or state from another browser
 	CauseExpired      fault.Cause = "expired"      // the state or the ID token is too old
 	CauseReplay       fault.Cause = "replay"       // the state was used before
-	CauseProvider     fault.Cause = "provider"     // unknown, or not the one the sign-in began with
+	CauseProvider     fault.Cause = "provider"     // unknown provider, or not the one that the sign-in began with
 	CauseIssuer       fault.Cause = "issuer"       // issuer mismatch in the callback, ID token or discovery document
 	CauseDenied       fault.Cause = "denied"       // the provider or the user declined
 	CauseCode         fault.Cause = "code"         // missing or rejected authorization code
@@ -41,7 +41,7 @@ const (
 	CauseEmail        fault.Cause = "email"        // a verified email address is required but missing
 	CauseDomain       fault.Cause = "domain"       // the email domain is not allowed
 	CauseOrganization fault.Cause = "organisation" // not a member of an allowed GitHub organization
-	CauseGroups       fault.Cause = "groups"       // the ID token omits the groups (overage or distributed claim)
+	CauseGroups       fault.Cause = "groups"       // the provider left the groups out of the ID token
 )
 
 // Causes that identify which step failed when a provider is unavailable.

@@ -51,8 +51,8 @@ func (g *gitHub) fetchMetadata(context.Context) (*metadata, error) {
 		endpoint: oauth2.Endpoint{
 			AuthURL: g.config.GitHubEndpoints.Authorize, TokenURL: g.config.GitHubEndpoints.Token, AuthStyle: oauth2.AuthStyleInParams,
 		},
-		// Also accept the issuer with the githubOAuthISS suffix, which GitHub's authorization server metadata (RFC
-		// 8414) uses.
+		// Also accept the issuer URL followed by "/login/oauth", the form that GitHub's authorization server metadata
+		// (RFC 8414) uses.
 		issuers: []string{g.config.Issuer, g.config.Issuer + githubOAuthISS},
 	}, nil
 }

@@ -44,8 +44,8 @@ type cachedMetadata struct {
 	expires time.Time
 }
 
-// verifiers holds the ID token verifiers. Only strict can accept a token. signatureOnly is used after a rejection to
-// determine its cause for the audit log.
+// verifiers holds the ID token verifiers. A token is accepted only if the strict verifier accepts it. If strict rejects
+// it, signatureOnly is used to determine the cause for the audit log.
 type verifiers struct {
 	provider              *oidc.Provider // for the UserInfo endpoint
 	strict, signatureOnly *oidc.IDTokenVerifier
@@ -152,7 +152,8 @@ func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token,
 	if err := id.Claims(&idClaims); err != nil {
 		return nil, denied(CauseClaims)
 	}
-	// The authorized party must be this client, and is required if there are multiple audiences.
+	// The "azp" (authorized party) claim must be this client's ID if it is present. It is required if the token has
+	// multiple audiences.
 	if azp, named := idClaims["azp"]; named && azp != o.config.ClientID || !named && len(id.Audience) > 1 {
 		return nil, denied(CauseAudience)
 	}
@@ -181,8 +182,9 @@ func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token,
 }
 
 // addUserInfo fetches claims that the ID token lacks from the UserInfo endpoint (OpenID Connect Core 1.0 section 5.3).
-// Okta and Zitadel provide groups and email addresses only there. If the request fails, so does the sign-in, because
-// the user would get too few roles. Entra ID is skipped because its endpoint adds nothing to the ID token.
+// Okta and Zitadel provide groups and email addresses only at that endpoint. If the request fails, the sign-in fails
+// too, because without the groups the user would get too few roles. Entra ID is skipped because its endpoint adds
+// nothing to the ID token.
 func (o *openID) addUserInfo(ctx context.Context, d *metadata, token *oauth2.Token, subject string, idClaims claims) error {
 	groups, email := o.config.missingClaims(idClaims)
 	if o.config.Preset == Azure || !groups && !email || d.openid.provider.UserInfoEndpoint() == "" {
@@ -192,7 +194,7 @@ func (o *openID) addUserInfo(ctx context.Context, d *metadata, token *oauth2.Tok
 	if err != nil {
 		return unavailable(CauseUserInfo, err)
 	}
-	if info.Subject != subject { // required by section 5.3.2
+	if info.Subject != subject { // OpenID Connect Core 1.0 section 5.3.2
 		return denied(CauseUserInfo)
 	}
 	var more claims
@@ -232,8 +234,8 @@ func (v *verifiers) verify(ctx context.Context, raw string, p *ProviderConfig) (
 	}
 }
 
-// fetchErrorKey is the context key through which remoteKeys reports a fetch error, because the verifier preserves only
-// the error's text.
+// fetchErrorKey is the context key under which remoteKeys stores an error from fetching the provider's signing keys.
+// The error cannot simply be returned, because the ID token verifier preserves only its text.
 type fetchErrorKey struct{}
 
 // remoteKeys wraps a provider's key set to distinguish fetch failures from invalid signatures.
@@ -242,7 +244,8 @@ type remoteKeys struct{ *oidc.RemoteKeySet }
 // VerifySignature implements oidc.KeySet.
 func (k remoteKeys) VerifySignature(ctx context.Context, jwt string) ([]byte, error) {
 	payload, err := k.RemoteKeySet.VerifySignature(ctx, jwt)
-	// The key set wraps only fetch errors.
+	// RemoteKeySet wraps an underlying error only when fetching the keys failed, so Unwrap distinguishes that case from
+	// an invalid signature.
 	if keep, ok := ctx.Value(fetchErrorKey{}).(*error); ok && errors.Unwrap(err) != nil {
 		*keep = err
 	}

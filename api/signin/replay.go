@@ -37,7 +37,7 @@ func (u *usedStates) use(state string, now time.Time) error {
 		return fault.Wrap(fault.RateLimited, op, "too many sign-ins; retry in a few minutes", CauseFull)
 	}
 	u.seen[state] = struct{}{}
-	// The issuing node's clock may be ahead by up to MaxSkew.
+	// Keep the entry for an extra MaxSkew, because the clock of the node that issued the state may be that far ahead.
 	u.order = append(u.order, usedState{state: state, expires: now.Add(StateLifetime + MaxSkew)})
 	return nil
 }

@@ -21,9 +21,9 @@ const (
 	keyBytes  = 32
 )
 
-// Seal encrypts the JSON encoding of value with AES-256-GCM and returns base64url(salt(32) || nonce(12) || ciphertext
-// || tag(16)). Each ticket has its own key, HKDF-SHA256(key, salt, purpose), so callers can request any number of
-// tickets without reaching the per-key limit of SP 800-38D section 8.3.
+// Seal encrypts the JSON encoding of value with AES-256-GCM and returns the ticket: base64url(32-byte salt || 12-byte
+// nonce || ciphertext || 16-byte tag). Each ticket is encrypted under its own key, HKDF-SHA256(key, salt, purpose), so
+// the number of tickets is not subject to GCM's per-key limit (SP 800-38D section 8.3).
 func Seal(key secret.Bytes, purpose string, value any) (string, error) {
 	plain, err := json.Marshal(value)
 	if err != nil {
@@ -41,7 +41,7 @@ func Seal(key secret.Bytes, purpose string, value any) (string, error) {
 
 // Open decrypts a ticket into value. It returns false unless the ticket was created with the same key and purpose.
 func Open(key secret.Bytes, purpose, ticket string, value any) bool {
-	// The decoder would skip line breaks.
+	// Reject line breaks here, because the base64 decoder would silently skip them.
 	if ticket == "" || strings.ContainsAny(ticket, "\r\n") {
 		return false
 	}

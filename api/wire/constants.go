@@ -13,21 +13,22 @@ const (
 	StateFailed        = "failed"   // not serving
 )
 
-// PlanHeader is an optional request header for destructive operations. It carries the digest of the plan, the preview
-// of the operation's effects, that the caller reviewed. If the effects have changed, the server rejects the operation
-// and returns the new plan.
+// PlanHeader is an optional request header for destructive operations. It carries the digest of a plan: the preview of
+// the operation's effects that the caller reviewed. If the effects have changed since the preview, the server rejects
+// the operation and returns the new plan.
 const PlanHeader = "Act-Plan"
 
-// NoCustodians is the setup answer that declines a recovery key. Without one, losing all HSMs makes the cluster
-// unrecoverable.
+// NoCustodians is the answer during initial setup with which the operator declines to create recovery shares. Without
+// them, losing all HSMs makes the cluster unrecoverable.
 const NoCustodians = "none, I accept the loss"
 
 // Join states.
 const (
 	JoinAsking  = "asking"
-	JoinWaiting = "waiting" // for operator approval
+	JoinWaiting = "waiting" // waiting for an operator to approve the join
 	JoinJoined  = "joined"
 )
 
-// NodeSocket is the local socket of a node installed from the package. Only root and the service account can open it.
+// NodeSocket is the path of the node's Unix socket for local administration in a packaged installation. Only root and
+// the service account can open it.
 const NodeSocket = "/run/cryptoserve/node.sock"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// masterKeyNeedLabels has the display text of each MasterKeyNeed.What.
+// masterKeyNeedLabels maps each kind of object that can depend on a master key (MasterKeyNeed.What) to its display text.
 var masterKeyNeedLabels = map[string]string{ // #nosec G101 -- labels, not credentials
 	"data-key": "data keys", "token-key": "HSM-protected keys", "sealed-key": "stored keys", "import": "imports", "ca-key": "API CA",
 	"node-ca-key": "node CA", "refresh-token": "refresh tokens", "log": "node logs", "disk": "node disks",

@@ -15,17 +15,18 @@ type SetupAccess struct {
 	Certificate string `json:"certificate"`       // PEM, of the node or its CA
 	Fingerprint string `json:"fingerprint,omitempty"`
 	Code        string `json:"code,omitempty"`  // setup code; only while unprovisioned or sealed
-	State       string `json:"state,omitempty"` // StateUnprovisioned or StateSealed, with a code
+	State       string `json:"state,omitempty"` // StateUnprovisioned or StateSealed; set only with Code
 	PIN         bool   `json:"pin,omitempty"`   // the sealed node already has its HSM PIN
 }
 
-// ResumeRequest tells a cluster to resume when its nodes have a quorum but do not serve, because they cannot rule out
-// that their data was rolled back. It is accepted on the local socket only.
+// ResumeRequest tells restarted nodes to resume serving without waiting for a stopped node. Even with a quorum,
+// restarted nodes wait if they cannot rule out that their own data was rolled back. The request is accepted only on the
+// node's local Unix socket.
 type ResumeRequest struct {
-	AcceptDataLoss bool `json:"accept_data_loss,omitempty"` // even if a node is known to be rolled back
+	AcceptDataLoss bool `json:"accept_data_loss,omitempty"` // resume even if a node is known to be rolled back
 }
 
-// ResumeResponse names the nodes that were unblocked.
+// ResumeResponse names the nodes that stopped waiting as a result of a ResumeRequest.
 type ResumeResponse struct {
 	Nodes []string `json:"nodes"`
 }
@@ -34,7 +35,7 @@ type ResumeResponse struct {
 type IssuedTokens struct {
 	AccessToken      string `json:"access_token,omitempty"`
 	TokenType        string `json:"token_type,omitempty"` // "bearer"
-	ExpiresAt        string `json:"expires_at,omitempty"` // of the access token
+	ExpiresAt        string `json:"expires_at,omitempty"` // expiry of the access token
 	RefreshToken     string `json:"refresh_token,omitempty"`
 	RefreshExpiresAt string `json:"refresh_expires_at,omitempty"`
 }
@@ -58,8 +59,8 @@ type AuditQuery struct {
 	KeyID     string
 	Result    string // success, denied, failed or started
 	Code      string
-	Changes   bool   // successful writes; with Result, attempted writes
-	Missed    bool   // other users' changes between the caller's last two logins
+	Changes   bool   // only successful writes, or writes with the given Result if set
+	Missed    bool   // only other users' changes between the caller's last two logins
 	Limit     int    // 1 to 1000; 0 means 50
 	After     string // Next from the previous response
 }
@@ -75,6 +76,6 @@ type AuditUsageQuery struct {
 // AuditLinesQuery selects lines from one node's audit log.
 type AuditLinesQuery struct {
 	Node  string
-	After uint64 // exclusive lower bound
-	Last  uint64 // inclusive; 0 means the newest record
+	After uint64 // return records with a sequence number above this
+	Last  uint64 // last sequence number to return; 0 means the newest record
 }

@@ -110,7 +110,8 @@ func uniqueID(what, named string, ids, places []string, hint string) (string, er
 	}
 }
 
-// applicationStatusChange adapts a request without a response body to return the application's ID and new status.
+// applicationStatusChange wraps a request that has no response body, such as deleting an application, so that it
+// returns the application's ID and the given status for printing.
 func applicationStatusChange(
 	status string, end func(*client.Client, context.Context, string) error,
 ) func(*client.Client, context.Context, string) (map[string]string, error) {

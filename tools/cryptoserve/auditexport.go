@@ -82,7 +82,7 @@ func (a *app) exportAudit(
 	}
 	m, err := write(cmd.Context(), c, o.out, e)
 	shown.finish()
-	if err != nil && !errors.Is(err, evidence.ErrChanged) { // verification locates the change
+	if err != nil && !errors.Is(err, evidence.ErrChanged) { // for ErrChanged, verifyExport below reports the details
 		return withExportHint(err)
 	}
 	if err == nil && m.Kept {

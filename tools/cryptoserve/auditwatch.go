@@ -29,8 +29,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// auditWatch configures a standalone witness, which cosigns the checkpoints of the audit logs. The witness should run
-// on a host where appliance operators cannot modify its state.
+// auditWatch configures a standalone witness, a server that checks that the audit logs are append-only and cosigns
+// their checkpoints. The witness should run on a host where appliance operators cannot modify its state.
 type auditWatch struct {
 	dir, listen, name string
 	certFile, keyFile string
@@ -153,7 +153,7 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 	if err := a.show(&streamSink{out: a.stdout}, report, report.write); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	faults := rate.Sometimes{Interval: time.Minute} // a full disk fails every request
+	faults := rate.Sometimes{Interval: time.Minute} // rate-limit errors, since a full disk fails every request
 	server := &http.Server{
 		Handler: watcher.Handler(func(err error) {
 			faults.Do(func() {

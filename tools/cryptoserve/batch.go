@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// batchItems and batchBytes limit one batch request. The server accepts 1,000 items and 16 MiB.
+	// batchItems and batchBytes are the maximum number of items and input bytes that the CLI sends in one batch
+	// request. The server accepts 1,000 items and 16 MiB.
 	batchItems = 1000
 	batchBytes = 8 << 20
 	// lineBytes limits an input line to the size of the largest ciphertext that fits in a request.
@@ -255,8 +256,8 @@ func (r *reference) UnmarshalJSON(text []byte) error {
 	}
 }
 
-// batchLine holds the fields common to all input items. It also accepts result fields, so that one command's output can
-// be another's input.
+// batchLine holds the fields common to all input items. It also accepts and ignores the fields of a result, so that the
+// output of 'batch encrypt' can be the input of 'batch decrypt'.
 type batchLine struct {
 	Reference      *reference `json:"reference"`
 	ID             *reference `json:"id"` // alias for Reference
@@ -304,8 +305,9 @@ func encryptItem(text []byte, number int) (wire.BatchEncryptItem, error) {
 	return wire.BatchEncryptItem{Reference: l.reference(), Plaintext: *l.Plaintext, AssociatedData: l.associatedData()}, nil
 }
 
-// decryptItem parses the input line with the given number. An error result from batch encrypt becomes an empty
-// ciphertext, which the server rejects.
+// decryptItem parses the input line with the given number. If the line is an error result from 'batch encrypt', it has
+// no ciphertext. The item is then sent with an empty ciphertext, so that it fails individually instead of stopping the
+// command.
 func decryptItem(text []byte, number int) (wire.BatchDecryptItem, error) {
 	var l struct {
 		batchLine

@@ -15,7 +15,7 @@ type bytesOption struct {
 	target                  *[]byte // request field to fill
 	description, text, file string
 
-	formatWarning string // possibly unintended formatting in the file
+	formatWarning string // set if the file has suspect formatting, such as a trailing newline
 }
 
 func (o *bytesOption) register(cmd *cobra.Command, to *[]byte, name, what, more string) {
@@ -44,7 +44,8 @@ func (o *bytesOption) explain(err error) error {
 		"same bytes", o.file, o.formatWarning, o.description)}
 }
 
-// readRequestInput reads the values of options. It then reads the file that args names, or standard input, into *input.
+// readRequestInput loads the value of each bytesOption flag. It then reads the file named by args[0], or standard
+// input, into *input.
 func (a *app) readRequestInput(ctx context.Context, args []string, input *[]byte, options ...*bytesOption) (err error) {
 	for _, o := range options {
 		if err := o.read(); err != nil {

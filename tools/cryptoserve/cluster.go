@@ -323,7 +323,7 @@ func memberID(c *client.Client, ctx context.Context, named string) (string, erro
 		}
 	}
 	if len(ids) == 0 && len(removed) > 0 {
-		return removed[0], nil // lets an interrupted removal be retried by name
+		return removed[0], nil // return the removed node, so an interrupted removal can be retried
 	}
 	return uniqueID("node", named, ids, ids, "see 'cryptoserve cluster status'")
 }
@@ -372,7 +372,7 @@ The result is "unknown" if not all nodes reported a digest for the same index.`,
 				nodes = append(nodes, []any{d.ID, d.Applied, d.Digest, d.Reason})
 			}
 			err = a.show(&streamSink{out: a.stdout}, answer, func(w io.Writer) error {
-				return errors.Join(table{{"digests", answer.Agreement}}.write(w), nodes.write(w)) // aligned separately
+				return errors.Join(table{{"digests", answer.Agreement}}.write(w), nodes.write(w)) // two tables, so their columns align separately
 			})
 			if err == nil && answer.Agreement == "different" {
 				err = &hintError{

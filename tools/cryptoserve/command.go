@@ -19,8 +19,8 @@ func groupCommand(name, short string, commands []*cobra.Command) *cobra.Command 
 	return cmd
 }
 
-// completeCommand derives a command's argument validation from its Use line, reports validation failures as usage
-// errors and makes its duration flags accept days.
+// completeCommand applies the conventions that all commands share. It derives argument validation from the Use line,
+// reports validation failures as usage errors, and makes duration flags accept days, as in 7d.
 func completeCommand(cmd *cobra.Command) {
 	check := cmd.Args
 	if cmd.RunE == nil {

@@ -41,7 +41,7 @@ func (a *app) hashCommand() *cobra.Command {
 	return cmd
 }
 
-// maxRandomBytes is the limit for one request.
+// maxRandomBytes is the maximum number of random bytes that the server returns for one request.
 const maxRandomBytes = 65536
 
 func (a *app) randomCommand() *cobra.Command {

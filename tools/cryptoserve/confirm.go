@@ -38,8 +38,8 @@ func targetByLookup(find func(*client.Client, context.Context, string) (string, 
 // operationAnnotation is the cobra annotation that lists a command's destructive operations.
 const operationAnnotation = "takes"
 
-// requireConfirmation makes cmd confirm a destructive operation before it runs. If must is set, --yes is required when
-// there is no terminal.
+// requireConfirmation makes cmd ask for confirmation before it runs the destructive operation named act. Without a
+// terminal, the command runs unconfirmed, unless must is true, in which case it requires --yes.
 func (a *app) requireConfirmation(act string, must bool, target targetResolver, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.Annotations = map[string]string{operationAnnotation: act}
@@ -53,9 +53,9 @@ func (a *app) requireConfirmation(act string, must bool, target targetResolver, 
 	return cmd
 }
 
-// confirmOperation prints an operation's plan, the effects that the node predicts, and asks for confirmation. It
+// confirmOperation prints the effects that the node predicts for an operation (the plan) and asks for confirmation. It
 // attaches the plan's digest to the command's context, so that the server rejects the request if the effects have
-// changed since.
+// changed since they were printed.
 func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target targetResolver, args []string) error {
 	if yes, _ := cmd.Flags().GetBool("yes"); yes {
 		return nil
@@ -92,8 +92,8 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 	return nil
 }
 
-// levelTypeName is the lowest impact level of a planned operation at which the user must confirm by typing the target's
-// name.
+// levelTypeName is the lowest impact level (wire.ActPlan.Level) at which the user must confirm an operation by typing
+// the target's name.
 const levelTypeName = 2
 
 // plansUnsupported reports whether err comes from a node that is too old to preview operations. The error text that it

@@ -27,14 +27,16 @@ type connection struct {
 	ca     []byte             // PEM; nil means the system roots
 	token  client.TokenSource // nil means unauthenticated
 	saved  bool               // token comes from the saved session
-	// tokens is the path of an application token file that is refreshed automatically. It replaces token.
+	// tokens is the path of an application token file, whose tokens are refreshed automatically. If it is set, the
+	// token field is not used.
 	tokens string
 	// local is set when the server is the node on this host, which is then reached directly.
 	local *wire.SetupAccess
 }
 
-// connection resolves the connection from flags, then the environment, then the saved session, and falls back to the
-// local node. The saved token and CA are used only for the saved server.
+// connection determines the server, CA and token to use. Flags take precedence over the environment, which takes
+// precedence over the saved session. If none of them names a server, the node on this host is used. The saved token and
+// CA are used only with the server that they were saved for.
 func (a *app) connection(withToken bool) (connection, error) {
 	a.scrubHome()
 	c := connection{server: cmp.Or(a.server, a.getenv("CRYPTOSERVE_SERVER"))}
@@ -117,9 +119,9 @@ func (a *app) connect(to connection) (*client.Client, error) {
 	return c.WithToken(tokens), nil
 }
 
-// token reads the access token from --token-file, CRYPTOSERVE_TOKEN or CRYPTOSERVE_TOKEN_FILE, in that order. For an
-// application token file it returns the path instead. Errors never include the path, which could be a token passed by
-// mistake.
+// token reads the access token from --token-file, CRYPTOSERVE_TOKEN or CRYPTOSERVE_TOKEN_FILE, in that order. If the
+// file is an application token file, it returns the file's path in tokens instead. Errors never include the path,
+// because the user may have passed a token in its place by mistake.
 func (a *app) token() (token client.TokenSource, tokens string, err error) {
 	name, from := a.tokenFile, "--token-file"
 	if name == "" {

@@ -172,7 +172,7 @@ the algorithm policy. --enforcement controls what happens when a request violate
 				RotateAfter: o.RotateAfter, SelfService: o.SelfService, ClientKeySeconds: o.ClientKeySeconds,
 			}
 			if slices.ContainsFunc(algorithmPolicyFlags, cmd.Flags().Changed) {
-				o.policy.AllowedAlgorithms = append([]string{}, o.policy.AllowedAlgorithms...) // never null
+				o.policy.AllowedAlgorithms = append([]string{}, o.policy.AllowedAlgorithms...) // encode as [] rather than null
 				req.AlgorithmPolicy = &o.policy
 			}
 			if cmd.Flags().Changed("consistency") {

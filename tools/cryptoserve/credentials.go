@@ -18,7 +18,7 @@ import (
 // credentialsBytes limits the size of a credentials file, which holds a CA and a token.
 const credentialsBytes = caFileBytes + tokenFileBytes
 
-// store returns the credential directory. Its Dir is empty if the environment names none.
+// store returns the directory of saved credentials. Its Dir is empty if neither $CRYPTOSERVE_HOME nor $HOME is set.
 func (a *app) store() credentials.Store {
 	return credentials.Locate(a.getenv(credentials.HomeVariable), a.getenv("HOME"))
 }
@@ -45,8 +45,8 @@ func (a *app) loadSession() (*credentials.Session, error) {
 	return session, nil
 }
 
-// scrubHome removes secrets from the "ca" member of the saved session and of the application token files, once per
-// process. Previous versions copied the whole --ca file into that member, including any secrets in the file.
+// scrubHome removes secrets from the "ca" field of the saved session and of the application token files, once per
+// process. Older releases of the CLI copied the whole --ca file into that field, including any secrets in the file.
 func (a *app) scrubHome() {
 	if a.scrubbed.Swap(true) {
 		return
@@ -97,9 +97,9 @@ func (a *app) hasExplicitToken() bool {
 	return cmp.Or(a.tokenFile, strings.TrimSpace(a.getenv("CRYPTOSERVE_TOKEN")), a.getenv("CRYPTOSERVE_TOKEN_FILE")) != ""
 }
 
-// saveForUpstreamSDK writes application tokens where the upstream SDK looks for them. It requests a separate refresh
-// token family for that SDK, which keeps reusing its first refresh token. In a shared family, that reuse would revoke
-// all tokens as soon as another client had used a newer refresh token.
+// saveForUpstreamSDK writes application tokens to the file that upstream CryptoServe's SDK reads. It requests separate
+// tokens for that SDK, because the SDK keeps reusing its first refresh token. If another client shared the tokens and
+// had moved on to a newer refresh token, the server would treat the reuse as theft and revoke them all.
 func (a *app) saveForUpstreamSDK(ctx context.Context, dir string, of credentials.App) error {
 	name := of.UpstreamFileName()
 	if name == "" {

@@ -86,8 +86,8 @@ func parseRange(s string) (*byteRange, error) {
 	}
 }
 
-// isBinaryCiphertext reports whether head starts a binary frame or stream: a two-byte header length followed by a JSON
-// header that begins with the version.
+// isBinaryCiphertext reports whether head is the start of a binary (not base64-encoded) ciphertext: a two-byte header
+// length followed by a JSON header that begins with the format version.
 func isBinaryCiphertext(head []byte) bool {
 	return len(head) > 2 && bytes.HasPrefix(head[2:], []byte(`{"v":`))
 }
@@ -103,7 +103,7 @@ func isStream(ciphertext []byte) bool {
 
 // isTranscodedStream reports whether head is a binary ciphertext that was corrupted by a text encoding conversion.
 func isTranscodedStream(head []byte) bool {
-	const around = 16 // room for a byte order mark and the transcoded header length
+	const around = 16 // bytes that may precede the JSON: a BOM and the transcoded length
 	text := bytes.ReplaceAll(head[:min(len(head), 4*around)], []byte{0}, nil)
 	at := bytes.Index(text, []byte(`{"v":`))
 	return at > 0 && at <= around && bytes.ContainsFunc(text[:at], func(r rune) bool { return r > unicode.MaxASCII })

@@ -18,7 +18,7 @@ func (v durationValue) Set(text string) error {
 	return v.Value.Set(d.String())
 }
 
-// acceptDays wraps every duration flag of a set.
+// acceptDays makes every duration flag in flags accept days, as in 7d.
 func acceptDays(flags *pflag.FlagSet) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Value.Type() == "duration" {

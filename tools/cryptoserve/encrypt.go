@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// frameBytes is the largest input that is encrypted as a single frame. Larger inputs are streamed.
+	// frameBytes is the largest input that is encrypted in a single JSON request, producing one ciphertext frame.
+	// Larger inputs use the streaming format.
 	frameBytes = 8 << 20
 	// requestBytes is the largest plaintext that fits in a 16 MiB JSON request after base64 encoding.
 	requestBytes = 11 << 20
@@ -28,7 +29,7 @@ type cryptoOptions struct {
 	aad        bytesOption
 	associated []byte // value of aad
 	quiet      bool
-	// These override the context's algorithm when encrypting a single frame.
+	// algorithm and usage override the context's default algorithm. They cannot be used with streams.
 	algorithm, usage string
 }
 

@@ -71,7 +71,7 @@ func exitCode(err error) int {
 		}
 		return exitError
 	case errors.As(err, &certificate):
-		return exitError // the node is reachable, so retrying will not help
+		return exitError // not exitNotReady: retrying cannot fix a certificate error
 	case errors.As(err, &connect), errors.Is(err, errNotReady), errors.Is(err, errUnhealthy), errors.Is(err, context.DeadlineExceeded):
 		return exitNotReady
 	case errors.Is(err, client.ErrNoToken):

@@ -11,7 +11,8 @@ import (
 // the file system supports that.
 type fileSink struct{ *atomicfile.File }
 
-// newFileSink starts a file of mode 0600. Unless it is private, it inherits the mode and owner of the file it replaces.
+// newFileSink starts writing a file that Commit creates or replaces. A new file has mode 0600. A replacement keeps the
+// mode and owner of the old file, unless private is true.
 func newFileSink(name string, private bool) (*fileSink, error) {
 	f, err := atomicfile.New(name, atomicfile.Options{Unnamed: true, Inherit: !private})
 	if err != nil {

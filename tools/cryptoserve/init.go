@@ -76,7 +76,7 @@ every secret. Secrets are shown only once. If the command is interrupted, run it
 				return err
 			}
 			typed := ""
-			if answers == "" { // include interactive answers in the record
+			if answers == "" { // save the typed answers in the setup record
 				text, err := yaml.Marshal(in)
 				if err != nil {
 					return err
@@ -138,11 +138,13 @@ func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wi
 	})
 }
 
-// shareCountPattern matches a custodians setting that asks setup to generate shares, such as "3 of 5".
+// shareCountPattern matches a "custodians" setup answer, such as "3 of 5", that asks the node to generate recovery
+// shares.
 var shareCountPattern = regexp.MustCompile(`^\d+ of (\d+)$`)
 
-// readCeremony checks whether in.Custodians names the output file of a recovery key ceremony. If so, it replaces the
-// name with the ceremony data from that file. Any recovery shares in the file are left out, so they are never sent.
+// readCeremony checks whether in.Custodians is the path of a file written by a recovery key ceremony (ceremony.pem). If
+// so, it replaces the path with the ceremony's PEM block from that file. Any recovery shares in the file are left out,
+// so they are never sent to the node.
 func readCeremony(in *wire.FirstRun) error {
 	name := in.Custodians
 	if name == "" || name == wire.NoCustodians || strings.Contains(name, "\n") || shareCountPattern.MatchString(name) {

@@ -87,7 +87,8 @@ func decodeText(text []byte) ([]byte, error) {
 	return userfile.Base64(text, "ciphertext", "signature", "mac")
 }
 
-// inputSource is an input of any size whose first bytes have been read.
+// inputSource is an input file or pipe of any size. Its first bytes have been read into head, so that its format can be
+// detected.
 type inputSource struct {
 	head  []byte   // bytes read so far
 	whole bool     // head is the entire input

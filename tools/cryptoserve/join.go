@@ -78,7 +78,7 @@ func (a *app) joinSettings(
 	}
 	in, err := a.interview(cmd.Context(), questions, func(ctx context.Context, in wire.FirstRun) error {
 		req.Config = in.Config
-		_, err := c.JoinCluster(ctx, req) // validates before it starts; awaitJoin then follows the same join
+		_, err := c.JoinCluster(ctx, req) // validates the settings, then starts the join that awaitJoin polls
 		return err
 	})
 	return in.Config, err

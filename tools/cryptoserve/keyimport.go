@@ -25,7 +25,8 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// keyFileBytes limits a key file to keywrap.MaxKey bytes in PEM encoding, plus some surrounding text.
+// keyFileBytes is the maximum size of a key file to import. It fits the largest importable key (keywrap.MaxKey) in PEM
+// encoding, plus some surrounding text.
 const keyFileBytes = 16 << 10
 
 func (a *app) keyImportCommand() *cobra.Command {
@@ -66,8 +67,8 @@ restricted to one hash function signs only with that function.`,
 	return cmd
 }
 
-// importKey has the appliance generate a wrapping key pair, wraps the key in file under its public key, and uploads the
-// result. If the import fails, importKey deletes the wrapping key pair immediately.
+// importKey has the appliance generate a temporary key pair, wraps the key from file under that pair's public key, and
+// uploads the result. If the import fails, importKey deletes the temporary key pair immediately.
 func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, file, public string) (wire.Key, error) {
 	key, err := a.read(ctx, file, keyFileBytes)
 	if err != nil {
@@ -94,7 +95,7 @@ func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateK
 		imported, err = c.ImportKey(ctx, pair.ImportID, wire.ImportKeyRequest{CreateKeyRequest: spec, WrappedKey: wrapped, PublicKey: public})
 	}
 	if err != nil {
-		_ = c.DropImport(ctx, pair.ImportID) // otherwise it expires
+		_ = c.DropImport(ctx, pair.ImportID) // best effort: the key pair expires anyway
 		return wire.Key{}, err
 	}
 	return imported, nil
@@ -121,9 +122,9 @@ func pkcs8(file []byte) ([]byte, error) {
 	return file[:n], nil
 }
 
-// publicPEM returns the public key of a PKCS#8 elliptic-curve or RSA-PSS private key, and "" for other keys. The HSM
-// cannot fully derive the public key for these two types. An RSA-PSS key, for example, stores its restrictions in the
-// algorithm identifier (RFC 4055 section 1.2).
+// publicPEM returns the public key, in PEM, of a PKCS#8 elliptic-curve or RSA-PSS private key, and "" for other keys.
+// For these two types the public key must be sent with an import, because the HSM cannot fully derive it. An RSA-PSS
+// key, for example, stores its restrictions in the algorithm identifier (RFC 4055 section 1.2).
 func publicPEM(key []byte) string {
 	if spki := pssPublic(key); spki != nil {
 		return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}))
@@ -180,7 +181,7 @@ func pssPublic(key []byte) []byte {
 // idPSS is id-RSASSA-PSS.
 var idPSS = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 10}
 
-// wrapForImport wraps key under the public key of an import.
+// wrapForImport wraps key under the temporary RSA public key that the appliance generated for this import.
 func wrapForImport(pair wire.ImportResponse, key []byte) ([]byte, error) {
 	block, _ := pem.Decode([]byte(pair.PublicKey))
 	if block == nil {

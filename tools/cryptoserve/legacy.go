@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// legacyRowsPerRequest and legacyBytes limit one request. The server accepts 1,000 keys and 1 MiB of JSON.
+	// legacyRowsPerRequest and legacyBytes are the number of keys and the approximate number of bytes at which an
+	// import request is sent. The server accepts 1,000 keys and 1 MiB of JSON.
 	legacyRowsPerRequest = 1000
 	legacyBytes          = 512 << 10
 	// masterBytes limits the length of the master key string and the salt.
@@ -35,8 +36,9 @@ type legacyImport struct {
 	keys, checks         []string
 	dryRun               bool
 
-	// master is the upstream master key, derived from the master key string and salt. defaultMaster is derived from the
-	// same string and upstream's default salt, to detect a wrong salt. Both are nil with --master-number.
+	// master is upstream CryptoServe's master key, derived from the master key string and the salt that the user
+	// supplied. defaultMaster is derived from the same string and upstream's default salt; it is used to detect that
+	// the user supplied the wrong salt. Both are nil with --master-number.
 	master, defaultMaster *upstream.Master
 }
 
@@ -123,7 +125,7 @@ func (a *app) readLegacyMaster(ctx context.Context, in *legacyImport) error {
 	return nil
 }
 
-// legacySurvey summarizes the first pass over the key files.
+// legacySurvey summarizes the exported key files, which are read and checked once before anything is imported.
 type legacySurvey struct {
 	contexts map[string]int // row count per context
 	versions int
@@ -205,8 +207,8 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	return found, nil
 }
 
-// verifyMasterKey returns an error if the key in row does not belong to the given master key. If it would match with
-// upstream's default salt, the error's hint says so.
+// verifyMasterKey returns an error if the key in row was not derived from or encrypted under in.master. If the key
+// would match with upstream CryptoServe's default salt, the error's hint says so.
 func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Ciphertext, found *legacySurvey) error {
 	with := func(m *upstream.Master) (upstream.Verdict, error) {
 		if row.pair != nil {
@@ -306,7 +308,7 @@ func (a *app) requireLegacyContexts(ctx context.Context, c *client.Client, found
 	missing := slices.Sorted(maps.Keys(found.contexts))
 	for _, name := range missing {
 		word := name
-		if !shellSafePattern.MatchString(name) { // untrusted input that may be pasted into a shell
+		if !shellSafePattern.MatchString(name) { // the name is untrusted, and the command may be pasted into a shell
 			word = "NAME"
 		}
 		a.note("context %s is missing (used by %d keys); run 'cryptoserve context create %s'", stripControlChars(name), found.contexts[name], word)
@@ -375,8 +377,8 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 	return total, err
 }
 
-// importLegacyBatch sends one batch of keys. If req does not yet have the number of an imported master key, the batch
-// includes the wrapped master key.
+// importLegacyBatch sends one batch of keys. If req.Master is zero, the upstream master key has not been imported yet,
+// so importLegacyBatch wraps it and includes it in the request.
 func (a *app) importLegacyBatch(
 	ctx context.Context, c *client.Client, req wire.LegacyImportRequest, master *upstream.Master,
 ) (wire.LegacyImportResponse, error) {

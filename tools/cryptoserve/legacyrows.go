@@ -119,7 +119,7 @@ func (r *rowReader) csv(ctx context.Context, in *bufio.Reader) error {
 	}
 }
 
-// json treats every object with at least one scalar member as a row, at any depth.
+// json reads rows from JSON input. Every object that has at least one scalar field counts as a row, at any depth.
 func (r *rowReader) json(ctx context.Context, in io.Reader) error {
 	decoder := jsontext.NewDecoder(in, jsontext.AllowDuplicateNames(true))
 	var column string
@@ -159,8 +159,9 @@ func (r *rowReader) json(ctx context.Context, in io.Reader) error {
 	}
 }
 
-// parseLegacyRow parses a row with upstream database or API column names and ignores other columns. It returns a zero
-// row for signing keys, which never encrypted anything.
+// parseLegacyRow parses a row exported from upstream CryptoServe. It accepts the column names of both upstream's
+// database and its API, and ignores other columns. It returns a zero row for a signing key, which is skipped because it
+// never encrypted anything.
 func parseLegacyRow(values map[string]string) (legacyRow, error) {
 	column := func(names ...string) string {
 		for _, name := range names {

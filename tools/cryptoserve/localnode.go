@@ -60,7 +60,8 @@ func (a *app) localConnection() (connection, error) {
 	return connection{server: access.Server, ca: client.Certificates([]byte(access.Certificate)), local: &access}, nil
 }
 
-// noServerError explains why a command without a server could not use the local node either.
+// noServerError returns the error for a command that has no server configured and could not connect to the node on this
+// host either. local is the reason that the local connection failed.
 func noServerError(local error) error {
 	hint := "add --server https://HOST:8443, or set CRYPTOSERVE_SERVER"
 	if errors.Is(local, fs.ErrPermission) {
@@ -87,9 +88,9 @@ func (a *app) nodeState(ctx context.Context, to connection) (wire.State, error) 
 	return state, err
 }
 
-// setupClient returns a client for the node that wrote a setup.json, with the file's setup code as the token. It first
-// tries a direct connection to the node on this host. If that fails, the file may have been copied from another host,
-// so the client uses the URL in the file.
+// setupClient returns a client for the node that a setup.json file describes, using the file's setup code as the token.
+// It first tries a direct connection to the node on this host. If that fails, the file may have been copied from
+// another host, so the client uses the URL in the file.
 func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*client.Client, error) {
 	config := client.Config{
 		Server: access.Server, CA: []byte(access.Certificate), UserAgent: "cryptoserve/" + version, Timeout: setupTimeout,
@@ -106,8 +107,9 @@ func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*clien
 	return client.New(config)
 }
 
-// awaitUnsealed waits until the node that wrote the setup.json at path setup is serving. If known is not nil, it is
-// used to reach the node until the node updates the file. A copy of the file on another host is never updated.
+// awaitUnsealed waits until a node is serving requests. setup is the path of the node's setup.json, which the node
+// rewrites once it has started. Until then, known, if not nil, supplies the address and certificate for reaching the
+// node. That matters when setup.json was copied from another host, because the copy is never updated.
 func (a *app) awaitUnsealed(ctx context.Context, setup string, known *wire.SetupAccess) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()

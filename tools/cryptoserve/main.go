@@ -76,8 +76,8 @@ type app struct {
 	timeout                   time.Duration
 	setup                     string // --setup of status and doctor
 
-	scrubbed atomic.Bool // see scrubHome
-	warned   sync.Map    // see warnOnce
+	scrubbed atomic.Bool // scrubHome has run
+	warned   sync.Map    // warnings that warnOnce has already printed
 }
 
 // run executes one command line and returns the process exit code.

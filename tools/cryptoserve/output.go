@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// sink is the destination of a result. Output becomes visible on Commit, except that a streamSink flushes early once
-// its buffer is full.
+// sink is the destination of a command's result. Output normally becomes visible only on Commit. The exception is a
+// streamSink, which starts writing earlier once its buffer is full.
 type sink interface {
 	io.Writer
 	Commit() error
@@ -68,7 +68,7 @@ func (a *app) openOutput(name string) (sink, error) {
 // followLinks resolves name and reports whether its last element is a symbolic link. File descriptor links in /proc are
 // not followed, because their targets may not be paths.
 func followLinks(name string) (place string, linked bool, err error) {
-	const most = 40 // the Linux limit
+	const most = 40 // maximum number of links to follow, as in Linux
 	for range most {
 		folder, err := filepath.EvalSymlinks(filepath.Dir(name))
 		if err != nil {
@@ -80,7 +80,7 @@ func followLinks(name string) (place string, linked bool, err error) {
 		name = filepath.Join(folder, filepath.Base(name))
 		to, err := os.Readlink(name)
 		if err != nil || procFDPattern.MatchString(name) {
-			return name, linked, nil // not a link to follow
+			return name, linked, nil // not a symbolic link, or a file descriptor link
 		}
 		if !filepath.IsAbs(to) {
 			to = filepath.Join(folder, to)
@@ -93,8 +93,8 @@ func followLinks(name string) (place string, linked bool, err error) {
 // procFDPattern matches the paths of a process's open file descriptors.
 var procFDPattern = regexp.MustCompile(`^(/proc/[0-9]+/fd|/dev/fd)/([0-9]+)$`)
 
-// descriptor returns the file descriptor of this process that place refers to, or -1. /dev/stdout resolves to such a
-// path.
+// descriptor returns the number of this process's file descriptor that a path such as /proc/PID/fd/1 refers to, or -1
+// for any other path. /dev/stdout resolves to such a path.
 func descriptor(place string) int {
 	m := procFDPattern.FindStringSubmatch(place)
 	if m == nil || strings.HasPrefix(m[1], "/proc") && m[1] != fmt.Sprintf("/proc/%d/fd", os.Getpid()) {

@@ -114,8 +114,8 @@ func (a *app) password(ctx context.Context, file string, repeat bool) (string, e
 	return string(password), nil
 }
 
-// newPassword reads a new login password. It rejects leading or trailing white space, which the user would not know to
-// type.
+// newPassword reads a new login password. It rejects leading or trailing white space, which is usually accidental and
+// which the user would not know to type at login.
 func (a *app) newPassword(ctx context.Context, file string) (string, error) {
 	password, err := a.password(ctx, file, true)
 	if err == nil {

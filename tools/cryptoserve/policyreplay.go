@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// policyFileBytes limits a policy file. It exceeds the size of any valid policy.
+// policyFileBytes is the maximum size of a policy file. It is larger than any valid policy.
 const policyFileBytes = 64 << 10
 
 func (a *app) policyReplayCommand() *cobra.Command {

@@ -21,8 +21,8 @@ type progressBar struct {
 	left int64 // remaining units; negative if unknown
 }
 
-// newProgressBar returns a progress bar for about size bytes, or -1 if the size is unknown. It is displayed only on a
-// terminal.
+// newProgressBar returns a progress bar for a transfer of about size bytes. Pass -1 if the size is unknown. The bar is
+// displayed only on a terminal.
 func (a *app) newProgressBar(quiet bool, what string, size int64) *progressBar {
 	if quiet || !isTerminal(a.stderr) {
 		return &progressBar{}
@@ -42,7 +42,7 @@ func progressBarOn(w io.Writer, what string, size int64, more ...progressbar.Opt
 	return &progressBar{left: size, bar: progressbar.NewOptions64(size, append([]progressbar.Option{
 		progressbar.OptionSetWriter(w), progressbar.OptionSetDescription(what), progressbar.OptionShowBytes(true),
 		progressbar.OptionThrottle(100 * time.Millisecond), progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(30),
-		// An automatic spinner runs in a goroutine that would keep drawing after finish.
+		// Disable the automatic spinner, whose goroutine would keep drawing after finish is called.
 		progressbar.OptionSetSpinnerChangeInterval(0),
 	}, more...)...)}
 }

@@ -30,7 +30,7 @@ func withArgs[A, B, T any](
 	return func(c *client.Client, ctx context.Context) (T, error) { return request(c, ctx, first, second) }
 }
 
-// byID adapts a request that takes an ID to accept any name that find can resolve.
+// byID wraps a request that takes an ID so that it also accepts a name, which find resolves to the ID.
 func byID[T any](
 	find func(c *client.Client, ctx context.Context, named string) (id string, err error),
 	request func(*client.Client, context.Context, string) (T, error),

@@ -108,7 +108,8 @@ func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) err
 	return nil
 }
 
-// frame rewraps the file if it is a single binary frame and reports whether it was.
+// frame rewraps the named file if it holds a single binary ciphertext, and reports whether it did. Other files are
+// rewrapped line by line.
 func (r *rewrapJob) frame(ctx context.Context, name string) (bool, error) {
 	f, err := userfile.Open(ctx, name)
 	if err != nil {

@@ -40,14 +40,14 @@ const (
 	maxShares = 255
 )
 
-// openRecordDir checks before setup that dir can hold the setup record. It writes and removes a placeholder for every
-// file that the setup answers in would produce.
+// openRecordDir checks, before setup starts, that dir can hold the setup record. It writes and then removes a
+// placeholder for every file that the setup request would produce.
 func (a *app) openRecordDir(dir string, in *wire.FirstRun) (*recordDir, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory %s: %w", dir, withoutPath(err))
 	}
 	expected := wire.FirstRunRecord{Invitation: "placeholder"}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(in.Owners))) { // the node reports duplicates
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(in.Owners))) { // skip duplicate names; the node rejects them
 		expected.Owners = append(expected.Owners, wire.FirstOwner{Name: name})
 	}
 	if numbers := shareCountPattern.FindStringSubmatch(in.Custodians); numbers != nil {
@@ -63,7 +63,8 @@ func (a *app) openRecordDir(dir string, in *wire.FirstRun) (*recordDir, error) {
 	return d, d.create(parts)
 }
 
-// recordParts splits a setup record into files.
+// recordParts splits a setup record into one file per recipient. typed holds the answers of an interactive setup as
+// YAML, or is empty.
 func recordParts(r *wire.FirstRunRecord, typed string) []recordPart {
 	public := withoutRecordSecrets(r)
 	parts := []recordPart{
@@ -116,7 +117,8 @@ func (d *recordDir) create(parts []recordPart) error {
 	if err := atomicfile.SyncDir(d.dir); err != nil {
 		return fmt.Errorf("sync %s: %w", d.dir, withoutPath(err))
 	}
-	// The directory itself may be new. Its parent need not be readable, so this is best effort.
+	// Also sync the parent, because the directory itself may be new. This is best effort, because the parent may not be
+	// readable.
 	_ = atomicfile.SyncDir(filepath.Join(d.dir, ".."))
 	return nil
 }
@@ -142,7 +144,7 @@ func (d *recordDir) Done(r *wire.FirstRunRecord) error {
 
 func (d *recordDir) Discard() {
 	for _, path := range d.created {
-		_ = os.Remove(path) // the next init reports a file that is left
+		_ = os.Remove(path) // best effort: the next init reports any leftover file
 	}
 	d.created = nil
 }

@@ -9,11 +9,12 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// recordOutput is where init delivers the setup record. It is opened before the node is provisioned.
+// recordOutput is the destination of the setup record, which holds a new cluster's initial passwords and recovery
+// shares. The init command opens it before provisioning the node.
 type recordOutput interface {
 	// Write stores the record durably. typed holds the answers of an interactive setup as YAML, or is empty.
 	Write(r *wire.FirstRunRecord, typed string) error
-	// Done tells the operator what to do next, once the node has accepted the record.
+	// Done tells the operator what to do next. It is called after the node has confirmed the setup.
 	Done(r *wire.FirstRunRecord) error
 	// Discard removes the record after a failed setup.
 	Discard()
@@ -52,7 +53,7 @@ func recordText(r *wire.FirstRunRecord, typed string) string {
 	for _, o := range r.Owners {
 		row := []any{"owner", o.Name}
 		if o.Password != "" {
-			row = append(row, "first password "+o.Password) // matched by credentials.Scrub and scripts
+			row = append(row, "first password "+o.Password) // do not reword: credentials.Scrub and scripts match this text
 		}
 		view = append(view, row)
 	}

@@ -72,7 +72,8 @@ func (a *app) print(answer any, people table) error {
 	return a.show(&streamSink{out: a.stdout}, answer, people.write)
 }
 
-// show writes answer to out as JSON if --output json is set, or else calls otherwise. It then commits out.
+// show writes a result to out and commits it. With --output json it writes answer as JSON; without, it calls the
+// otherwise function to write the result.
 func (a *app) show(out sink, answer any, otherwise func(io.Writer) error) error {
 	var err error
 	if a.output == outputJSON {

@@ -122,8 +122,9 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 	}
 }
 
-// restartBlocker returns the reason why no node can safely restart now, or "" if there is none. A node whose installed
-// version is unknown blocks the upgrade only if it is one of the nodes to be upgraded.
+// restartBlocker returns the reason why no node can safely restart now, or "" if there is none. only is the ID of the
+// single node to upgrade, or empty for all. A node that does not report its installed version blocks the upgrade only
+// if that node is to be upgraded.
 func restartBlocker(s *wire.Cluster, only string) string {
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -166,7 +167,7 @@ func nextOutdatedNode(s *wire.Cluster, only string) (next *wire.ClusterMember) {
 // upgradeLocal upgrades the node on this host.
 func (u *upgrade) upgradeLocal(ctx context.Context, socket string) error {
 	var before wire.State
-	_ = callHostSocket(ctx, socket, http.MethodGet, "/state", nil, &before) // the next request reports a failure
+	_ = callHostSocket(ctx, socket, http.MethodGet, "/state", nil, &before) // on error, the request below reports it
 	closed := before.State == wire.StateSealed || before.State == wire.StateUnprovisioned
 	reached := false
 	for {

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// ItemReference is the caller's label for a batch item and the member that carried it: "reference", or "id" for
-// upstream CryptoServe clients.
+// ItemReference is the caller's label for a batch item, which the response echoes. Member is the JSON field that held
+// the label: "reference", or "id" for upstream CryptoServe clients.
 type ItemReference struct {
 	Member string
 	Text   []byte

@@ -26,8 +26,8 @@ type wireField struct {
 // wireFieldCache maps each wire type (reflect.Type) to its members ([]wireField).
 var wireFieldCache sync.Map
 
-// wireFieldsOf returns the members of a wire type, those of embedded types included. A member is required unless its
-// tag lets it be omitted.
+// wireFieldsOf returns the JSON members of a request struct type, including those of embedded structs. A member is
+// required unless its tag has omitempty or omitzero.
 func wireFieldsOf(t reflect.Type) []wireField {
 	if known, ok := wireFieldCache.Load(t); ok {
 		return known.([]wireField)
@@ -44,11 +44,11 @@ func wireFieldsOf(t reflect.Type) []wireField {
 	return list
 }
 
-// maxLengths maps member names to their maximum string length, in characters as OpenAPI counts them. Unlisted members
-// are limited to MaxNameLength. Zero means that only the body size limit applies.
+// maxLengths maps JSON member names to their maximum string length in Unicode characters, the unit that OpenAPI uses.
+// Unlisted members are limited to MaxNameLength. Zero means that only the body size limit applies.
 var maxLengths = map[string]int{
-	"description":         iam.ApplicationDescriptionMax, // the longest; the engine checks shorter limits
-	"name":                directory.ApplicationNameMax,  // likewise
+	"description":         iam.ApplicationDescriptionMax, // largest limit for this name; the engine checks the others
+	"name":                directory.ApplicationNameMax,  // largest limit for this name
 	"app_name":            directory.ApplicationNameMax,
 	"owner_email":         directory.EmailMax,
 	"access_token":        auth.MaxTokenBytes,
@@ -68,12 +68,12 @@ var maxLengths = map[string]int{
 	"public_key":          8 << 10,
 	"peer_public_key_pem": 8 << 10,
 	"fingerprint":         128,
-	"after":               4 << 10, // the cursor holds a position per node
+	"after":               4 << 10, // an audit log cursor holds a position for each node
 }
 
-// DecodeInto decodes body into the wire type that to points to. It may modify body. It returns the same errors as
-// DecodeFields, naming nested fields by path, such as keys[2].version. Decoded byte strings point into a buffer that
-// the decoder owns and Wipe zeroizes.
+// DecodeInto decodes body into to, which must point to a request struct of package wire. It may modify body. It returns
+// the same errors as DecodeFields, naming nested fields by path, such as keys[2].version. Decoded byte strings point
+// into a buffer that the decoder owns and Wipe zeroizes.
 func (d *Decoder) DecodeInto(body []byte, to any) error {
 	if err := d.begin(body); err != nil {
 		return err

@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// MaxRetainedBytes is the capacity of the largest buffer that a pooled request object keeps for its next request. A
-	// slow client can keep that buffer in use, so the size must not exceed the memory quota that every request reserves
-	// (quota.RequestBytes).
+	// MaxRetainedBytes is the capacity of the largest buffer that a pooled request object keeps for its next request.
+	// It must not exceed quota.RequestBytes, the memory that every request reserves. Otherwise a slow client could tie
+	// up more memory than its quota accounts for.
 	MaxRetainedBytes = 16 << 10
 	// MaxPooledBytes is the capacity of the largest buffer that is returned to the shared buffer pools. Larger buffers
 	// are not reused.

@@ -41,7 +41,7 @@ const maxFields = 5
 type Value struct {
 	present bool
 	Text    string
-	Bytes   []byte // valid until the exchange ends
+	Bytes   []byte // valid until Decoder.Wipe is called
 }
 
 // Decoder decodes JSON objects strictly. It rejects unknown and duplicate members, names in the wrong case, null for a
@@ -81,7 +81,7 @@ func (d *Decoder) DecodeFields(body []byte, fields []Field) error {
 func (d *Decoder) begin(body []byte) error {
 	d.source = *bytes.NewBuffer(body)
 	d.reader.Reset(&d.source)
-	// Decoded byte strings are shorter than their encoding, so an arena as large as the body holds them all without
+	// Decoded byte strings are shorter than their encoding, so a buffer as large as the body holds them all without
 	// being reallocated.
 	d.arena = Grow(d.arena, len(body))
 
@@ -180,7 +180,8 @@ func (d *Decoder) storeSecret(content []byte) []byte {
 	return d.arena[start:len(d.arena):len(d.arena)]
 }
 
-// expect checks the kind of the next value. called describes that kind for the error message, such as "a string".
+// expect returns an error unless the next JSON value has the given kind. name is the field's name, and called describes
+// the kind for the error message, as in "a string".
 func (d *Decoder) expect(kind jsontext.Kind, name, called string) error {
 	switch d.reader.PeekKind() {
 	case kind:
@@ -207,7 +208,7 @@ func (d *Decoder) readString(name string) ([]byte, error) {
 	return d.unquote(quoted), nil
 }
 
-// readBytes decodes a base64 member into the arena.
+// readBytes reads a base64 string and decodes it into the decoder's buffer, d.arena.
 func (d *Decoder) readBytes(name string) ([]byte, error) {
 	content, err := d.readString(name)
 	if err != nil {
@@ -219,7 +220,7 @@ func (d *Decoder) readBytes(name string) ([]byte, error) {
 	return nil, InvalidField(name, NotBase64)
 }
 
-// decodeBase64 decodes base64 into the arena.
+// decodeBase64 decodes base64 into the decoder's buffer, d.arena. It returns false if content is invalid.
 func (d *Decoder) decodeBase64(content []byte) ([]byte, bool) {
 	start := len(d.arena)
 	end := start + Base64.DecodedLen(len(content))

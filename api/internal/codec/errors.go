@@ -19,7 +19,8 @@ const detailRequired = "is required"
 // Malformed returns the error for a body that is invalid as a whole.
 func Malformed(detail string) error { return fault.New(fault.Malformed, "api.body", detail) }
 
-// InvalidField returns the error for an invalid field. The detail completes a sentence that starts with the name.
+// InvalidField returns the error for an invalid request field. detail must read as a sentence after the field's name,
+// as in "is out of range".
 func InvalidField(name, detail string) error {
 	return &fault.Error{
 		Kind: fault.Malformed, Op: "api.body", Detail: "invalid request field",

@@ -11,7 +11,7 @@ const (
 	AlgorithmField
 )
 
-// MaxNameLength is the maximum length of a usage, an algorithm name and similar names.
+// MaxNameLength is the default maximum length of a text field, such as an algorithm name.
 const MaxNameLength = 64
 
 // EncryptFields describes wire.EncryptRequest.
@@ -23,7 +23,7 @@ var EncryptFields = []Field{
 	AlgorithmField:      {Name: "algorithm", Kind: Text, Max: MaxNameLength},
 }
 
-// DecryptFields describes wire.DecryptRequest, which rewrap also takes.
+// DecryptFields describes the fields of wire.DecryptRequest. Rewrap requests have the same fields.
 var DecryptFields = []Field{
 	DataField:           {Name: "ciphertext", Kind: Binary, Required: true},
 	ContextField:        {Name: "context", Kind: Text, Required: true, Max: directory.ContextNameMax},

@@ -52,7 +52,8 @@ func (l *listener) Accept() (net.Conn, error) {
 
 func (l *listener) Close() error { return l.close() }
 
-// Conn is an accepted connection. It reports its activity to its pool.
+// Conn is an accepted connection. It reports its activity to the connection quota pool, which uses that to choose an
+// idle connection to close when the quota is exhausted.
 type Conn struct {
 	net.Conn
 	Hold quota.Hold
@@ -69,7 +70,7 @@ func (c *Conn) AddBusy(n int) {
 	switch c.busy += n; c.busy {
 	case 0:
 		c.Hold.Waiting()
-	case n: // the first request has started
+	case n: // the count went from zero to one
 		c.Hold.Working()
 	}
 }
@@ -92,7 +93,7 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// evict closes the connection from another goroutine.
+// evict closes the connection when the quota pool needs room for another client. It is called from another goroutine.
 func (c *Conn) evict() { _ = c.Conn.Close() }
 
 // From returns the Conn beneath a TLS connection, or nil if the connection did not come from NewListener.

@@ -22,10 +22,10 @@ const stallThreshold = time.Second
 const fullSpoolTimeout = 5 * time.Second
 
 // ReadAhead is the request body of a stream. It reads directly from the connection as long as the client keeps reading
-// the response. If the client stalls, the rest of the body is spooled to disk and read from there.
+// the response. If the client stops reading, the rest of the body is buffered (spooled) on disk and read from there.
 //
-// The engine repeats its checks for each segment that it processes. Spooling the input rather than the output means
-// that each segment is checked just before it is sent, not long before.
+// The input is spooled rather than the output because the engine repeats its checks for each segment that it processes.
+// This way each segment is checked just before it is sent, not long before.
 type ReadAhead struct {
 	Source          io.Reader
 	Store           *spool.Store // nil disables read-ahead
@@ -49,7 +49,7 @@ type ReadAhead struct {
 // EOF reports whether Source has been read to its end.
 func (a *ReadAhead) EOF() bool { return a.eof.Load() }
 
-// SetEOF marks the body as fully read. It is for requests that have none.
+// SetEOF marks the body as fully read. Call it for a request that has no body.
 func (a *ReadAhead) SetEOF() { a.eof.Store(true) }
 
 // Full reports whether reading ahead has stopped because the spool has no space.
@@ -88,14 +88,15 @@ func (a *ReadAhead) WatchWrite() (done func()) {
 	return func() { a.stallTimer.Stop() }
 }
 
-// start begins reading ahead, unless the write has finished in the meantime.
+// start begins spooling the request body to disk. It does nothing if the stalled write to the client has completed in
+// the meantime.
 func (a *ReadAhead) start() {
 	a.mu.Lock()
 	if a.reading || a.closed || a.queue != nil || a.eof.Load() {
 		a.mu.Unlock()
 		return
 	}
-	_ = a.Pool.Acquire(&a.hold, &a.Owner, 0) // acquiring zero cannot fail; the hold grows with the queue
+	_ = a.Pool.Acquire(&a.hold, &a.Owner, 0) // reserving zero bytes cannot fail; the queue resizes the reservation
 	q, err := a.Store.Queue(a.hold.Resize)
 	if err != nil {
 		a.hold.Release()
@@ -140,7 +141,8 @@ func (a *ReadAhead) pump(q *spool.Queue) error {
 	}
 }
 
-// ErrStalled is the error for a client that does not read its response although the spool is full.
+// ErrStalled reports that a client keeps sending a stream without reading the response, and there is no more disk space
+// to buffer its request body.
 var ErrStalled = fault.New(fault.Malformed, "api.stream",
 	"the client is sending the stream without reading the response, and the node's spool is full; read while "+
 		"sending, as curl and the CryptoServe SDK do, or send a smaller stream")

@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// RequestIDs generates IDs that are unique across processes without reading random bytes each time: 8 random bytes per
-// process in hex, a hyphen, and a counter.
+// RequestIDs generates request IDs that are unique across processes. An ID is a prefix of 8 random bytes in hex, a
+// hyphen and a counter. The prefix is generated once, so no request has to read random bytes.
 type RequestIDs struct {
 	prefix string
 	count  *atomic.Uint64
@@ -34,7 +34,8 @@ func (ids RequestIDs) Next() string {
 // maxRequestIDLength is the maximum length of a client-supplied request ID.
 const maxRequestIDLength = 64
 
-// For returns the client's request ID if it is well-formed and does not look like a credential, or else a new one.
+// For returns the ID for a request. It uses the client's X-Request-Id header if the value is well-formed and does not
+// look like a credential, and generates a new ID otherwise.
 func (ids RequestIDs) For(r *http.Request) string {
 	if v := r.Header["X-Request-Id"]; len(v) == 1 && validRequestID(v[0]) && !redact.ContainsSecret(v[0]) {
 		return v[0]

@@ -9,11 +9,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPlanEntries limits how many entries of one kind are listed in a plan, the preview of an operation's effects. The
-// Count field still reports the full number.
+// maxPlanEntries is the maximum number of object names listed for one item of an incident plan (the preview of what an
+// incident response will do). The item's Count field still reports the full number.
 const maxPlanEntries = 100
 
-// IncidentPlan converts an incident plan to its wire type, for a response or a problem document.
+// IncidentPlan converts the list of an incident response's effects to its wire type. done reports that the effects have
+// been applied rather than only previewed.
 func IncidentPlan(p *incident.Plan, done bool) wire.IncidentPlan {
 	items := func(list []incident.Item) []wire.IncidentItem {
 		out := make([]wire.IncidentItem, 0, len(list))
@@ -29,7 +30,8 @@ func IncidentPlan(p *incident.Plan, done bool) wire.IncidentPlan {
 	}
 }
 
-// changedIncidentPlan returns the current incident plan if err reports that the plan has changed.
+// changedIncidentPlan returns the current effects of an incident response if err reports that they have changed since
+// the caller's preview. Otherwise it returns nil.
 func changedIncidentPlan(err error) *wire.IncidentPlan {
 	changed, ok := errors.AsType[*usecase.PlanChanged](err)
 	if !ok {
@@ -39,7 +41,7 @@ func changedIncidentPlan(err error) *wire.IncidentPlan {
 	return &plan
 }
 
-// OperationPlan converts the plan of a destructive operation to its wire type, for a response or a problem document.
+// OperationPlan converts a plan, the preview of a destructive operation's effects, to its wire type.
 func OperationPlan(p *impact.Plan) wire.ActPlan {
 	out := wire.ActPlan{
 		Act: p.Operation, Target: p.Target, Name: p.Name, Level: int(p.Level), Effects: make([]string, 0, len(p.Effects)),
@@ -51,7 +53,8 @@ func OperationPlan(p *impact.Plan) wire.ActPlan {
 	return out
 }
 
-// changedOperationPlan returns the current operation plan if err reports that the plan has changed.
+// changedOperationPlan returns the current effects of a destructive operation if err reports that they have changed
+// since the caller's preview. Otherwise it returns nil.
 func changedOperationPlan(err error) *wire.ActPlan {
 	changed, ok := errors.AsType[*impact.PlanChangedError](err)
 	if !ok {

@@ -79,7 +79,7 @@ func (e *httpError) Unwrap() error { return e.cause }
 
 // Errors that arise in HTTP handling, before a request reaches the engine.
 var (
-	// Released CLIs match this detail to detect an older server. Do not change it.
+	// Released CLIs match ErrNoRoute's message to detect an older server. Do not change the text.
 	ErrNoRoute  = fault.New(fault.NotFound, "api.route", "there is no such route")
 	ErrNoMethod = &httpError{
 		mapping{http.StatusMethodNotAllowed, "Method not allowed", ""}, "method-not-allowed",
