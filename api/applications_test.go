@@ -146,7 +146,7 @@ func TestRegister(t *testing.T) {
 	for i, c := range []struct{ contexts, message string }{
 		{`["user-pii"]`, "the application was registered"},
 		{`["user-pii"]`, exists},
-		{`["a","b"]`, exists + "; it has no grant for a, b; ask an administrator to grant access"},
+		{`["a","b"]`, exists + "; it has no grant for a, b; ask an administrator to grant the application access to these contexts"},
 	} {
 		a := f.do(t, "POST", registerPath, `{"app_name":"blog","contexts":`+c.contexts+`}`)
 		got := decodeResponse[wire.RegisterResponse](t, a, http.StatusOK)

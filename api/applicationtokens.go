@@ -185,7 +185,8 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 			"valid"
 	}
 	if len(found.Missing) > 0 {
-		resp.Message += "; it has no grant for " + strings.Join(found.Missing, ", ") + "; ask an administrator to grant access"
+		resp.Message += "; it has no grant for " + strings.Join(found.Missing, ", ") + "; ask an administrator to " +
+			"grant the application access to these contexts"
 	}
 	return x.respond(resp)
 }

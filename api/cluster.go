@@ -186,8 +186,8 @@ const joinAccessWarning = "the node will receive the cluster keys, so anyone wit
 
 // joinKeyWarning is shown to the operator who approves a join in which the cluster keys are wrapped under the joining
 // node's public key (the join key).
-const joinKeyWarning = "the cluster cannot verify that the join key is held in an HSM; the fingerprint only " +
-	"identifies the key, so confirm with the node's operator where it is stored"
+const joinKeyWarning = "the cluster cannot verify that the joining node's private key is held in an HSM; the " +
+	"fingerprint identifies the key but not its location, so ask the node's operator where the key is stored"
 
 func wireJoin(info fleet.JoinInfo) wire.Join {
 	j := info.Record

@@ -303,8 +303,8 @@ paths:
       operationId: dataKey
       summary: Generates a data key and encrypts it in a context
       description: >-
-        For client-side envelope encryption. Use the plaintext key, zeroize it, and store the frame. Decrypt the frame
-        to recover the key.
+        For client-side envelope encryption. Encrypt your data with the plaintext key, zeroize that key, and store the
+        encrypted key with the data. Use the decrypt operation to recover the key.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -369,11 +369,11 @@ paths:
       operationId: messageKey
       summary: Issues a message key for client-side encryption
       description: >-
-        For applications whose volume is too high to send each message to a node. A frame consists of the head, a random
-        12-byte nonce and the AES-GCM output. The associated data is the length and header from the head, followed by
-        the caller's associated data. The decrypt operation accepts these frames. The context must enable message keys
-        with client_key_seconds. The request is denied if the application has a decryption budget or a policy depends on
-        message size or time.
+        For applications whose volume is too high to send each message to a node. The client builds each ciphertext from
+        the response's head field, a random 12-byte nonce and the AES-GCM output. The AES-GCM associated data is the
+        length prefix and header contained in head, followed by the caller's associated data. The decrypt operation
+        accepts these ciphertexts. The context must enable message keys with client_key_seconds. The request is denied
+        if the application has a decryption budget or a policy depends on message size or time.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -406,8 +406,8 @@ paths:
       operationId: openMessageKey
       summary: Returns the message key for client-side decryption
       description: >-
-        All messages encrypted with one message key have the same head, so one request covers them all. Requires both
-        the encrypt and decrypt permissions, because the key can also encrypt.
+        All ciphertexts under one message key start with the same bytes (the head), so one request covers them all.
+        Requires both the encrypt and decrypt permissions, because the key can also encrypt.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -669,8 +669,8 @@ paths:
       operationId: keyEncrypt
       summary: Encrypts with a named key
       description: >-
-        Uses the public key, or a symmetric key inside the HSM. The ciphertext has the algorithm's standard encoding and
-        is not framed.
+        Uses the public key, or a symmetric key inside the HSM. The ciphertext has the algorithm's standard encoding,
+        without a CryptoServe header.
       tags: [keys in use]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -1818,7 +1818,7 @@ paths:
         - name: master
           in: path
           required: true
-          description: The number of the master key.
+          description: The number of the imported master key.
           schema: { type: integer, minimum: 1 }
       requestBody:
         required: false
@@ -1858,7 +1858,7 @@ paths:
         - name: master
           in: path
           required: true
-          description: The number of the master key.
+          description: The number of the imported master key.
           schema: { type: integer, minimum: 1 }
       requestBody:
         required: true
@@ -2762,7 +2762,9 @@ paths:
     post:
       operationId: signInWithPasskey
       summary: Signs in with a passkey
-      description: With confirm, the new session replaces the request's session and must belong to the same user.
+      description: >-
+        If the sign-in was started with confirm set, the new session replaces the request's session and must belong to
+        the same user.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -3940,7 +3942,7 @@ paths:
       description: >-
         Reports which successful requests would have violated the policy, and how many cannot be evaluated because an
         input is no longer available. Attributes missing from the audit log, such as an application's team, use their
-        current values. Each request runs for a few seconds, newest records first; pass after to continue.
+        current values. One call replays records for a few seconds, newest first, and returns a cursor for the rest.
       tags: [policies]
       x-roles: [admin, owner, auditor]
       x-states: [operational, degraded]
@@ -4606,7 +4608,7 @@ paths:
       summary: Replaces the tenant's settings
       description: >-
         Set revision to the revision that the change is based on. A rate of 0 means no limit. Operations that are not
-        listed require no approval.
+        listed in approvals require no approval.
       tags: [settings]
       x-roles: [owner]
       x-states: [operational, degraded]
@@ -4979,7 +4981,7 @@ paths:
             schema: { $ref: "#/components/schemas/Empty" }
       responses:
         "200":
-          description: The approval request.
+          description: The denied join request.
           headers: *audited
           content:
             application/json:
@@ -5036,8 +5038,9 @@ paths:
       operationId: confirmClock
       summary: Confirms that the node's clock is correct
       description: >-
-        Clears the finding `clock-untrusted` on the node that responds and on every node whose clock agrees with it. Scheduled
-        deletions keep their remaining waiting time. Returns 409 if the nodes' clocks differ by more than five minutes.
+        Clears the clock-untrusted status on the node that responds and on every node whose clock agrees with it.
+        Scheduled deletions keep their remaining waiting time. Returns 409 if the nodes' clocks differ by more than five
+        minutes.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5174,7 +5177,8 @@ paths:
       description: >-
         Applies to the responding node or another node. The node transfers leadership, finishes in-flight requests and
         restarts. Returns 503 if the cluster cannot tolerate losing a node, and 409 if the installed version cannot take
-        over. If the installed version is already running, nothing happens and `from` equals `to`.
+        over. If the installed version is already running, nothing happens, and the response's from and to fields are
+        equal.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5268,7 +5272,7 @@ paths:
       summary: Creates or activates a new CA for API certificates
       description: >-
         The first request creates the CA, while nodes keep serving certificates from the previous one. Once all clients
-        trust both CAs, send a second request with `use` to switch the nodes to the new CA.
+        trust both CAs, send a second request with use set to true to switch the nodes to the new CA.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5357,7 +5361,7 @@ paths:
       summary: Cancels the master key rotation in progress
       description: >-
         Nothing is encrypted under the new generation yet. The nodes delete the keys that the cluster created for it;
-        keys from a vendor utility stay. Requires cluster protocol version 4.
+        keys that were created with the HSM vendor's utility are not deleted. Requires cluster protocol version 4.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -5853,7 +5857,7 @@ components:
       description: The stream's algorithm.
       schema: { type: string }
     StreamFormat:
-      description: The stream's algorithm.
+      description: The stream's ciphertext format.
       schema: { type: string, pattern: "^[1-4]$" }
     StreamRewrap:
       description: The streaming equivalent of the rewrap response member.
@@ -6142,15 +6146,16 @@ components:
           type: string
           maxLength: 64
           description: >-
-            The default is derived from the layers. Without layers it is AES-256-GCM, or a hybrid classical and
-            post-quantum algorithm if quantum safety is required.
+            The default is derived from the data classification (layers). Without a classification it is AES-256-GCM, or
+            a hybrid classical and post-quantum algorithm if quantum safety is required.
         format: { type: integer, enum: [0, 3, 4], description: "The ciphertext format. If 0 or omitted, format 4 is used." }
         derivation: { type: string, enum: ["", salted, deterministic], description: The default is salted. }
         algorithm_policy: { $ref: "#/components/schemas/AlgorithmPolicy" }
         layers:
           $ref: "#/components/schemas/Layers"
           description: >-
-            Classifies the data. Other members of the request take precedence over what the layers resolve to.
+            Classifies the data. Settings given elsewhere in the request take precedence over the settings derived from
+            the classification.
         rotation_days: { $ref: "#/components/schemas/RotationDays" }
         rotate_after: { $ref: "#/components/schemas/RotateAfter" }
         self_service: { $ref: "#/components/schemas/SelfService" }
@@ -6173,7 +6178,7 @@ components:
         context: { $ref: "#/components/schemas/ContextName" }
         key_id: { $ref: "#/components/schemas/KeyID" }
         version: { type: integer, minimum: 2 }
-        previous_key_id: { $ref: "#/components/schemas/KeyID" }
+        previous_key_id: { $ref: "#/components/schemas/KeyID", description: The ID of the previously active key version. }
     BatchEncryptRequest:
       type: object
       description: A batch of at most 1,000 items and 16 MiB.
@@ -6210,7 +6215,7 @@ components:
           type: array
           items:
             type: object
-            description: The result of one item, either a ciphertext frame or an error.
+            description: The result of one item, either a ciphertext or an error.
             additionalProperties: false
             oneOf:
               - required: [ciphertext, algorithm, key_id, format]
@@ -6280,7 +6285,9 @@ components:
     GivenKeyID:
       type: string
       maxLength: 128
-      description: The ID of the key version to use. The default depends on the operation.
+      description: >-
+        The ID of the key version to use. If it is omitted, verification and decryption try each version, and other
+        operations use the active version.
     DataKeyRequest:
       type: object
       additionalProperties: false
@@ -6327,7 +6334,7 @@ components:
       required: [context, head]
       properties:
         context: { $ref: "#/components/schemas/ContextName" }
-        head: { $ref: "#/components/schemas/Binary", description: "The start of a frame, up to but excluding the nonce." }
+        head: { $ref: "#/components/schemas/Binary", description: "The first bytes of a ciphertext, up to but excluding the nonce." }
         messages: { $ref: "#/components/schemas/KeyMessages" }
     MessageKeyResponse:
       type: object
@@ -6338,13 +6345,13 @@ components:
       additionalProperties: false
       required: [key, algorithm, key_id, messages, seconds, warnings]
       properties:
-        head: { $ref: "#/components/schemas/Binary", description: The prefix of every frame. Present only for encryption keys. }
+        head: { $ref: "#/components/schemas/Binary", description: The bytes that start every ciphertext under this key. Present only if the key was requested for encryption. }
         key: { $ref: "#/components/schemas/Binary" }
         algorithm: { type: string }
         key_id: { $ref: "#/components/schemas/KeyID" }
         messages: { type: integer, minimum: 1, description: The maximum number of messages for this key. }
         seconds: { type: integer, minimum: 1, description: "How long the key may be used, in seconds." }
-        rewrap: { type: boolean, description: Same as rewrap in the decrypt response. }
+        rewrap: { type: boolean, description: "Whether the context now uses a different key version or format, so the ciphertexts should be rewrapped." }
         warnings: { $ref: "#/components/schemas/Warnings" }
     SignRequest:
       type: object
@@ -6458,7 +6465,8 @@ components:
         ciphertext: { $ref: "#/components/schemas/Binary" }
     DecapsulateResponse:
       type: object
-      description: A ciphertext that was not created for the key yields a random secret (implicit rejection).
+      description: >-
+        A ciphertext that was not created for the key yields a random secret instead of an error (implicit rejection).
       additionalProperties: false
       required: [shared_secret, key_id, algorithm, warnings]
       properties:
@@ -6488,7 +6496,7 @@ components:
       additionalProperties: false
       required: [derived_key, key_id, algorithm, warnings]
       properties:
-        derived_key: { $ref: "#/components/schemas/Binary", description: HKDF-SHA256 over the shared secret of the curve. }
+        derived_key: { $ref: "#/components/schemas/Binary", description: The key derived from the Diffie-Hellman shared secret with HKDF-SHA256. }
         key_id: { $ref: "#/components/schemas/KeyID" }
         algorithm: { type: string }
         warnings: { $ref: "#/components/schemas/Warnings" }
@@ -6564,16 +6572,17 @@ components:
         output_bytes: { type: integer, minimum: 1 }
         cost:
           type: object
-          description: The password hashing cost. Set either all or none of the algorithm's parameters.
+          description: >-
+            The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters.
           additionalProperties: false
           properties:
             iterations: { type: integer, minimum: 0, description: The PBKDF2 iteration count. }
             memory_kib: { type: integer, minimum: 0, description: The Argon2id memory size in KiB. }
-            time: { type: integer, minimum: 0, description: The Argon2id memory size in KiB. }
-            parallelism: { type: integer, minimum: 0, description: The Argon2id memory size in KiB. }
+            time: { type: integer, minimum: 0, description: The number of Argon2id passes. }
+            parallelism: { type: integer, minimum: 0, description: The number of Argon2id lanes. }
             n: { type: integer, minimum: 0, description: The scrypt CPU and memory cost. }
-            r: { type: integer, minimum: 0, description: The scrypt CPU and memory cost. }
-            p: { type: integer, minimum: 0, description: The scrypt CPU and memory cost. }
+            r: { type: integer, minimum: 0, description: The scrypt block size. }
+            p: { type: integer, minimum: 0, description: The scrypt parallelism. }
     KDFResponse:
       type: object
       additionalProperties: false
@@ -6674,7 +6683,7 @@ components:
           additionalProperties: false
           required: [approved_algorithm, runs_in, validated_module]
           properties:
-            approved_algorithm: { type: string, enum: ["yes", process, "no"], description: "Whether the algorithm is approved, regardless of its implementation." }
+            approved_algorithm: { type: string, enum: ["yes", process, "no"], description: "Whether the algorithm is FIPS-approved, regardless of its implementation. The value process means that it is approved only for decryption and verification." }
             runs_in: { type: string, enum: [module, composed, library, token] }
             validated_module: { type: boolean, description: "Whether the implementation is a validated module. Always false for HSM-protected keys, because the appliance cannot determine an HSM's validation status." }
         versions:
@@ -6724,8 +6733,9 @@ components:
     ImportResponse:
       type: object
       description: >-
-        Wrap the key under an ephemeral AES-256 key with AES-KWP (RFC 5649), encrypt that key with RSA-OAEP, and
-        concatenate the two, RSA first (CKM_RSA_AES_KEY_WRAP in PKCS#11 v3.0).
+        A single-use RSA public key for importing a key. Wrap the key to import under an ephemeral AES-256 key with
+        AES-KWP (RFC 5649). Encrypt the AES key with RSA-OAEP, and concatenate the two results, RSA first
+        (CKM_RSA_AES_KEY_WRAP in PKCS#11 v3.0).
       additionalProperties: false
       required: [import_id, protection, public_key, oaep_hash, expires_at]
       properties:
@@ -6736,7 +6746,9 @@ components:
         expires_at: { type: string, format: date-time }
     Import:
       type: object
-      description: A key pair that is waiting for a wrapped key.
+      description: >-
+        A pending key import, for which the appliance has generated an RSA key pair but not yet received the wrapped
+        key.
       additionalProperties: false
       required: [import_id, protection, created_by, created_at, expires_at]
       properties:
@@ -6755,7 +6767,8 @@ components:
     ImportKeyRequest:
       type: object
       description: >-
-        The wrapped key is a PKCS#8 private key or the bytes of a secret key. An existing named key gets a new version.
+        The wrapped key is a PKCS#8 private key or the bytes of a secret key. If a key with the same name exists, the
+        imported key becomes its next version.
       additionalProperties: false
       required: [name, context, algorithm, wrapped_key]
       properties:
@@ -6777,8 +6790,8 @@ components:
     LegacyImportRequest:
       type: object
       description: >-
-        The master key is HMAC-SHA256(salt, master string). Wrap it as described in ImportResponse, using an import with
-        protection hsm.
+        The master key of an upstream CryptoServe deployment is HMAC-SHA256(salt, master key string). Wrap it as
+        described in ImportResponse, using an import with protection hsm.
       additionalProperties: false
       properties:
         import_id: { type: string, maxLength: 64, description: The ID of the key import (protection hsm) used for wrapped_master. }
@@ -6821,7 +6834,9 @@ components:
           type: array
           items:
             type: object
-            description: The master key of an imported deployment, with its keys by context.
+            description: >-
+              The master key imported from an upstream CryptoServe deployment, with the number and usage of its keys per
+              context.
             additionalProperties: false
             required: [master, created_at, contexts]
             properties:
@@ -6833,8 +6848,8 @@ components:
                 items:
                   type: object
                   description: >-
-                    The usage of the imported keys of one context. A key that is still in use decrypts data that has not
-                    been rewrapped.
+                    The usage of the imported keys of one context. Recent use means that some data has not been
+                    rewrapped yet.
                   additionalProperties: false
                   required: [context, keys, hybrid_keys, opened]
                   properties:
@@ -6872,11 +6887,11 @@ components:
         class:
           type: string
           enum: [aead, hybrid, hash, mac, kdf, password, signature, kem, agreement, public-encryption]
-        key_bits: { type: integer, minimum: 0, description: The key size. 0 for key pairs and caller-supplied keys. }
-        security_bits: { type: integer, minimum: 0, description: The security strength against classical attacks. }
+        key_bits: { type: integer, minimum: 0, description: The key size in bits. 0 for key pairs and caller-supplied keys. }
+        security_bits: { type: integer, minimum: 0, description: "The security strength against classical attacks, in bits." }
         quantum_safe: { type: boolean }
         source: { type: string, description: The standard that defines the algorithm. }
-        approved_algorithm: { type: string, enum: ["yes", process, "no"], description: "Whether the algorithm is approved, regardless of its implementation." }
+        approved_algorithm: { type: string, enum: ["yes", process, "no"], description: "Whether the algorithm is FIPS-approved, regardless of its implementation. The value process means that it is approved only for decryption and verification." }
         runs_in:
           type: string
           enum: [module, composed, library]
@@ -6911,7 +6926,7 @@ components:
         - token
       properties:
         mode: { type: string, enum: [disabled, preferred, enabled] }
-        module: { type: string, description: The version of the Go Cryptographic Module. The version latest is not validated. }
+        module: { type: string, description: The version of the Go Cryptographic Module. The value "latest" denotes a version that is not validated. }
         module_enabled: { type: boolean, description: Whether the module runs in FIPS mode and has passed its self-tests. }
         module_enforced: { type: boolean, description: Whether the module itself rejects unapproved algorithms. }
         validated_module: { type: boolean, description: Whether the module is a version frozen for validation and runs in FIPS mode. }
@@ -6952,7 +6967,7 @@ components:
             after startup.
     Reason:
       type: object
-      description: A finding about a node, with the next step for its operator.
+      description: A problem or notice about a node, with the next step for its operator.
       additionalProperties: false
       required: [code, detail, next_step]
       properties:
@@ -6962,7 +6977,8 @@ components:
         urgency:
           type: string
           enum: [page, ticket, notice]
-          description: "How soon operator action is required: immediately, within days, or when convenient."
+          description: >-
+            How soon operator action is required: immediately (page), within days (ticket) or when convenient (notice).
     Overview:
       type: object
       additionalProperties: false
@@ -6985,9 +7001,9 @@ components:
       properties:
         records:
           type: array
-          description: The versions, newest first.
+          description: The matching audit records, newest first.
           items: { $ref: "#/components/schemas/AuditRecord" }
-        searched_to: { type: string, format: date-time, description: The earliest time that the search covered completely. Absent if the search ended for another reason. }
+        searched_to: { type: string, format: date-time, description: How far back the search got before it reached its time or size limit. Absent if it did not reach a limit. }
         missing:
           type: array
           description: Nodes whose logs were not searched.
@@ -6999,8 +7015,8 @@ components:
             properties:
               node: { type: string }
               reason: { type: string }
-        since: { type: string, format: date-time, description: The start of the caller's previous session. Present only if missed was true and such a session exists. }
-        absent: { type: string, description: "Whether no record matches the given receipt. The record was modified or deleted, or the caller may not see it." }
+        since: { type: string, format: date-time, description: The start of the caller's previous session. Present only if the "missed" query parameter was true and such a session exists. }
+        absent: { type: string, description: "A message that is present if no record matches the given receipt. Either the record was modified or deleted, or the caller may not see it." }
         next: { type: string, description: The cursor to pass as after to continue. }
     SetAuditHoldRequest:
       type: object
@@ -7043,7 +7059,7 @@ components:
         usage:
           type: array
           items: { $ref: "#/components/schemas/AuditUsage" }
-        since: { type: string, format: date-time, description: The time from which the counts are complete. Older records were deleted or not reached before the time limit. }
+        since: { type: string, format: date-time, description: "The time from which the counts are complete. Older records were deleted, or the query's time limit expired before they were counted." }
         missing:
           type: array
           description: Nodes whose logs were not counted.
@@ -7132,7 +7148,7 @@ components:
         hash: { type: string }
     Waiting:
       type: object
-      description: A decision that is waiting for the caller.
+      description: An approval request or join request that is waiting for the caller's decision.
       additionalProperties: false
       required: [kind, id, what, due, next_step]
       properties:
@@ -7186,10 +7202,11 @@ components:
             - slow-down
             - expired
             - access-denied
-        plan: { $ref: "#/components/schemas/IncidentPlan", description: "The new plan, if the plan of an incident has changed." }
+        plan: { $ref: "#/components/schemas/IncidentPlan", description: "The current effects of an incident response, if they have changed since the caller previewed them." }
         act_plan:
           $ref: "#/components/schemas/ActPlan"
-          description: The new plan, if the plan of another operation has changed.
+          description: >-
+            The current effects of a destructive operation, if they have changed since the caller previewed them.
         request_id: { $ref: "#/components/schemas/RequestID" }
         state: { $ref: "#/components/schemas/NodeState" }
         retryable: { type: boolean }
@@ -7205,7 +7222,9 @@ components:
               detail: { type: string }
     ActRequest:
       type: object
-      description: The target is an ID or name, as the operation's own route takes it. Some operations have none.
+      description: >-
+        Requests a preview of an operation's effects. The target is the ID or name that the operation's own route takes.
+        Some operations have no target.
       additionalProperties: false
       required: [act]
       properties:
@@ -7272,7 +7291,7 @@ components:
             3 adds a waiting period and may require approval.
         effects: { type: array, items: { type: string }, description: "The effects of the operation, as sentences." }
         approvers: { type: integer, description: The number of approvals required from other users. }
-        plan: { type: string, description: The plan digest to send in the `Act-Plan` header. }
+        plan: { type: string, description: A digest that identifies the listed effects. Send it in the Act-Plan header of the actual request. }
 
     # ---- schemas: tenants and applications ----
     TenantName:
@@ -7376,7 +7395,7 @@ components:
         encrypt: { type: boolean }
         decrypt: { type: boolean }
         compromised: { type: boolean, description: Whether the application may decrypt with key versions marked as compromised. }
-        budget: { $ref: "#/components/schemas/GrantBudget", description: The default is the budget in the tenant's settings. }
+        budget: { $ref: "#/components/schemas/GrantBudget", description: The application's decryption budget in the context. The default is the budget in the tenant's settings. }
     ApplicationIncident:
       type: object
       additionalProperties: false
@@ -7393,14 +7412,14 @@ components:
         user: { type: string, maxLength: 128, description: The user ID. }
         left: { type: boolean, description: Whether the user has left the organization and should be disabled. }
         revoke_applications: { type: boolean, description: Whether to revoke the tokens of the applications that the user created. }
-        hand_over_to: { type: string, maxLength: 128, description: The ID of the user who takes over those applications. }
+        hand_over_to: { type: string, maxLength: 128, description: The ID of another user who takes over the applications that this user created. }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     NodeIncident:
       type: object
       additionalProperties: false
       required: [node]
       properties:
-        node: { type: string, maxLength: 128, description: The application ID. }
+        node: { type: string, maxLength: 128, description: The node ID. }
         force: { type: boolean, description: Removes the node even if the remaining nodes would lose quorum. }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     RecoveryIncident:
@@ -7408,14 +7427,15 @@ components:
       additionalProperties: false
       required: [who]
       properties:
-        who: { type: string, maxLength: 256, description: "The user or invitation, by ID, by name, or as shown in the cluster status." }
+        who: { type: string, maxLength: 256, description: "The user or invitation that the access recovery created, given by ID, by name, or as shown in the cluster status." }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     SeenPlan:
       type: string
       maxLength: 128
       description: >-
-        The digest of the reviewed plan, or `any`. If the plan has changed, the request fails and the problem document
-        contains the new plan. If omitted, the plan is returned and nothing is changed.
+        If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest
+        from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request
+        fails and the problem document contains the new plan.
     IncidentPlan:
       type: object
       additionalProperties: false
@@ -7425,13 +7445,13 @@ components:
         id: { type: string }
         name: { type: string }
         done: { type: boolean, description: Whether the plan was executed rather than only previewed. }
-        plan: { type: string, description: The plan digest. }
+        plan: { type: string, description: A digest that identifies the listed effects. Send it as plan in a second request to apply them. }
         ends: { type: array, items: { $ref: "#/components/schemas/IncidentItem" } }
         stays: { type: array, items: { $ref: "#/components/schemas/IncidentItem" } }
         to_do: { type: array, items: { $ref: "#/components/schemas/IncidentItem" } }
     IncidentItem:
       type: object
-      description: The objects of one kind that a plan affects.
+      description: A group of objects of one kind that an incident response concerns.
       additionalProperties: false
       required: [what]
       properties:
@@ -7502,7 +7522,8 @@ components:
         proof: { $ref: "#/components/schemas/KeyProof" }
     ChangeApplicationRequest:
       type: object
-      description: If the previous grants are given, the request is rejected when the grants have changed since.
+      description: >-
+        If previous_grants is set, the request is rejected unless it matches the application's current grants.
       additionalProperties: false
       required: [team, description, grants]
       properties:
@@ -7513,8 +7534,8 @@ components:
     IssuedApplication:
       type: object
       description: >-
-        An application with its tokens, which are shown only once. There are none if the application holds its own key
-        or is disabled.
+        An application with its tokens, which are shown only once. No tokens are included if the application manages its
+        own private key or is disabled.
       additionalProperties: false
       required: [application]
       properties:
@@ -7532,8 +7553,8 @@ components:
         algorithm: { type: string, enum: [EdDSA, ""], description: The signature algorithm of the access tokens. Empty if the application has none. }
         key_id: { type: string }
         kept_here: { type: boolean }
-        access_seconds: { type: integer, description: The maximum lifetime of an access token. }
-        refresh_seconds: { type: integer, description: The lifetime of an unused refresh token. }
+        access_seconds: { type: integer, description: "The maximum lifetime of an access token, in seconds." }
+        refresh_seconds: { type: integer, description: "The lifetime of an unused refresh token, in seconds." }
         refresh_families:
           type: array
           items:
@@ -7625,7 +7646,7 @@ components:
       enum: [show, add]
       description: >-
         The passkey step that the session must complete before the user's roles take effect: signing in with an existing
-        passkey, or registering one. Absent if no step is required.
+        passkey (show) or registering a new one (add). Absent if no step is required.
     User:
       type: object
       additionalProperties: false
@@ -7696,15 +7717,15 @@ components:
     BeginPasskeySignInRequest:
       type: object
       description: >-
-        With confirm, the sign-in is for the user of the request's session, whose tenant requires a passkey after
-        another sign-in method. Otherwise it is for any user.
+        Starts a passkey sign-in. If confirm is set, only the user who is already signed in can complete it. Otherwise
+        any user can.
       additionalProperties: false
       properties:
         confirm:
           type: boolean
           description: >-
-            Whether this is a passkey confirmation for the current session's user, as the tenant requires after another
-            sign-in method.
+            Whether a user who signed in by another method is confirming their identity, because the tenant requires a
+            passkey.
     PasskeyCeremony:
       type: object
       description: >-
@@ -8039,7 +8060,7 @@ components:
         - versions
       properties:
         <<: *contextProperties
-        derived: { $ref: "#/components/schemas/Derived", description: The requirements derived from the layers. }
+        derived: { $ref: "#/components/schemas/Derived", description: The requirements derived from the context's data classification. }
         versions:
           type: array
           description: The versions, newest first.
@@ -8084,7 +8105,7 @@ components:
       maximum: 3650
       description: >-
         The key age in days at which the context rotates automatically. 0 means never. The default is derived from the
-        layers, or never if there are none.
+        data classification (layers), or never if the context has none.
     RotateAfter:
       type: integer
       minimum: 0
@@ -8097,14 +8118,15 @@ components:
       minimum: 0
       maximum: 3600
       description: >-
-        How long, in seconds, applications may use a message key for client-side encryption and decryption. 0 disables
-        message keys.
+        How long, in seconds, an application may use a message key (a short-lived key that a node issues for client-side
+        encryption and decryption). 0 disables message keys.
     Consistency:
       type: string
       enum: ["", lease, strict]
       description: >-
-        How a node checks for revocations before it serves the context. The default, lease, adds no latency but relies
-        on a steady clock rate. With strict, every request makes a round trip to a quorum and no clock is trusted.
+        How a node checks for revocations before it serves the context. With lease, the default, a node uses its local
+        state while it holds a lease, which adds no latency but relies on a steady clock rate. With strict, every
+        request makes a round trip to a quorum and no clock is trusted.
     ExplainRequest:
       type: object
       additionalProperties: false
@@ -8116,7 +8138,7 @@ components:
       additionalProperties: false
       required: [algorithm, derived]
       properties:
-        algorithm: { type: string, description: The algorithm that a context would get on this node. The FIPS mode may override the choice derived from the layers. }
+        algorithm: { type: string, description: The algorithm that a context with this classification would use. It can differ from the derived algorithm because of the node's FIPS mode. }
         derived: { $ref: "#/components/schemas/Derived" }
     PolicySpec:
       type: object
@@ -8137,7 +8159,7 @@ components:
           description: >-
             The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If
             empty or omitted, it applies to all.
-        enabled: { type: boolean, default: true, description: The default is true. }
+        enabled: { type: boolean, default: true, description: Whether the policy is enabled. The default is true. }
     CreatePolicyRequest:
       type: object
       additionalProperties: false
@@ -8172,7 +8194,7 @@ components:
         name: { type: string, maxLength: 64, description: The name of the saved policy that the draft would replace. }
         expression: { type: string, maxLength: 4096, description: The draft's CEL expression. }
         contexts: { type: array, items: { type: string }, description: The contexts that the draft applies to. The default is all contexts. }
-        operations: { type: array, items: { type: string }, description: The contexts that the draft applies to. The default is all contexts. }
+        operations: { type: array, items: { type: string }, description: The operations that the draft policy applies to. The default is all operations. }
         from: { type: string, format: date-time, description: "The start of the time range, inclusive." }
         to: { type: string, format: date-time, description: "The end of the time range, exclusive." }
         after: { type: string, maxLength: 4096, description: "Pagination cursor, from `next` in the previous response." }
@@ -8276,7 +8298,7 @@ components:
         destroy_at: { type: string, format: date-time, description: The scheduled destruction time. The version cannot be used in the meantime. }
         destroyed_at: { type: string, format: date-time }
         reason: { type: string, description: The reason for the current state. }
-        protected: { type: integer, minimum: 0, description: The number of protect operations across all nodes. All usage counts and times are reported with a delay. }
+        protected: { type: integer, minimum: 0, description: "The number of operations that protected data, such as encrypting or signing, across all nodes. All usage counts and times are reported with a delay." }
         processed: { type: integer, minimum: 0 }
         last_protected_at: { type: string, format: date-time }
         last_processed_at: { type: string, format: date-time }
@@ -8301,7 +8323,7 @@ components:
         destroy_at: { type: string, format: date-time, description: The scheduled destruction time. The version cannot be used in the meantime. }
         destroyed_at: { type: string, format: date-time }
         reason: { type: string, description: The reason for the current state. }
-        protected: { type: integer, minimum: 0, description: The number of protect operations across all nodes. All usage counts and times are reported with a delay. }
+        protected: { type: integer, minimum: 0, description: "The number of operations that protected data, such as encrypting or signing, across all nodes. All usage counts and times are reported with a delay." }
         processed: { type: integer, minimum: 0 }
         last_protected_at: { type: string, format: date-time }
         last_processed_at: { type: string, format: date-time }
@@ -8339,7 +8361,9 @@ components:
           type: integer
           minimum: 0
           maximum: 366
-          description: Overrides the tenant's waiting period, down to the minimum in the node's configuration.
+          description: >-
+            The number of days to wait before destruction. It overrides the tenant's waiting period, but cannot be less
+            than the minimum in the node's configuration.
     MinimumVersion:
       type: object
       description: A minimum key version. Lower versions cannot be used.
@@ -8395,21 +8419,21 @@ components:
         created_at: { type: string, format: date-time }
         command_version: { type: integer, minimum: 1, maximum: 4294967295, description: The finalized cluster protocol version. }
         master_kcv: { type: string, pattern: "^[0-9a-f]*$", description: Key check value of the master key. }
-        ca_fingerprint: { $ref: "#/components/schemas/HexDigest" }
+        ca_fingerprint: { $ref: "#/components/schemas/HexDigest", description: "The SHA-256 fingerprint of the cluster CA certificate, in hexadecimal." }
         node: { type: string, description: The ID of the responding node. }
         leader: { type: string, description: The leader's node ID. Absent if there is no leader. }
         voters: { type: integer, minimum: 0 }
         healthy: { type: integer, minimum: 0, description: The number of healthy voters. }
         majority: { type: integer, minimum: 1, description: The quorum size. }
         can_fail: { type: integer, description: The number of additional node failures that the cluster can tolerate. Negative after quorum loss. }
-        fault_tolerance: { type: string, description: "A description of the failure tolerance, with the next step." }
+        fault_tolerance: { type: string, description: "A description of how many node failures the cluster can tolerate, with any recommended operator action." }
         upgrade: { type: string, description: The remaining upgrade steps. Absent once the newest cluster protocol version is finalized. }
         notices:
           description: Items that require operator action but do not affect node health.
           type: array
           items: { $ref: "#/components/schemas/Reason" }
-        backups: { type: string, description: "The status of scheduled backups, with the next step." }
-        tokens: { type: string, description: "Which HSMs can decrypt the backups, with the next step." }
+        backups: { type: string, description: "The status of scheduled backups, with any recommended operator action." }
+        tokens: { type: string, description: "A description of which HSMs can decrypt the backups, with any recommended operator action." }
         ca_certificate: { type: string, description: "The PEM certificate of the cluster CA, for clients to trust." }
         members:
           type: array
@@ -8423,22 +8447,24 @@ components:
             additionalProperties: false
             required: [node, use, not_before, not_after]
             properties:
-              node: { type: string, description: The application ID. }
+              node: { type: string, description: The node ID. }
               use: { type: string, description: "The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients), cluster (the cluster port) or api." }
               not_before: { type: string, format: date-time }
               not_after: { type: string, format: date-time }
         activity:
-          description: Per-minute data operations on reachable nodes over the last hour, oldest first.
+          description: >-
+            Statistics on the cryptographic operations of the reachable nodes, one entry per minute for the last hour,
+            oldest first.
           type: array
           items:
             type: object
-            description: The data operations of one minute.
+            description: Statistics on the cryptographic operations in one minute.
             additionalProperties: false
             required: [at, answered, refused, within_us, token_within_us]
             properties:
               at: { type: string, format: date-time }
               answered: { type: integer, minimum: 0, description: The number of requests served. }
-              refused: { type: integer, minimum: 0, description: The number of requests served. }
+              refused: { type: integer, minimum: 0, description: The number of requests that were rejected or failed. }
               within_us: { type: integer, minimum: 0, description: "The p99 request latency in microseconds, or 0 if there were no requests." }
               token_within_us: { type: integer, minimum: 0, description: "The p99 HSM call latency in microseconds, or 0 if there were no calls." }
     ClusterMember:
@@ -8459,7 +8485,7 @@ components:
         installed: { type: string, description: "The version installed on the host, which runs after a restart. Absent if unknown." }
         token: { $ref: "#/components/schemas/MemberToken", description: The HSM status. Absent if the node is unreachable. }
         now: { $ref: "#/components/schemas/MemberState", description: The current status. Absent for a removed node. }
-        still_knows: { type: string, description: "The residual risk from the secrets that a removed node still holds, with the next step." }
+        still_knows: { type: string, description: "A warning that a removed node's HSM still holds the cluster keys, with the recommended operator action." }
     MemberToken:
       description: The status of a node's HSM. Absent if the node is unreachable.
       type: object
@@ -8467,7 +8493,7 @@ components:
       required: [profile, keys, answers, busy, sessions, median_us, within_us, lacks]
       properties:
         profile: { type: string, description: The profile of the PKCS#11 module. }
-        keys: { enum: [full, derive-only], description: The kinds of keys that the HSM supports. A derive-only HSM cannot hold named keys. }
+        keys: { enum: [full, derive-only], description: The kinds of keys that the HSM supports. A derive-only HSM can only derive keys from the master key and cannot hold named keys. }
         answers: { type: boolean }
         busy: { type: integer, minimum: 0, description: The number of PKCS#11 sessions in use. }
         sessions: { type: integer, minimum: 0, description: The total number of PKCS#11 sessions. }
@@ -8480,7 +8506,7 @@ components:
       required: [targets, backups, runs]
       properties:
         targets: { type: array, items: { $ref: "#/components/schemas/BackupTarget" } }
-        backups: { type: array, items: { $ref: "#/components/schemas/Backup" }, description: "The versions, newest first." }
+        backups: { type: array, items: { $ref: "#/components/schemas/Backup" }, description: "The backups, newest first." }
         runs: { type: array, items: { $ref: "#/components/schemas/BackupRun" }, description: "Recent backup runs, oldest first." }
         schedule: { $ref: "#/components/schemas/BackupSchedule", description: Absent if no backups are scheduled. }
         problem: { type: string, description: "The problem with scheduled backups, if any, and how to fix it." }
@@ -8493,7 +8519,9 @@ components:
         place: { type: string }
         problem: { type: string, description: Why the target cannot be read. }
     Backup:
-      description: A backup in a target. Unless problem is set, its manifest was verified with this cluster's key.
+      description: >-
+        A backup stored in a backup target. Unless the problem field is set, its manifest was verified with this
+        cluster's key.
       type: object
       additionalProperties: false
       required: [id, target, bytes, stored_at]
@@ -8539,7 +8567,7 @@ components:
         index: { type: integer, minimum: 0 }
         scheduled: { type: boolean }
         reason: { type: string, description: Why the run failed. }
-        warning: { type: string, description: "A warning, for example that no known HSM copy can decrypt the backup." }
+        warning: { type: string, description: "A warning, for example that no other known HSM holds the keys needed to decrypt the backup." }
     CreateBackupRequest:
       type: object
       additionalProperties: false
@@ -8586,28 +8614,28 @@ components:
           type: array
           items: { type: string }
           description: >-
-            The first 100 current safeguards and keys that a restore preserves because the backup lacks them or is less
-            strict.
-        kept_found: { type: integer, minimum: 0, description: The total number of preserved safeguards and keys. }
+            The first 100 current keys and restrictions that a restore preserves, because the backup lacks them or has a
+            less restrictive version.
+        kept_found: { type: integer, minimum: 0, description: The total number of current keys and restrictions that a restore preserves. }
         changed:
           type: array
           items: { type: string }
           description: The first 100 current records that a restore changes or deletes.
-        changed_found: { type: integer, minimum: 0, description: The total number of preserved safeguards and keys. }
-        tokens: { type: string, description: "Which HSMs can decrypt the backup, as far as a rehearsal can determine, with the next step." }
+        changed_found: { type: integer, minimum: 0, description: The total number of current records that a restore changes or deletes. }
+        tokens: { type: string, description: "A description of which HSMs are known to be able to decrypt the backup, with any recommended operator action." }
     BackupSchedule:
       type: object
       additionalProperties: false
       required: [every_minutes, target, keep, days, weeks, months, rehearse_minutes, revision]
       properties:
-        every_minutes: { type: integer, minimum: 0, maximum: 4294967295, description: The key age in days that triggers rotation. 0 means never. }
+        every_minutes: { type: integer, minimum: 0, maximum: 4294967295, description: "The interval between scheduled backups, in minutes. 0 disables scheduled backups." }
         target: { type: string, maxLength: 64 }
         keep: { type: integer, minimum: 0, maximum: 4294967295, description: The number of most recent backups to retain. }
         days: { type: integer, minimum: 0, maximum: 4294967295 }
         weeks: { type: integer, minimum: 0, maximum: 4294967295 }
         months: { type: integer, minimum: 0, maximum: 4294967295 }
-        rehearse_minutes: { type: integer, minimum: 0, maximum: 4294967295, description: The interval between rehearsals of the latest backup. 0 disables rehearsals. }
-        revision: { type: integer, minimum: 0, maximum: 4294967295, description: "The revision that a change is based on, or 0 if no schedule has been set." }
+        rehearse_minutes: { type: integer, minimum: 0, maximum: 4294967295, description: The interval in minutes between rehearsals (test restores) of the latest backup. 0 disables rehearsals. }
+        revision: { type: integer, minimum: 0, maximum: 4294967295, description: "The revision number of the schedule, or 0 if none has been set. An update must send the current revision." }
     MemberState:
       description: A node's current status, as seen by the responding node. Absent for a removed node.
       type: object
@@ -8774,8 +8802,8 @@ components:
         agreement:
           enum: [equal, different, unknown]
           description: >-
-            Whether the digests match. It is unknown unless all nodes reported a digest at the same index. The value
-            different indicates divergence and should never occur.
+            Whether the nodes' state digests match. The value is "unknown" unless all nodes reported a digest at the
+            same Raft log index. The value "different" means that the nodes have diverged, which should never occur.
         nodes:
           type: array
           items: { $ref: "#/components/schemas/NodeDigest" }
@@ -8837,8 +8865,8 @@ components:
           minimum: 0
           maximum: 4294967295
           description: >-
-            The number of the new generation. Keys with that number that carry no cluster ID are adopted. The default is
-            the next free number.
+            The number of the new generation. If the HSM already holds keys with that number that are not marked with a
+            cluster ID, the cluster uses them. The default is the next free number.
     RetireMasterKeyRequest:
       type: object
       additionalProperties: false
@@ -8851,7 +8879,9 @@ components:
           description: Confirms the deletion of a master key that another cluster created, or may have.
         abandon:
           type: boolean
-          description: Retires the generation without deleting it. If no node has the key, dependent records may remain.
+          description: >-
+            Retires the master key generation without deleting it from any HSM. If no node has the key, this is allowed
+            even while records still depend on it.
     MasterKeys:
       type: object
       additionalProperties: false
@@ -8864,7 +8894,7 @@ components:
           description: The generation used for new keys, except in tenants with a dedicated master key.
         generations:
           type: array
-          description: Recent backup runs, oldest first.
+          description: The master key generations, oldest first.
           items: { $ref: "#/components/schemas/MasterKey" }
         next_step:
           type: string
@@ -8898,7 +8928,9 @@ components:
             When the generation was retired and nodes began deleting it from their HSMs. Absent if it is not retired.
         abandoned:
           type: boolean
-          description: Whether the generation was retired without deletion. retired_at without active_at marks a canceled rotation.
+          description: >-
+            Whether the generation was retired without being deleted from the HSMs. A canceled rotation is different: it
+            has retired_at but no active_at.
         key_versions:
           type: integer
           minimum: 0
@@ -8934,7 +8966,7 @@ components:
           description: What must happen before these records stop depending on the master key.
     MasterKeyNode:
       type: object
-      description: Whether a node's HSM holds the keys.
+      description: Whether a node's HSM holds the keys of one master key generation.
       additionalProperties: false
       required: [id, name, holds]
       properties:
@@ -8963,7 +8995,7 @@ components:
           type: array
           items: { type: string, maxLength: 64 }
           description: The roles that require a passkey. If omitted from an update, the list is unchanged.
-        revision: { type: integer, minimum: 0, maximum: 4294967295, description: The revision that a change is based on. }
+        revision: { type: integer, minimum: 0, maximum: 4294967295, description: The revision number of the settings. An update must send the current revision. }
     ChangeSettingsRequest:
       type: object
       additionalProperties: false

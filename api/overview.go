@@ -19,7 +19,8 @@ func (s *Server) getOverview(x *exchange) error {
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve' or 'reject' with the same ID."
 		if w.Kind == engine.WaitingJoin {
-			next = "Run 'cryptoserve cluster joins' and compare the fingerprint with the one on the new node."
+			next = "Run 'cryptoserve cluster joins' and compare the listed fingerprint with the fingerprint that " +
+				"the new node displays."
 		}
 		resp.Waiting = append(resp.Waiting, wire.Waiting{
 			Kind: w.Kind, ID: w.ID, What: w.What, Due: formatUnixMilli(w.Due.UnixMilli()), NextStep: next,

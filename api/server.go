@@ -70,7 +70,7 @@ type Limits struct {
 	StreamIdle        time.Duration // idle timeout that replaces ReadTimeout and WriteTimeout for streams; 60 s
 	ShutdownGrace     time.Duration // time for idle connections to send a final request at shutdown; 500 ms
 	SlowRequest       time.Duration // threshold for logging slow requests; 1 s
-	Connections       int           // max open connections; 4096. At the limit, an idle one of the network with the most is closed
+	Connections       int           // max open connections; 4096. At the limit, idle connections are evicted
 	HTTP2Streams      int           // concurrent requests per HTTP/2 connection; 128
 
 	linger time.Duration // how long to discard the body of a rejected HTTP/1.1 stream; tests increase it

@@ -39,5 +39,5 @@ func (s *Server) getFIPSStatus(x *exchange) error {
 }
 
 // hsmValidationNotice is reported in place of the HSM's FIPS validation status, which PKCS#11 does not expose.
-const hsmValidationNotice = "the appliance cannot determine whether the HSM is a validated module; check the " +
-	"vendor's certificate and the settings that it requires"
+const hsmValidationNotice = "the appliance cannot determine whether the HSM is FIPS-validated; check the vendor's " +
+	"validation certificate and the HSM settings that it requires"

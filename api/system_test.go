@@ -15,7 +15,7 @@ var systemOperations = map[string]operation{
 	}},
 	"fips": {request: "GET /api/v1/system/fips", contains: []string{
 		`{"mode":"disabled","module":"`, `"AES-256-CCM"`,
-		"whether the HSM is a validated module",
+		"whether the HSM is FIPS-validated",
 	}},
 	"overview": {
 		prepare: func(f *fixture) {

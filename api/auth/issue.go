@@ -124,8 +124,9 @@ func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error
 	case ahead <= 0:
 		return nil
 	case ahead > 2*leeway:
-		return fault.New(fault.Unavailable, "sign access token", "the application's tokens are revoked until a "+
-			"future time, so a clock is or was wrong; correct the node clocks, then run 'cryptoserve app rotate'")
+		return fault.New(fault.Unavailable, "sign access token", "the last revocation of the application's tokens "+
+			"is dated in the future, so a node's clock is or was wrong; correct the node clocks, then run "+
+			"'cryptoserve app rotate'")
 	}
 	timer := time.NewTimer(ahead)
 	defer timer.Stop()

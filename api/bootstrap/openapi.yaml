@@ -183,7 +183,9 @@ components:
         notes: { $ref: "#/components/schemas/AnswerNotes" }
     FirstRunRecord:
       type: object
-      description: The setup record to print and store. It is shown only once.
+      description: >-
+        The setup record, which holds the new cluster's initial passwords and recovery shares. Print and store it,
+        because it is shown only once.
       additionalProperties: false
       required: [node, name, cluster, made_at, server, ca, master_kcv, fips, backups, custodians, owners, notes]
       properties:

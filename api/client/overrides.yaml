@@ -48,8 +48,8 @@ methods:
   listImports: {pagedOnly: true}
   importKey: {nullBytes: true}
   listLegacyImports: {result: imports}
-  createTenant: {note: "After an unknown outcome check Tenants, then call InviteOwner."}
-  createApplication: {note: "After an unknown outcome check Applications, then call RotateTokens."}
+  createTenant: {note: "If the outcome is unknown, check with Tenants whether the tenant exists, and call InviteOwner for a new invitation."}
+  createApplication: {note: "If the outcome is unknown, check with Applications whether the application exists, and call RotateTokens for new tokens."}
   registerApplication: {name: Register}
   verifyToken: {arguments: [access_token]}
   revokeToken: {arguments: [token]}
@@ -72,5 +72,5 @@ methods:
   seal: {result: nodes}
   shutdownCluster: {result: nodes}
   finaliseVersion: {arguments: [version], result: command_version}
-  createBackup: {note: "Its duration grows with the state: Config.Timeout must allow for that."}
+  createBackup: {note: "Set Config.Timeout high enough for the backup to finish."}
   confirmFirstRun: {arguments: [node]}

@@ -54,15 +54,15 @@ func Scrub(ctx context.Context, path string) (warning string) {
 			"destroy the older backups", "change every owner's password ('cryptoserve passwd')")
 	}
 	if strings.Contains(ca, "PRIVATE KEY-----") {
-		leaked, rotate = append(leaked, "a private key"), append(rotate, "replace that key")
+		leaked, rotate = append(leaked, "a private key"), append(rotate, "replace the disclosed private key")
 	}
 	if leaked == nil {
 		return ""
 	}
 	outcome := "The secrets were removed from this file, but not from its copies"
 	if err != nil {
-		outcome = fmt.Sprintf("The file could not be rewritten (%v): run any cryptoserve command with a writable "+
-			"copy as --token-file, and deploy that copy", err)
+		outcome = fmt.Sprintf("The file could not be rewritten (%v). To remove the secrets, pass a writable copy "+
+			"as --token-file to any cryptoserve command, then deploy that copy", err)
 	}
 	return fmt.Sprintf("%s contained %s. %s. Treat the secrets as disclosed and have an operator %s.",
 		path, strings.Join(leaked, " and "), outcome, strings.Join(rotate, "; "))

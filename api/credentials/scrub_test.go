@@ -44,7 +44,7 @@ func TestScrubCredentials(t *testing.T) {
 	}{
 		"setup record": {recordHead + ca + recordTail, "custodian ceremony", 0o640, true},
 		"shares only":  {ca + recordTail, "custodian ceremony", 0o600, true},
-		"private key":  {privateKey + ca, "replace that key", 0o600, true},
+		"private key":  {privateKey + ca, "disclosed private key", 0o600, true},
 		"comment":      {"# our CA\n" + ca, "", 0o600, true},
 		"clean":        {ca, "", 0o600, false},
 		"read-only":    {recordHead + ca, "could not be rewritten", 0o400, false},

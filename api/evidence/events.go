@@ -34,7 +34,7 @@ var eventTables = []eventTable{
 		[]string{approvalRequested, "approval.decide", "approval.cancel"}, false,
 	},
 	{"sign-ins", "Logins", "user logins and logouts", append(rbac.SignInNames(), "session.logout", "session.end"), false},
-	{"log-access", "Audit log access", "searches, exports, legal holds and removals", []string{"audit."}, false},
+	{"log-access", "Audit log access", "searches, exports, legal holds and removals of audit records", []string{"audit."}, false},
 	{failuresTable, "Denied or failed requests", "requests by users and applications, including those with no recorded " +
 		"outcome", nil, false},
 }

@@ -160,7 +160,7 @@ func TestExportAfterRetention(t *testing.T) {
 	dir := a.export(t, Export{})
 	r := verified(t, dir)
 	first := r.Logs[0].First
-	if !r.OK() || first < 2 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "rule removed the records up to") {
+	if !r.OK() || first < 2 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "retention rule") {
 		t.Errorf("%d\n%s", first, r)
 	}
 	if first%tileWidth != 1 {
@@ -170,7 +170,7 @@ func TestExportAfterRetention(t *testing.T) {
 	}
 	if first%tileWidth != 1 { // what ends inside of the first tile has only the proof of its first line
 		short := a.export(t, Export{To: minute(int(first) + 1)})
-		if r := verified(t, short); !r.OK() || !strings.Contains(strings.Join(r.Unproven, " "), "only the hash chain") {
+		if r := verified(t, short); !r.OK() || !strings.Contains(strings.Join(r.Unproven, " "), "only by the hash chain") {
 			t.Error(r)
 		}
 		forge(t, short, "node-1", 1)

@@ -203,7 +203,7 @@ func (p *packer) writeKeys(ctx context.Context) error {
 
 func (p *packer) writeApprovals(ctx context.Context) error {
 	return p.writeInventory(packTable{Name: "approvals", Title: "Approvals", What: "one row per approver; requests " +
-		"closed more than 90 days ago may appear only under Decisions"},
+		"closed more than 90 days ago may appear only in the Decisions table"},
 		[]string{
 			"id", "act", "on", "state", "needs", "requester", "requester_id", "reason", "created_at", "decided_at", "person", "person_id", "decision", "at",
 			"their_reason",

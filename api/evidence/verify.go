@@ -230,8 +230,8 @@ func (r *Report) checkPolicyNodes(policy []byte) {
 		origin, _, _ := strings.Cut(key, "+")
 		if parts := strings.Split(origin, "/"); isLog && len(parts) > 2 && !known[parts[2]] {
 			known[parts[2]] = true
-			r.addUnproven("%s: the policy lists this node, but the export has no log for it; either the node left "+
-				"the cluster or its log was removed from the export", parts[2])
+			r.addUnproven("%s: the trust policy lists this node, but the export has no log for it; either the "+
+				"node left the cluster or its log was removed from the export", parts[2])
 		}
 	}
 }
@@ -262,8 +262,8 @@ func (r *Report) String() string {
 		b.WriteString("\n")
 	}
 	if r.Own {
-		fmt.Fprintf(&b, "keys: using the export's own policy, SHA-256 %s; compare it with 'cryptoserve audit "+
-			"policy', or pass --policy\n", r.PolicySum)
+		fmt.Fprintf(&b, "keys: using the trust policy from the export itself (SHA-256 %s); compare it with the "+
+			"output of 'cryptoserve audit policy', or pass --policy\n", r.PolicySum)
 	}
 	for _, text := range r.Unproven {
 		fmt.Fprintf(&b, "not proven: %s\n", text)

@@ -195,8 +195,8 @@ func (c *logVerifier) verifyTile() bool {
 	bad, end, err := c.findMismatch()
 	switch {
 	case errors.Is(err, errRemoved):
-		c.addUnproven("%s: the tiles for records %d to %d were removed along with earlier records, so only the "+
-			"hash chain verifies them",
+		c.addUnproven("%s: the Merkle tree tiles for records %d to %d were removed along with earlier records, so "+
+			"these records are verified only by the hash chain",
 			c.declared.Node, c.sequenceOf(0), c.sequenceOf(len(c.leaves)-1))
 	case err != nil:
 		c.report.addFinding(Finding{File: c.declared.Node, Problem: "cannot read the Merkle tree from " + checkpointName + " and tiles: " + err.Error()})
@@ -335,8 +335,8 @@ func (c *logVerifier) checkTruncation() {
 		return
 	case c.coversStart || c.actual.First <= oldest:
 	case c.removedByRetention:
-		c.addUnproven("%s: according to an exported record, a retention rule removed the records up to %d before "+
-			"the export", c.declared.Node, c.actual.First-1)
+		c.addUnproven("%s: the records up to %d are not in the export; a later audit record states that a "+
+			"retention rule removed them", c.declared.Node, c.actual.First-1)
 	case c.startWithheld:
 		c.addUnproven("%s: the time of record %d is withheld, so earlier records in the period could be missing", c.declared.Node, c.actual.First)
 	default:
@@ -346,8 +346,8 @@ func (c *logVerifier) checkTruncation() {
 	switch {
 	case c.tree == nil || c.coversEnd || c.actual.Last == c.tree.lastSequence():
 	case c.actual.Last > c.tree.lastSequence():
-		c.addUnproven("%s: the checkpoint ends at record %d, so only the hash chain verifies the later records up "+
-			"to %d", c.declared.Node, c.tree.lastSequence(), c.actual.Last)
+		c.addUnproven("%s: the signed checkpoint ends at record %d, so the later records, up to %d, are verified "+
+			"only by the hash chain", c.declared.Node, c.tree.lastSequence(), c.actual.Last)
 	case c.endWithheld:
 		c.addUnproven("%s: the time of record %d is withheld, so later records in the period could be missing", c.declared.Node, c.actual.Last)
 	default:

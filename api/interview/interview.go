@@ -83,8 +83,8 @@ func Settings(p wire.SetupPlace) []Question {
 		},
 		{
 			Field: "config.fips", Name: "FIPS mode",
-			Consequence: "disabled, preferred (the appliance chooses approved algorithms) or enabled (only " +
-				"approved algorithms are allowed).",
+			Consequence: "Choose disabled, preferred (the appliance selects FIPS-approved algorithms by default) " +
+				"or enabled (only approved algorithms are allowed).",
 			Default: "disabled", Choices: []string{"disabled", "preferred", "enabled"}, configKeys: []string{"fips.mode"}, set: configSetter("fips.mode"),
 		},
 		{

@@ -112,7 +112,7 @@ func issueTokens[T any](
 	of, access, refresh := tokens(&answer)
 	switch {
 	case to != nil && *access == "":
-		a.note("no tokens were issued: the application is disabled or manages its own key")
+		a.note("no tokens were issued: the application is disabled or manages its own private key")
 	case to != nil:
 		of.AccessToken, of.RefreshToken = *access, *refresh
 		if err := a.saveApp(cmd.Context(), to, of, forSDK); err != nil {
@@ -184,10 +184,10 @@ func (a *app) appRotateCommand() *cobra.Command {
 	var to credentialsOption
 	var key clientKeyOption
 	cmd := &cobra.Command{
-		Use: "rotate APPLICATION", Short: "Rotate an application's key and issue new tokens",
-		Long: `Replace an application's key and print new tokens. All existing tokens are revoked
-immediately. An application that manages its own key requires --public-key or
---certificate.`,
+		Use: "rotate APPLICATION", Short: "Rotate an application's signing key and issue new tokens",
+		Long: `Replace the key that signs an application's tokens, and print new tokens. All existing
+tokens are revoked immediately. If the application manages its own private key, supply the
+new key with --public-key or --certificate.`,
 		Example: "  cryptoserve app rotate app_shop_0123456789abcdef --save",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			own, err := key.read()

@@ -68,8 +68,8 @@ not shown.`,
 		a.appRotateCommand(),
 		a.requireConfirmation("token.revoke-all", false, targetByLookup(applicationID), &cobra.Command{
 			Use: "revoke APPLICATION", Short: "Revoke all of an application's tokens",
-			Long: `Revoke all of an application's tokens. Its key and client certificate remain valid. To
-replace the key and issue new tokens, run 'cryptoserve app rotate'.`,
+			Long: `Revoke all of an application's tokens. Its signing key and client certificate remain
+valid. To replace the signing key and issue new tokens, run 'cryptoserve app rotate'.`,
 			Example: "  cryptoserve app revoke app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, applicationStatusChange("without tokens", (*client.Client).RevokeTokens), applicationStatusView),
 		}),
@@ -226,8 +226,10 @@ administrators can set a decryption budget or --compromised.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&g.Encrypt, "encrypt", false, "allow encryption (and decryption only with --decrypt)")
-	flags.BoolVar(&g.Decrypt, "decrypt", false, "allow decryption (and encryption only with --encrypt)")
+	flags.BoolVar(&g.Encrypt, "encrypt", false, "allow encryption; decryption is then allowed only if --decrypt "+
+		"is also set")
+	flags.BoolVar(&g.Decrypt, "decrypt", false, "allow decryption; encryption is then allowed only if --encrypt "+
+		"is also set")
 	flags.BoolVar(&g.Compromised, "compromised", false, "allow decryption with compromised key versions")
 	flags.Uint64Var(&budget.Records, "budget-records", 0, "decrypt at most `n` records per budget window")
 	flags.Uint64Var(&budget.Bytes, "budget-bytes", 0, "decrypt at most `n` bytes per budget window")

@@ -64,7 +64,8 @@ operators and auditors also see appliance-level records. Each search is itself a
 	f.BoolVar(&q.Changes, "changes", false, "show only changes, omitting reads and key operations")
 	f.BoolVar(&q.Missed, "missed", false, "show only changes by other users since your previous login")
 	f.StringVar(&q.RequestID, "request-id", "", "filter by request ID")
-	f.StringVar(&q.Receipt, "receipt", "", "find the record for an Audit-Receipt response header")
+	f.StringVar(&q.Receipt, "receipt", "", "find the record with this receipt (the value of an Audit-Receipt "+
+		"response header)")
 	f.IntVar(&q.Limit, "limit", 0, "maximum number of records, 1 to 1000 (default 50)")
 	f.StringVar(&q.After, "after", "", "pagination cursor from a previous search")
 	return cmd

@@ -21,8 +21,8 @@ uses disk space on every node.`,
 		a.requireConfirmation("audit.hold-release", false, targetFromArg, &cobra.Command{
 			Use: "release NAME", Short: "Release a legal hold",
 			Long: `Release a legal hold. Within a minute, each node deletes the records that are older than
-audit.keep and not covered by another hold. Auditors can release another tenant's hold by
-ID.`,
+the retention period (audit.keep) and not covered by another hold. Auditors can release
+another tenant's hold by ID.`,
 			Example: "  cryptoserve audit hold release case-17",
 			RunE:    printResultOfArg(a, withoutResult((*client.Client).ReleaseAuditHold), printDone("released")),
 		}),

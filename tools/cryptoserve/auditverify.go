@@ -28,7 +28,8 @@ could not be verified.
 
 --policy supplies the trusted keys from 'cryptoserve audit policy'. Without it, the keys
 in the export are used, and an attacker who forged the export could have replaced them.
---receipt requires the record for an Audit-Receipt header to be present, and prints it.`,
+--receipt takes the value of an Audit-Receipt header. The command then checks that the
+export contains that record, and prints the record.`,
 		Example: `  cryptoserve audit verify q4 --policy audit.policy
   cryptoserve audit verify q4 --receipt node_98a7856e1e126639/1042/9f86d0...
   cryptoserve audit verify payment-17.tlog-proof --policy audit.policy

@@ -67,7 +67,7 @@ transparency logs.`,
 	f.StringVar(&w.dir, "dir", "", "`directory` for the witness key and state")
 	f.StringVar(&w.listen, "listen", "", "listen `address`, such as 192.0.2.7:8444")
 	f.StringSliceVar(&w.logs, "log", nil, "verifier `key` (NAME+ID+BASE64) from a 'log' line of 'cryptoserve "+
-		"audit policy' (repeatable, also for one log)")
+		"audit policy' (repeatable; a log can have several keys)")
 	f.StringVar(&w.name, "name", "", "witness `name` used in signatures, set on the first start (default: "+
 		"HOSTNAME/witness)")
 	f.StringVar(&w.certFile, "tls-cert", "", "PEM `file` with the HTTPS certificate, reloaded automatically")
@@ -118,8 +118,8 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 		Recovered: func(origin string) {
 			printing.Lock()
 			defer printing.Unlock()
-			a.printEvent("NOTE", fmt.Sprintf("log %q is consistent again: older checkpoints were replayed, or the "+
-				"log was repaired", origin))
+			a.printEvent("NOTE", fmt.Sprintf("log %q is consistent again: either the alarm was caused by a replay "+
+				"of older checkpoints, or the log was repaired", origin))
 		},
 	})
 	if err != nil {

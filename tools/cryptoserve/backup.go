@@ -69,7 +69,7 @@ role. Backups do not include audit logs.`,
 		},
 	}
 	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of a configured backup target (default: the only "+
-		"target, or the scheduled one)")
+		"target, or the backup schedule's target)")
 	return cmd
 }
 
@@ -178,7 +178,8 @@ func backupReportView(r wire.BackupReport) table {
 		view = append(view, []any{"changed by restore", fmt.Sprintf("%d current records", r.ChangedFound)}).addAll("", r.Changed)
 	}
 	if r.KeptFound > 0 {
-		view = append(view, []any{"preserved by restore", fmt.Sprintf("%d current keys and restrictions (missing from the backup, or less strict in it)", r.KeptFound)}).addAll("", r.Kept)
+		view = append(view, []any{"preserved by restore", fmt.Sprintf("%d current keys and restrictions (the "+
+			"backup lacks them or has a less restrictive version)", r.KeptFound)}).addAll("", r.Kept)
 	}
 	if r.Before != "" {
 		view = append(view, []any{"previous state", "saved in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})
@@ -322,8 +323,8 @@ a lost cluster; its HSM must hold the same keys. If every node is lost, use
 	flags.StringVar(&req.Target, "target", "", "`name` of the backup target (default: search all targets)")
 	flags.StringVar(&req.Reason, "reason", "", "`text` stating the reason, for the node's log (required)")
 	flags.StringVar(&confirm, "confirm", "", "repeat the backup `id` to confirm (default: prompt on a terminal)")
-	flags.BoolVar(&req.Force, "force", false, "restore even if the state is newer, the backup was already "+
-		"restored or it has problems")
+	flags.BoolVar(&req.Force, "force", false, "restore even if the current state is newer, the backup was "+
+		"restored before, or the backup has problems")
 	flags.BoolVar(&req.NewCluster, "new-cluster", false, "restore a backup from another cluster that no longer exists")
 	return cmd
 }

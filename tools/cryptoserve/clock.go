@@ -15,8 +15,8 @@ func (a *app) confirmClockCommand() *cobra.Command {
 untrusted clock and you have checked the time. The confirmation applies to every node
 whose clock agrees.
 
-Audit records and backups that are past retention by this clock are then deleted.
-Scheduled key and tenant deletions keep their remaining waiting time.`,
+Audit records and backups whose retention period has expired according to this clock are
+then deleted. Scheduled key and tenant deletions keep their remaining waiting time.`,
 		Example: "  cryptoserve cluster confirm-clock",
 		RunE: printResult(a, func(c *client.Client, ctx context.Context) (struct{}, error) {
 			return struct{}{}, c.ConfirmClock(ctx)

@@ -21,7 +21,7 @@ func (a *app) clusterCommand() *cobra.Command {
 		a.clusterStatusCommand(),
 		{
 			Use: "members", Short: "List current and removed nodes",
-			Long:    `List the cluster's nodes and their leases, including removed nodes.`,
+			Long:    `List the cluster's nodes, including removed ones, with their state and version.`,
 			Example: "  cryptoserve cluster members --output json",
 			RunE:    printResult(a, (*client.Client).Cluster, func(s wire.Cluster) table { return membersView(s, true) }),
 		},
@@ -78,8 +78,8 @@ the other must approve it.`,
 ignored.
 
 With the wrap method, a member's HSM wraps the cluster's keys for the new node's HSM. The
-cluster cannot verify that the recipient key is stored in an HSM. If there are two
-operators, one must invite the node and the other must approve it.`,
+cluster cannot verify that the new node's private key is stored in an HSM. If there are
+two operators, one must invite the node and the other must approve it.`,
 			Example: "  cryptoserve cluster approve join_0123456789abcdef 0123 4567 89ab cdef",
 			Args:    cobra.MinimumNArgs(2), // spaces split a fingerprint into several arguments
 			RunE: func(cmd *cobra.Command, args []string) error {
@@ -376,8 +376,8 @@ The result is "unknown" if not all nodes reported a digest for the same index.`,
 			})
 			if err == nil && answer.Agreement == "different" {
 				err = &hintError{
-					err: errDigestMismatch, hint: "use the divergent node to decrypt any data that only it can " +
-						"decrypt, then remove the node and join it again",
+					err: errDigestMismatch, hint: "use the divergent node to decrypt any data that the other " +
+						"nodes cannot, then remove that node and join it again",
 				}
 			}
 			return err

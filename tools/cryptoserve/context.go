@@ -33,7 +33,7 @@ decrypted; 'cryptoserve rewrap' re-encrypts them under the new version.`,
 		{
 			Use: "show NAME", Short: "Show a context",
 			Long: `Show a context, its key versions (newest first) and the requirements derived from its
-classification layers, with the rationale.`,
+data classification, with the rationale.`,
 			Example: "  cryptoserve context show user-pii", RunE: printResultOfArg(a, (*client.Client).Context, contextView),
 		},
 		a.contextChangeCommand(),
@@ -50,7 +50,7 @@ classification layers, with the rationale.`,
 		a.deleteCommand("context", "Delete an empty context", `Delete a context. All of its key versions must be destroyed, and it must have no named
 keys and no application grants.`, (*client.Client).DeleteContext),
 		{
-			Use: "explain FILE", Short: "Preview the requirements derived from classification layers",
+			Use: "explain FILE", Short: "Preview the requirements derived from a data classification",
 			Long: `Show the algorithm and requirements that a data classification leads to, with the
 rationale, without creating a context. FILE contains the classification layers as JSON:
 
@@ -119,15 +119,16 @@ func (o *contextOptions) register(cmd *cobra.Command) {
 		"gcm-siv, ccm, cbc, ctr or poly1305 (repeatable)")
 	flags.IntVar(&o.policy.MinimumBits, "minimum-bits", 0, "minimum security strength in `bits`")
 	flags.BoolVar(&o.policy.RequireQuantumSafe, "require-quantum-safe", false, "allow only post-quantum-secure algorithms")
-	flags.StringVar(&o.layersFile, "layers", "", "JSON `file` with the data classification layers")
+	flags.StringVar(&o.layersFile, "layers", "", "JSON `file` with the data classification; see 'cryptoserve "+
+		"context explain --help'")
 	flags.IntVar(&o.rotationDays, "rotation-days", 0, "rotate the key after this many `days`; 0 disables "+
-		"(default: derived from the layers)")
+		"(default: derived from --layers)")
 	flags.Uint32Var(&o.RotateAfter, "rotate-after", 0, "rotate the key after this many `messages`; 0 disables")
 	flags.BoolVar(&o.SelfService, "self-service", false, "allow developers to grant the context to their own applications")
-	flags.StringVar(&o.Consistency, "consistency", "lease", "read consistency `mode`: lease, or strict to check "+
-		"with the cluster on every request")
-	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "`seconds` for which applications may use a "+
-		"message key locally; 0 disables")
+	flags.StringVar(&o.Consistency, "consistency", "lease", "authorization `mode`: lease (a node uses its local "+
+		"state while it holds a lease) or strict (a node checks with the cluster on every request)")
+	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "`seconds` for which an application may use a "+
+		"node-issued key to encrypt and decrypt locally; 0 disables")
 }
 
 // algorithmPolicyFlags lists the flags that define an algorithm policy.
@@ -158,8 +159,9 @@ func (a *app) contextCreateCommand() *cobra.Command {
 		Use: "create NAME", Short: "Create a context",
 		Long: `Create a context and its first key version. Only NAME is required.
 
-Without --algorithm, the algorithm is derived from --layers. Otherwise the default is
-AES-256-GCM, or a hybrid algorithm with --require-quantum-safe.
+Without --algorithm, the algorithm is derived from the data classification in --layers.
+If neither flag is set, it is AES-256-GCM, or a hybrid post-quantum algorithm with
+--require-quantum-safe.
 
 --allow, --allow-cipher, --allow-mode, --minimum-bits and --require-quantum-safe define
 the algorithm policy. --enforcement controls what happens when a request violates it.`,

@@ -141,7 +141,7 @@ Contexts with hybrid algorithms do not support streams. For these contexts, inpu
 			return a.encryptStream(cmd, j, &o, stream)
 		},
 	}
-	o.register(cmd, "write the binary frame instead of base64")
+	o.register(cmd, "write the ciphertext as binary instead of base64")
 	cmd.Flags().BoolVar(&stream, "stream", false, "produce a stream regardless of the input size")
 	cmd.Flags().StringVar(&o.algorithm, "algorithm", "", "`name` of an algorithm that overrides the context's "+
 		"default, if its policy allows")
@@ -181,10 +181,10 @@ func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, 
 		if !asked && j.input.whole {
 			return a.encryptFrame(cmd.Context(), j, o)
 		}
-		hint := "hybrid contexts do not support streams; use another context, or split the data into parts of at " +
-			"most 11 MiB"
+		hint := "contexts with hybrid algorithms do not support streams; use another context, or split the data " +
+			"into parts of at most 11 MiB"
 		if j.input.whole {
-			hint = "hybrid contexts do not support streams; omit --stream, or use another context"
+			hint = "contexts with hybrid algorithms do not support streams; omit --stream, or use another context"
 		}
 		return &hintError{err: err, hint: hint}
 	}

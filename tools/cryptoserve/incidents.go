@@ -30,9 +30,9 @@ immediately.
 
 const planHelp = `
 
-The command shows its plan and asks for confirmation. --dry-run only shows the plan.
---plan executes a previously shown plan; if anything has changed, it fails and prints the
-new plan.`
+The command shows what it will do (its plan) and asks for confirmation. --dry-run only
+shows the plan and its digest. --plan DIGEST executes that plan; if the effects have
+changed since, the command fails and prints the new plan.`
 
 // planOptions holds the flags that confirm an incident response.
 type planOptions struct {
@@ -193,8 +193,8 @@ func (a *app) incidentRecoveryCommand() *cobra.Command {
 sessions, pending requests and application tokens are revoked, as is the recovery
 invitation if it is still unused. This requires the operator role.
 
-NAME is a user ID, or the name that 'cryptoserve cluster status' shows under
-access-recovered.` + planHelp,
+NAME is a user ID, or the name that 'cryptoserve cluster status' shows in its
+access-recovered notice.` + planHelp,
 		Example: "  cryptoserve incident recovery eve --dry-run\n  cryptoserve incident recovery 'eve in default' --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {

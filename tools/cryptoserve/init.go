@@ -36,7 +36,7 @@ this command on an unprovisioned node's host, as root or the service account. Wi
   share-N.txt          recovery share for each custodian
   invitation.txt       invitation for the second node
 
-Without --out-dir, everything is written to standard output or --out, so one reader sees
+Without --out-dir, everything is written to standard output or --out, so one person sees
 every secret. Secrets are shown only once. If the command is interrupted, run it again.`,
 		Example: `  cryptoserve init --out-dir /root/cryptoserve-setup
   cryptoserve init --file first-run.yaml --out-dir /root/cryptoserve-setup
@@ -101,8 +101,10 @@ every secret. Secrets are shown only once. If the command is interrupted, run it
 	}
 	cmd.Flags().StringVar(&answers, "file", "", "YAML `file` with the setup answers (default: prompt)")
 	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "the node's setup.json `file`, which contains the setup code")
-	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` for the record with all secrets (default: standard output)")
-	cmd.Flags().StringVar(&outDir, "out-dir", "", "`directory` for the CA certificate, the record and each secret")
+	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` for the setup record, which contains all secrets "+
+		"(default: standard output)")
+	cmd.Flags().StringVar(&outDir, "out-dir", "", "`directory` for the CA certificate, the setup record and one "+
+		"file per secret")
 	return cmd
 }
 
@@ -200,7 +202,7 @@ func provision(
 	// was lost.
 	if err := c.ConfirmRecord(ctx, made); err != nil {
 		return made, &hintError{err: err, hint: "run 'cryptoserve status': if the node is still unprovisioned, " +
-			"discard the record and run init again; otherwise the record is valid"}
+			"discard the setup record and run init again; otherwise the setup succeeded and the record is valid"}
 	}
 	return made, out.Done(&made)
 }

@@ -52,7 +52,8 @@ The command prints a fingerprint and waits until an operator has compared it and
 	}
 	cmd.Flags().StringVar(&answers, "file", "", "YAML `file` with the setup answers (default: prompt)")
 	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "the node's setup.json `file`, which contains the setup code")
-	cmd.Flags().StringVar(&req.Method, "method", "", "key transfer `method`: wrap (default), shared or preloaded")
+	cmd.Flags().StringVar(&req.Method, "method", "", "`method` by which the HSM gets the cluster keys: wrap "+
+		"(default), shared or preloaded")
 	return cmd
 }
 

@@ -38,10 +38,10 @@ func (a *app) keyImportCommand() *cobra.Command {
 private key in DER or PEM, or the raw bytes of a secret key. If NAME already exists, the
 key becomes its next version.
 
-The key is wrapped locally with a new AES-256 key, which is encrypted to an RSA key held
-by the node or, with --protection hsm, by its HSM. HSM-protected elliptic-curve keys also
-need the public key, which is computed from FILE or read from --public. An RSA key that is
-restricted to one hash function signs only with that function.`,
+The key is wrapped locally before it is sent. Only the node can unwrap it or, with
+--protection hsm, only the node's HSM. An HSM-protected elliptic-curve key also needs its
+public key, which is computed from FILE or read from --public. An imported RSA key that
+is restricted to one hash function signs only with that function.`,
 		Example: `  openssl genpkey -algorithm ED25519 | cryptoserve key import signer - --context general --algorithm Ed25519
   cryptoserve key import old-mac secret.bin --context general --algorithm HMAC-SHA256 --protection hsm`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -242,8 +242,8 @@ func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Cipherte
 				"salt is wrong",
 		}
 	}
-	hint := "compare both values with the deployment's CRYPTOSERVE_MASTER_KEY and CRYPTOSERVE_HKDF_SALT; " +
-		"HKDF_SALT does not affect any key"
+	hint := "compare both values with the deployment's CRYPTOSERVE_MASTER_KEY and CRYPTOSERVE_HKDF_SALT; the " +
+		"variable HKDF_SALT (without the prefix) does not affect any key"
 	if other, err := with(in.defaultMaster); err == nil && other == upstream.Match {
 		hint = "the default salt " + upstream.DefaultSalt + " matches, so the deployment did not set its own"
 	}

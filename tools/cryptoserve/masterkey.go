@@ -39,8 +39,9 @@ The command waits up to --wait for the new key to become active, but the rotatio
 continues after it exits. Check progress with 'cryptoserve cluster master-key', or cancel
 with 'cryptoserve cluster cancel-rotation'.
 
-Generation numbers that another cluster has used in the same HSM are skipped. A restored
-cluster adopts keys that have no cluster ID only if --generation selects them.`,
+Each master key has a generation number. Numbers that another cluster has used in the
+same HSM are skipped. If the HSM already holds keys that are not marked with a cluster ID,
+a cluster restored from a backup uses them only if --generation gives their number.`,
 		Example: "  cryptoserve cluster rotate-master-key --rotate-keys\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			keys, err := call(cmd.Context(), a, withArg((*client.Client).RotateMasterKey, req))
@@ -68,7 +69,7 @@ func (a *app) cancelRotationCommand() *cobra.Command {
 		Use: "cancel-rotation", Short: "Cancel a master key rotation that has not finished",
 		Long: `Cancel a master key rotation whose new key is not active yet. Nothing is encrypted under
 that key, so no data is lost. The nodes delete the keys that the cluster created for the
-rotation; keys from a vendor utility stay.`,
+rotation. Keys that were created with the HSM vendor's utility are not deleted.`,
 		Example: "  cryptoserve cluster cancel-rotation", RunE: printResult(a, (*client.Client).CancelRotation, masterKeysView),
 	}
 }
@@ -84,10 +85,12 @@ The request is rejected while any object or backup depends on the key, or while 
 backup target or backup cannot be checked. 'cryptoserve cluster master-key' lists the
 dependent objects and how to release them.
 
-A restored cluster deletes a key inherited from the original cluster only with
---delete-inherited. --abandon retires a key without deleting anything. Use it for an
-inherited key that the original cluster still uses, or for a key that no HSM has. Data
-under a lost key stays unreadable, but status stops reporting the key as missing.
+A cluster restored from a backup inherits master keys from the original cluster, and
+deletes them only with --delete-inherited.
+
+--abandon retires a master key without deleting it. Use it for an inherited key that the
+original cluster still uses, or for a lost key that no HSM has. Data under a lost key
+stays unreadable, but 'cryptoserve status' stops reporting the key as missing.
 
 If there are two operators, both must run this command within one day.`,
 		Example: "  cryptoserve cluster retire-master-key 2 --yes",
@@ -98,9 +101,11 @@ If there are two operators, both must run this command within one day.`,
 			return callAndPrint(cmd.Context(), a, withArg(retire, args[0]), masterKeysView)
 		},
 	}
-	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "retire the key even if backups depend on it or might")
-	cmd.Flags().BoolVar(&req.DeleteInherited, "delete-inherited", false, "delete the key even if another cluster created it")
-	cmd.Flags().BoolVar(&req.Abandon, "abandon", false, "retire the key without deleting it, even if it is lost")
+	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "retire the master key even if backups depend on "+
+		"it or cannot be checked")
+	cmd.Flags().BoolVar(&req.DeleteInherited, "delete-inherited", false, "delete the master key even if another cluster created it")
+	cmd.Flags().BoolVar(&req.Abandon, "abandon", false, "retire the master key without deleting it from any HSM, "+
+		"even if it is lost")
 	return a.requireConfirmation("cluster.master-key-retire", true, targetFromArg, cmd)
 }
 

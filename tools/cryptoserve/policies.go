@@ -71,7 +71,8 @@ func (o *policyOptions) register(cmd *cobra.Command) {
 	flags.StringSliceVar(&o.Contexts, "context", nil, "`name` of a context that the policy applies to "+
 		"(repeatable; default: all)")
 	flags.StringSliceVar(&o.Operations, "operation", nil, "`action` that the policy applies to, such as "+
-		"crypto.encrypt, protect or process (repeatable; default: all)")
+		"crypto.encrypt, or a group: protect (encrypt, sign) or process (decrypt, verify) (repeatable; default: "+
+		"all)")
 	flags.BoolVar(&o.disabled, "disabled", false, "save the policy as disabled")
 }
 

@@ -23,10 +23,10 @@ func (a *app) policyReplayCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "replay FILE", Short: "Test a policy against past requests",
 		Long: `Evaluate an unsaved policy, as if enforced, against the requests in the audit logs of all
-nodes, newest first. FILE contains a CEL expression or the output of
-'cryptoserve policy show NAME --output json', which then replaces the saved policy of that
-name for the replay. Inputs that the audit log does not record, such as an application's
-team, use their current values.
+nodes, newest first. FILE contains a CEL expression, or a policy in the format of
+'cryptoserve policy show NAME --output json'. Such a policy takes the place of the saved
+policy NAME during the replay. Inputs that the audit log does not record, such as an
+application's team, use their current values.
 
 The exit code is 0 if all requests would pass and 3 otherwise.`,
 		Example: `  cryptoserve policy replay strong.cel --since 7d
@@ -115,7 +115,7 @@ func (a *app) printReplay(all *wire.PolicyReplayResponse) error {
 	}
 	a.warnMissingNodes(all.Missing)
 	if all.Next != "" {
-		a.note("replayed back to %s; increase --within to include older requests", stripControlChars(all.SearchedTo))
+		a.note("requests were replayed back to %s; increase --within to include older requests", stripControlChars(all.SearchedTo))
 	}
 	if calls > 0 {
 		return &hintError{err: errReplayDenied, hint: "list the individual requests with 'cryptoserve audit " +

@@ -21,7 +21,8 @@ func (a *app) clusterShutdownCommand() *cobra.Command {
 	return a.requireConfirmation("cluster.shutdown", true, noTarget, &cobra.Command{
 		Use: "shutdown --yes", Short: "Shut down the cluster for planned maintenance",
 		Long: `Stop all nodes for planned maintenance. Each node finishes its requests and exits, and
-systemd leaves it stopped. Afterward any quorum can restart, in any order.
+systemd leaves it stopped. Afterward, start the nodes in any order; the cluster serves
+again as soon as a quorum is running.
 
 Wait until the service has exited before you power off a host. The exit code is 1 if a
 node was unreachable; the others still stop.`,

@@ -151,8 +151,8 @@ func (a *app) keyDestroyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "destroy VERSION --reason TEXT", Short: "Schedule a key version for destruction",
 		Long: `Destroy a key version after a waiting period. Data still encrypted under it is then
-unrecoverable. The version stops working immediately, which reveals any remaining users
-while 'cryptoserve key cancel-destroy' can still restore it.
+unrecoverable. The version stops working immediately, so applications that still need it
+fail during the waiting period, when 'cryptoserve key cancel-destroy' can restore it.
 
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve key destroy key_user-pii_0123456789abcdef --reason 'customer left' --wait-days 30",

@@ -144,8 +144,8 @@ func (a *ReadAhead) pump(q *spool.Queue) error {
 // ErrStalled reports that a client keeps sending a stream without reading the response, and there is no more disk space
 // to buffer its request body.
 var ErrStalled = fault.New(fault.Malformed, "api.stream",
-	"the client is sending the stream without reading the response, and the node's spool is full; read while "+
-		"sending, as curl and the CryptoServe SDK do, or send a smaller stream")
+	"the client is sending the stream without reading the response, and the node has no more space to buffer it; "+
+		"read while sending, as curl and the CryptoServe SDK do, or send a smaller stream")
 
 // Stop waits for read-ahead to end and releases the spool. It calls interrupt to unblock a pending read.
 func (a *ReadAhead) Stop(interrupt func()) {

@@ -8,7 +8,8 @@ import ssl
 from contextlib import suppress
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
-# Matches a setup record's title, password, share or invitation. Keep in sync with api/credentials/scrub.go.
+# Matches text from a setup record, the document with the secrets from initial setup: its title, a password, a
+# recovery share or a join invitation. Keep in sync with api/credentials/scrub.go.
 _SETUP_RECORD = re.compile(r"RECORD OF A FIRST RUN|first password|recovery share|(\d{7} ){3}\d{7}|csj1_")
 
 

@@ -22,7 +22,7 @@ _configured: Optional[CryptoServe] = None
 
 
 def configure(crypto_instance: CryptoServe) -> None:
-    """Sets the application that encrypts the fields. Call it before using an encrypted field."""
+    """Sets the CryptoServe client that encrypts the fields. Call it before using an encrypted field."""
     global _configured
     _configured = crypto_instance
 
@@ -34,7 +34,7 @@ def _crypto() -> CryptoServe:
 
 
 def _is_sealed(value: str) -> bool:
-    """Whether a value starts like a ciphertext, as opposed to plaintext that happens to start with MARK."""
+    """Whether a value starts like a ciphertext, as opposed to plaintext that happens to start with the MARK prefix."""
     try:
         return value.startswith(MARK + "A") and b'{"v":' in base64.b64decode(value[len(MARK) :][:12])
     except ValueError:
@@ -101,7 +101,8 @@ class EncryptedStr(model_guard.EncryptedType):
 
         model_guard.install()
         text = core_schema.str_schema()
-        # Plaintext can still get here from a list that was changed in place, for example.
+        # Encrypt during serialization too, because plaintext can bypass validation, as when a list is changed in
+        # place.
         dump = core_schema.plain_serializer_function_ser_schema(cls._seal, return_schema=text)
         return core_schema.no_info_after_validator_function(cls._seal, text, serialization=dump)
 
@@ -127,7 +128,8 @@ def encrypt_fields(**contexts: str) -> Callable[[Type[M]], Type[M]]:
             raise TypeError(f"{model.__name__} has no field {', '.join(unknown)} to encrypt")
         members = {name: getattr(model, name) for name in ("__module__", "__qualname__", "__doc__")}
         kind: Any = type(model)
-        # The nested instances of a recursive model would not belong to a subclass, so it is changed in place.
+        # A recursive model is modified in place rather than subclassed, because its nested instances would still use
+        # the original class and would not be encrypted.
         sealed: Type[M] = model if model_guard.is_recursive(model) else kind(model.__name__, (model,), members)
         declared = {known[name]: EncryptedStr(contexts[name]) for name in contexts}
         setattr(sealed, model_guard.DECLARED, {**getattr(model, model_guard.DECLARED, {}), **declared})
@@ -141,7 +143,7 @@ model_guard.install()
 
 try:
     from sqlalchemy.ext.hybrid import hybrid_property
-except ImportError:  # the columns need the extra "sqlalchemy"
+except ImportError:  # the column types need the optional SQLAlchemy dependency
     pass
 else:
     from .sql_guard import Encrypted
@@ -174,7 +176,7 @@ else:
                 return None if value is None else _encrypt(value, self.context, self.associated_data)
             except (CryptoServeError, TypeError) as cause:
                 error = EncryptedColumnError(f"a column value could not be encrypted: {cause}")
-                error.__dict__.update(vars(cause), orig=cause)  # status_code, retryable and the like
+                error.__dict__.update(vars(cause), orig=cause)  # copy attributes such as status_code and retryable
                 raise error from cause
 
         def process_result_value(self, value: Optional[str], dialect: object) -> Optional[str]:

@@ -23,7 +23,7 @@ except ImportError:  # Windows has no fcntl; the server tolerates concurrent ref
     fcntl = None  # type: ignore[assignment]
 
 LOCK_STEP = 0.02
-# Replaces a CA that holds no certificate. An empty one would silently select the system's CAs.
+# Placeholder for a saved CA that contains no certificate. An empty value would silently select the system's CAs.
 NO_CERTIFICATE = "no certificate"
 
 log = logging.getLogger("cryptoserve_appliance")
@@ -51,7 +51,7 @@ def read(path: Path) -> Dict[str, Any]:
 
 
 def _reduce_ca(members: Dict[str, Any]) -> str:
-    """Keeps only the certificates of the member ``ca``, and describes the secrets that it held, if any."""
+    """Removes everything except certificates from the ``ca`` field, and describes any secrets that it held."""
     text = str(members.get("ca") or "")
     if text:
         members["ca"] = certificates(text) or NO_CERTIFICATE
@@ -182,7 +182,8 @@ def session() -> Optional[Session]:
         return None
     if os.name == "posix" and path.stat().st_mode & 0o077:
         raise CryptoServeError(f"{path} is accessible by other users", hint=f"run 'chmod 600 {path}', or log in again")
-    if original and not set(original) & set(own):  # an upstream login updates only its own members
+    # Upstream CryptoServe's CLI updates only its own fields, so a different server there means a newer login.
+    if original and not set(original) & set(own):
         return Session(original, None, token)
     return Session(own, members.get("ca"), token)
 

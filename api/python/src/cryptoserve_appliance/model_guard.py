@@ -29,7 +29,7 @@ _COLLECTIONS = (list, tuple, set, frozenset, deque)
 
 
 class EncryptedType(str):
-    """The base of the field types that encrypt."""
+    """The base class of the encrypted Pydantic field types."""
 
     @classmethod
     def _seal(cls, value: object) -> str:
@@ -51,7 +51,8 @@ def fields_of(model: Any) -> Mapping[str, Any]:
 def _annotation(field: Any) -> Any:
     if not hasattr(field, "outer_type_"):  # Pydantic 2 moves the arguments of Annotated to the metadata
         return next(filter(_is_encrypted, field.metadata), field.annotation)
-    declared = getattr(field, "annotation", None)  # see _keep_annotation
+    # _keep_annotation saves the declared type here when Pydantic 1 discards it.
+    declared = getattr(field, "annotation", None)
     lost = _contains_encrypted(declared) and not _contains_encrypted(field.outer_type_)
     return declared if lost else field.outer_type_
 
@@ -120,7 +121,8 @@ def _encrypt(annotation: Any, value: Any) -> Any:
             if _accepts(member, value):
                 return _encrypt(member, value)
         if not isinstance(value, (str, bytes, Mapping, *_COLLECTIONS)) and len(set(args) - {type(None)}) > 1:
-            return value  # it belongs to a member that is not a plain class, such as a Literal
+            # The value belongs to a member of the union that is not a plain class, such as a Literal.
+            return value
     elif isinstance(value, dict) and len(args) == 2:
         items = [(_encrypt(args[0], key), _encrypt(args[1], item)) for key, item in value.items()]
         return value if items == list(value.items()) else dict(items)
@@ -145,7 +147,8 @@ def _encrypt_values(model: Any, values: Dict[str, Any]) -> Dict[str, Any]:
 
 def _encrypt_before(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
     _encrypt_values(type(self), self.__dict__)
-    _encrypt_values(type(self), getattr(self, "__pydantic_extra__", None) or {})  # a field given by name, not by alias
+    # An encrypted field that was passed by name instead of by its alias ends up among the extra values.
+    _encrypt_values(type(self), getattr(self, "__pydantic_extra__", None) or {})
     return method(self, *args, **kwargs)
 
 
@@ -179,7 +182,8 @@ def _wrap(model: Any, names: Iterable[str], around: Callable[..., Any]) -> None:
         def wrapper(*args: Any, **kwargs: Any) -> Any:
             return around(method, *args, **kwargs)
 
-        vars(wrapper).pop("__pydantic_base_init__", None)  # Pydantic 2 skips a model_post_init that has it
+        # Pydantic 2 does not call a model_post_init that has this attribute, so remove it from the wrapper.
+        vars(wrapper).pop("__pydantic_base_init__", None)
         setattr(wrapper, _WRAPPED, True)
         return wrapper
 
@@ -212,7 +216,8 @@ def protect(model: Any) -> None:
     else:
         _wrap(model, ["construct", "copy"], _encrypt_result)
         _wrap(model, ["_iter"], _encrypt_before)  # used by dict and json; a list may have been changed in place
-        # Not bound through its argument, which is the dataclass when the model validates for one.
+        # Use ``model`` rather than the validator's class argument. When the model validates on behalf of a dataclass,
+        # that argument is the dataclass.
         validator = functools.wraps(_encrypt_values)(lambda _, values: _encrypt_values(model, values))
         others = [v for v in model.__post_root_validators__ if getattr(v[1], "__wrapped__", 0) is not _encrypt_values]
         model.__post_root_validators__ = [*others, (True, validator)]
@@ -250,13 +255,14 @@ def _complete_dataclass(function: Any, cls: Any, /, *args: Any, **kwargs: Any) -
     result = function(cls, *args, **kwargs)
     if any(_contains_encrypted(_annotation(field)) for field in _dataclass_fields(cls).values()):
         _wrap(cls, ["__setattr__"], _assign_dataclass)
-        if not hasattr(cls, "__pydantic_model__"):  # with Pydantic 1, that model encrypts the defaults
+        # With Pydantic 1, the dataclass's __pydantic_model__ already encrypts the defaults.
+        if not hasattr(cls, "__pydantic_model__"):
             _wrap(cls, ["__init__"], _init_dataclass)
     return result
 
 
 def _keep_annotation(infer: Any, cls: Any, /, **kwargs: Any) -> Any:
-    """Pydantic 1 replaces a str subclass by a plain string type if the field has a constraint such as max_length."""
+    """Saves a field's encrypted type, which Pydantic 1 discards if the field has a constraint such as max_length."""
     field = infer(cls, **kwargs)
     if _contains_encrypted(kwargs["annotation"]) and not _contains_encrypted(field.outer_type_):
         field.annotation = kwargs["annotation"]

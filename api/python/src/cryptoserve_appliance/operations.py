@@ -180,7 +180,8 @@ class Operations:
             return (yield from self.protocol.exchange(stream_request(act, context), headers, source, stream=True))
         except ConnectionFailed as broken:
             if broken.sent:
-                # A node stops reading a rejected stream, and some httpx versions then lose the error response.
+                # A node stops reading a rejected stream, and some httpx versions then lose the error response. Repeat
+                # the request with an empty body to obtain that error.
                 with suppress(DecryptionError):
                     yield from self._whole(act, b"", context, stream_headers(extra))
             raise

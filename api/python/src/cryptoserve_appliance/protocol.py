@@ -22,14 +22,14 @@ A = TypeVar("A")
 
 ATTEMPTS = 4
 FIRST_PAUSE = 0.1
-LONGEST_PAUSE = 5.0  # a longer Retry-After fails the call
+LONGEST_PAUSE = 5.0  # seconds; a longer Retry-After fails the call
 REST = 5.0  # seconds to avoid a node after it fails
 AWAY = (502, 503, 504)
 
 
 @dataclass
 class Exchange:
-    """Sends one request to one node. Resumes with an Answer, or raises ConnectionFailed."""
+    """A step that sends one request to one node. The generator receives an Answer, or ConnectionFailed is raised."""
 
     method: str
     url: str
@@ -62,7 +62,7 @@ class Pause:
 
 @dataclass
 class Probe:
-    """Probes all nodes concurrently. Resumes with the list, with the first ready node moved to the front."""
+    """A step that probes all nodes concurrently. The generator receives the nodes, with the first ready one first."""
 
     nodes: List[str]
 
@@ -108,7 +108,7 @@ class Nodes:
         return min(self.addresses, key=lambda node: max(0.0, self._rests.get(node, 0.0) - now))
 
     def failed(self, node: str) -> bool:
-        """Puts a node on cooldown, and returns whether another node can be tried immediately."""
+        """Avoids a failed node for a while, and returns whether another node can be tried immediately."""
         now = time.monotonic()
         self._rests[node] = now + REST
         return any(self._rests.get(other, 0.0) <= now for other in self.addresses)
@@ -196,7 +196,7 @@ def _may_repeat(failure: CryptoServeError, repeatable: bool, elsewhere: bool) ->
         return repeatable or not failure.sent
     if (failure.retry_after or 0.0) > LONGEST_PAUSE and not elsewhere:
         return False
-    # These requests are rejected before they execute.
+    # With these error codes, the node rejected the request before executing it.
     untouched = failure.code in ("rate-limited", "stale-replica")
     return (failure.retryable or elsewhere) and (repeatable or untouched)
 

@@ -23,7 +23,7 @@ class Request(Generic[A]):
     plan: str = ""
 
     def planned(self, digest: str) -> Request[A]:
-        """Returns a copy that executes only if its plan matches ``digest``, from ``calls.plan_act``."""
+        """Returns a copy that runs only if its effects still match the ``calls.plan_act`` preview with ``digest``."""
         return replace(self, plan=digest)
 
 

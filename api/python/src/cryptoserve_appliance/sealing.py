@@ -24,13 +24,13 @@ from .protocol import Protocol, Steps
 NONCE = 12
 FIRST_MESSAGES = 1000
 MOST_MESSAGES = 1 << 20
-REFUSED = 60.0  # seconds to wait after a context denies a message key
+REFUSED = 60.0  # seconds before requesting a message key again after a node denied one
 
-Place = Tuple[str, bytes]  # (context, head); the head is empty for an encryption key
+Place = Tuple[str, bytes]  # cache key: (context, ciphertext head); the head is empty for an encryption key
 
 
 class MessageKey:
-    """The key for all frames with the same head: ``length (2) || header || KEM ciphertext``."""
+    """A short-lived key for all ciphertexts with the same head: ``2-byte length || header || KEM ciphertext``."""
 
     def __init__(self, head: bytes, answer: wire.MessageKeyResponse, ends: float) -> None:
         self._head = head
@@ -85,7 +85,7 @@ class Keys:
         self._size = size
         self._seconds = seconds
         self._lock = threading.Lock()  # guards _keys; never held during a request
-        self._keys: Dict[Place, Optional[MessageKey]] = {}  # None: seen once, no key yet
+        self._keys: Dict[Place, Optional[MessageKey]] = {}  # None: seen once, key not requested yet
         self._not_before: Dict[str, float] = {}
         self._asking: Set[Place] = set()
         self._process = os.getpid()
@@ -120,7 +120,8 @@ class Keys:
         return (yield from self._key(protocol, (context, head))) if head else None
 
     def _key(self, protocol: Protocol, place: Place) -> Steps[Optional[MessageKey]]:
-        if self._process != os.getpid():  # a forked child must not share its parent's key quotas
+        # A forked child must not use its parent's keys, or together they could exceed a key's message limit.
+        if self._process != os.getpid():
             self._process = os.getpid()
             self._keys, self._asking = {}, set()
         known = self._keys.get(place)
@@ -136,7 +137,8 @@ class Keys:
         self._asking.add(place)
         try:
             fresh = yield from self._ask(protocol, place, known)
-        except (AuthorizationError, NotFoundError):  # the server-side fallback reports a missing permission
+        # Not an error: the caller sends the message to a node instead, which reports any missing permission.
+        except (AuthorizationError, NotFoundError):
             self._not_before[place[0]] = time.monotonic() + REFUSED
             self._put(place, None)
             return None

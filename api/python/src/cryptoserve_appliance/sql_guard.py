@@ -44,7 +44,10 @@ class Encrypted(sqlalchemy.TypeDecorator):  # type: ignore[misc]
     cache_ok = True
 
     class Comparator(sqlalchemy.TypeDecorator.Comparator, sqlalchemy.String.Comparator):  # type: ignore[misc]
-        """Rejects Python operands early. SQLAlchemy itself compares columns, so those wait until execution."""
+        """Rejects comparisons with Python values as soon as they are written.
+
+        Comparisons with other columns are checked only at execution, because SQLAlchemy makes them internally.
+        """
 
         def operate(self, op: Any, *other: Any, **kwargs: Any) -> Any:
             if any(isinstance(operand, (str, bytes, int, float, list, tuple, set)) for operand in other):
@@ -95,7 +98,7 @@ def _forbid(use: str, *operands: Any) -> None:
 
 
 def _forbid_without_key(use: str, columns: Iterable[Any]) -> None:
-    """Allows deduplication only if the table's primary key is among the columns."""
+    """Rejects DISTINCT or grouping on an encrypted column unless the table's primary key is included."""
     operands = list(_operands(list(columns)))
     keyed = {c.table for c in operands if getattr(c, "primary_key", False)}
     _forbid(use, [c for c in operands if getattr(c, "table", None) not in keyed])
@@ -115,7 +118,7 @@ def _resolve(select: Any, clauses: Any) -> List[Any]:
 
 
 def _forbid_as_plain(result: Any, *sources: Any) -> None:
-    """Rejects a result without an encrypted type, which would return its sources as undecrypted ciphertext."""
+    """Rejects a result column that reads encrypted columns but has a plain type, so it would return ciphertext."""
     if not encrypted_type(result):
         _forbid("a result that is read as plaintext", *sources)
 

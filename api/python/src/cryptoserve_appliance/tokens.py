@@ -23,7 +23,9 @@ from .errors import (
 from .protocol import Pause, Protocol, Steps, Tokens
 
 RENEW_BEFORE = 300.0  # seconds before expiry at which an access token is refreshed
-JUST_MADE = 5.0  # a token younger than this many seconds is not refreshed for a missing context
+# A token that lacks a requested context is refreshed in case the context was granted later, but only if the token is
+# at least this many seconds old.
+JUST_MADE = 5.0
 NOT_AGAIN = 10.0  # seconds between refresh attempts while the current token is valid
 
 log = logging.getLogger("cryptoserve_appliance")
@@ -138,7 +140,8 @@ class ApplicationTokens(Tokens):
         access = members.get("access_token", "")
         if access and access != self._refused:
             ends = claims_of(access)["exp"]
-            if ends >= self._ends or not self.members:  # a read-only file holds older tokens
+            # Keep the tokens in memory if they are newer than the file's, as when the file is read-only.
+            if ends >= self._ends or not self.members:
                 self.members, self._ends, self._due = members, ends, ends - RENEW_BEFORE
         return time.time() < self._due
 
@@ -222,7 +225,7 @@ class ApplicationTokens(Tokens):
         try:
             files.write(self.file, members)
         except OSError as error:
-            # The stored refresh token remains valid until its successor is used.
+            # Not fatal: the refresh token in the file remains valid until its successor is used.
             log.warning(
                 "the new tokens are kept in memory only because %s cannot be written: %s", self.file, error.strerror
             )
