@@ -86,6 +86,7 @@ type Notary struct {
 
 	newest        atomic.Pointer[Signed]
 	disputed      atomic.Bool               // true while the disputing map is not empty
+	signing       atomic.Pointer[Signed]    // latest signed checkpoint, possibly unpublished; read only Origin and Keys
 	noQuorumSince atomic.Pointer[time.Time] // when a majority of nodes stopped cosigning; nil otherwise
 
 	recorded        bool        // the newest checkpoint is in the replicated state
@@ -126,10 +127,11 @@ func (n *Notary) Close() error {
 	return n.tree.Close()
 }
 
-// keysOf returns the verifiers for any known log, including this node's own.
+// keysOf returns the verifiers for any known log, including this node's own. The node's own keys do not come from the
+// replicated state, which may not have been replayed yet when the first checkpoint after a restart is signed.
 func (n *Notary) keysOf(origin string) (keys []note.Verifier) {
 	names := n.Keys(origin)
-	if s := n.newest.Load(); s != nil && s.Origin == origin {
+	if s := n.signing.Load(); s != nil && s.Origin == origin {
 		names = s.Keys
 	}
 	for _, name := range names {

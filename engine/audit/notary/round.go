@@ -54,6 +54,7 @@ func (n *Notary) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.signing.Store(s)
 	if before == nil || before.Origin != s.Origin { // peers need the log's keys before they can cosign
 		if err := n.Record(ctx, s); err != nil && !errors.Is(err, fault.Conflict) {
 			return err

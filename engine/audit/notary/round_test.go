@@ -1,6 +1,7 @@
 package notary
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"strings"
@@ -23,5 +24,18 @@ func TestProblemIsLoggedOnce(t *testing.T) {
 	n.report("the cluster", errors.New("no space left"))
 	if got := strings.Count(said.String(), "\n"); got != 3 {
 		t.Errorf("%d lines: one that begins again is news:\n%s", got, said.String())
+	}
+}
+
+// TestFirstRoundBeforeReplay checks a restarted node that signs before its replicated state knows the log's keys.
+func TestFirstRoundBeforeReplay(t *testing.T) {
+	n := newCluster(t, "a").nodes["a"]
+	var logged strings.Builder
+	n.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	n.Record = func(context.Context, *Signed) error { return nil }
+	n.append(t, 1)
+	check(t, n.round(t.Context()))
+	if n.missing != 0 || logged.Len() > 0 {
+		t.Errorf("%d cosignatures are missing; log:\n%s", n.missing, logged.String())
 	}
 }
