@@ -101,10 +101,20 @@ func (e *Engine) countDecrypt(o *decryptedFrame) {
 
 // countProcess counts one use of v on existing data, such as a decryption or verification. It does nothing if v is nil.
 func (e *Engine) countProcess(v *keys.Version) {
-	if v != nil {
-		e.counters.forVersion(v).addProcess(e.coarseNow.Load())
+	if v == nil {
+		return
 	}
+	// The coarse clock can still read earlier than a rotation that has just replaced v, and KeyUsage would then never
+	// report this use. A larger difference means that a clock was wrong, so that time is not copied.
+	at := e.coarseNow.Load()
+	if ahead := v.DeactivatedAt - at; ahead >= 0 && ahead < maxCoarseLag {
+		at = v.DeactivatedAt + 1
+	}
+	e.counters.forVersion(v).addProcess(at)
 }
+
+// maxCoarseLag is the expected maximum age of coarseNow in milliseconds: the one-second Tend interval plus a margin.
+const maxCoarseLag = 5000
 
 // updateCoarseNow refreshes the timestamp used for key usage. Reading the clock on every use would cost more than the
 // counting itself.

@@ -203,6 +203,23 @@ func TestConcurrentUsageCounts(t *testing.T) {
 	}
 }
 
+// TestUseJustAfterRotation checks a use that happens before the next Tend, whose coarse timestamp precedes the rotation.
+func TestUseJustAfterRotation(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	frame, old := w.mustEncrypt("user-pii", "x", "").Ciphertext, w.activeKey("user-pii")
+	w.engine.Tend()
+	w.clock.Store(int64(100 * time.Millisecond))
+	w.rotate("user-pii")
+	if _, err := w.decrypt("user-pii", frame, ""); err != nil {
+		t.Fatal(err)
+	}
+	list, err := listAllOf(w.engine.KeyUsage)(t.Context(), w.owner(), "")
+	if err != nil || len(list) != 1 || list[0].Record.ID != old {
+		t.Errorf("KeyUsage = %+v, %v; want version %s", list, err, old)
+	}
+}
+
 // TestOldVersionsInUse names what processed something after it was replaced, and only that.
 func TestOldVersionsInUse(t *testing.T) {
 	t.Parallel()

@@ -91,7 +91,11 @@ func (a *app) keyUsageCommand() *cobra.Command {
 'cryptoserve rewrap' re-encrypts data under the active version.`,
 		Example: "  cryptoserve key usage --context user-pii",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return callAndPrint(cmd.Context(), a, withArg((*client.Client).KeyUsage, contextName), versionsView)
+			err := callAndPrint(cmd.Context(), a, withArg((*client.Client).KeyUsage, contextName), versionsView)
+			if err == nil && a.output == outputTable {
+				a.note("in a cluster, usage on other nodes can take a minute to appear")
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&contextName, "context", "", "show only the context with this `name` and its named keys")
