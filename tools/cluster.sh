@@ -81,7 +81,12 @@ else
 			request=$(await "$n" "join ")
 			fingerprint=$(await "$n" "fingerprint ")
 			echo "approving the join of node $n (fingerprint $fingerprint)"
-			operator cluster approve "$request" "$fingerprint" >/dev/null
+			# The approval warns an operator to verify the new node and its HSM. This script created both, so it shows
+			# the output only on failure.
+			approval=$(operator cluster approve "$request" "$fingerprint" 2>&1) || {
+				echo "$approval" >&2
+				exit 1
+			}
 		fi
 		await "$n" "ready " >/dev/null
 	done

@@ -49,6 +49,9 @@ func TestClusterTour(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if strings.Contains(string(out), "server warning") {
+		t.Error("the development cluster printed a warning")
+	}
 	if !strings.Contains(string(out), "all checks passed") {
 		t.Error("the tour did not come to its end")
 	}
