@@ -62,7 +62,7 @@ func TestQuickStart(t *testing.T) {
 	response, err := browser.PostForm(printed["Console"]+"sign-in", form)
 	for tries := 0; err == nil && response.StatusCode == http.StatusTooManyRequests && tries < 30; tries++ {
 		response.Body.Close()
-		time.Sleep(time.Second) // logins from one address are rate limited, and the CLI has just logged in
+		time.Sleep(time.Second) // the CLI has just logged in as this user; see limit.MinAttemptInterval
 		response, err = browser.PostForm(printed["Console"]+"sign-in", form)
 	}
 	must(t, err)

@@ -5,7 +5,8 @@ import "time"
 // Backoff parameters of Failures.
 const (
 	// MinAttemptInterval is the minimum time between two attempts with the same key, such as the same user name and
-	// address.
+	// address. It also applies after a success, because it is the only rate limit on successful logins, each of which
+	// costs a password hash and a Raft write.
 	MinAttemptInterval = time.Second
 	// FreeFailures is the number of consecutive failures allowed before backoff starts. The delay then doubles with
 	// each failure: 2 s after the fifth, 4 s after the sixth, and MaxWait from the thirteenth on.
