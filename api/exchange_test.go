@@ -224,6 +224,9 @@ func TestUnauthenticatedResponsesAreIdentical(t *testing.T) {
 			t.Errorf("%s differs from %s", a.body, first)
 		}
 	}
+	if !bytes.Contains(first, []byte("Authorization: Bearer")) {
+		t.Errorf("%s does not state how to send a token", first)
+	}
 }
 
 func TestBodyLimit(t *testing.T) {

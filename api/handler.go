@@ -131,6 +131,9 @@ func (x *exchange) respondError(err error) {
 	switch p.Status {
 	case http.StatusUnauthorized:
 		h["Www-Authenticate"] = problem.Challenge
+		if x.route.access != accessPublic && len(x.r.CookiesNamed(sessionCookie)) == 0 { // not a login or a browser
+			p.Detail += "; send a valid access or session token in the header 'Authorization: Bearer TOKEN'"
+		}
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		h["Retry-After"] = problem.RetryAfter(err)
 	}

@@ -108,7 +108,7 @@ func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 					if fault.Of(err) != c.want || (out == nil) != (c.want != fault.Unknown) || r.Policies != c.names {
 						t.Fatalf("got %v, %v, policies %q", out, err, r.Policies)
 					}
-					if f, ok := errors.AsType[*fault.Error](err); err != nil && (!ok || f.Detail != "policy p: not so" || r.Cause != "policy" || r.Result != audit.Denied) {
+					if f, ok := errors.AsType[*fault.Error](err); err != nil && (!ok || !strings.Contains(f.Detail, "policy p: not so; change the request") || r.Cause != "policy" || r.Result != audit.Denied) {
 						t.Errorf("the detail is %v, recorded %+v", err, r)
 					}
 				})

@@ -180,5 +180,6 @@ const causePolicy fault.Cause = "policy"
 
 // policyDenialError returns the error for an operation that violates an enforced policy.
 func policyDenialError(s *compiledPolicy) error {
-	return fault.Wrap(fault.Forbidden, "engine.policy", s.message(), causePolicy)
+	return fault.Wrap(fault.Forbidden, "engine.policy", "denied by "+strings.TrimSuffix(s.message(), ".")+
+		"; change the request, or ask an administrator to review the policy", causePolicy)
 }

@@ -237,7 +237,7 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return &ConnectError{Server: c.server, Sent: sent.Load(), Err: withoutURL(err)}
+		return &ConnectError{Server: c.server, Sent: sent.Load(), Err: c.withCASource(withoutURL(err))}
 	}
 	defer func() { _ = resp.Body.Close() }() // close errors do not affect the result
 
@@ -275,6 +275,14 @@ func withoutURL(err error) error {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {
 		return wrapped.Err
+	}
+	return err
+}
+
+// withCASource names the trusted CAs in a certificate verification error. It returns other errors unchanged.
+func (c *Client) withCASource(err error) error {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && c.caSource != "" {
+		return fmt.Errorf("%w (trusted CAs: %s)", err, c.caSource)
 	}
 	return err
 }

@@ -25,6 +25,8 @@ type Config struct {
 	Server string
 	// CA holds the PEM certificates of the trusted CAs. If it is nil, Roots is used.
 	CA []byte
+	// CASource describes where CA came from, such as a file name. It is optional and appears in certificate errors.
+	CASource string
 	// Roots is an alternative to CA. If both are nil, the system roots are used.
 	Roots *x509.CertPool
 	// Token supplies the access token. If it is nil, only unauthenticated methods such as Refresh and State work.
@@ -54,6 +56,7 @@ type Client struct {
 	timeout          time.Duration
 	maxResponseBytes int64
 	userAgent        string
+	caSource         string // empty if unknown
 	now              func() time.Time
 }
 
@@ -82,7 +85,13 @@ func New(cfg Config) (*Client, error) {
 		timeout:          orDefault(cfg.Timeout, defaultTimeout),
 		maxResponseBytes: orDefault(cfg.MaxAnswerBytes, int64(defaultMaxResponseBytes)),
 		userAgent:        orDefault(cfg.UserAgent, "cryptoserve-go"),
+		caSource:         cfg.CASource,
 		now:              time.Now,
+	}
+	if cfg.Transport != nil {
+		c.caSource = "" // the transport has its own CAs
+	} else if roots == nil {
+		c.caSource = "system roots"
 	}
 	transport := cfg.Transport
 	if transport == nil {

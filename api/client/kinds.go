@@ -31,7 +31,7 @@ var (
 		"choose one that its policy allows"}
 	ErrAlgorithmNotApproved = &Kind{"algorithm-not-approved", "choose a FIPS-approved algorithm: 'cryptoserve algorithms' lists them"}
 	ErrDecryptFailed        = &Kind{"decrypt-failed", "pass the complete ciphertext with the context and " +
-		"associated data used to encrypt it"}
+		"associated data used to encrypt it, and check that its key version is not suspended or destroyed"}
 	ErrContextMismatch = &Kind{"context-mismatch", "use the context that the ciphertext was encrypted in"}
 	ErrTooLarge        = &Kind{"too-large", "send a smaller request, or use a stream"}
 	ErrRateLimited     = &Kind{"rate-limited", "retry after RetryAfter, or ask an administrator to raise the limit"}

@@ -201,7 +201,7 @@ func (c *Client) attemptStream(parent context.Context, op operation, header http
 		if errors.Is(context.Cause(ctx), errStalled) {
 			err = errStalled
 		}
-		return nil, &ConnectError{Server: c.server, Sent: sent.Load(), Err: withoutURL(err)}
+		return nil, &ConnectError{Server: c.server, Sent: sent.Load(), Err: c.withCASource(withoutURL(err))}
 	}
 	s := &Stream{
 		StreamInfo: parseStreamInfo(resp), resp: resp, upload: up, watchdog: w, cancel: cancel, ctx: ctx,

@@ -71,7 +71,7 @@ func (c *Config) resolveCredentials(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read CRYPTOSERVE_CA: %w", err)
 		}
-		c.Client.CA = client.Certificates(pem)
+		c.Client.CA, c.Client.CASource = client.Certificates(pem), path+" from CRYPTOSERVE_CA"
 	}
 	path, ca := cmp.Or(c.TokenFile, os.Getenv("CRYPTOSERVE_TOKEN_FILE")), c.Client.CA
 	named := path != ""
@@ -136,7 +136,7 @@ func (c *Config) applySavedServer(server, ca string) {
 		c.Client.Server = server
 	}
 	if ca != "" && c.Client.CA == nil && c.Client.Roots == nil && sameCluster(c.Client.Server, server) {
-		c.Client.CA = client.Certificates([]byte(ca))
+		c.Client.CA, c.Client.CASource = client.Certificates([]byte(ca)), "saved with the credentials"
 	}
 }
 

@@ -21,7 +21,8 @@ const (
 var (
 	ErrNotAuthenticated = fault.New(fault.Unauthenticated, "engine.authorize",
 		"authentication required: the credential is missing, invalid, expired or revoked")
-	ErrForbidden = fault.New(fault.Forbidden, "engine.authorize", "permission denied")
+	ErrForbidden = fault.New(fault.Forbidden, "engine.authorize",
+		"permission denied; use credentials with a role or grant that allows this operation")
 )
 
 // PermissionDenied returns the error for a subject that may not perform an action. scope is empty or a phrase such as
@@ -33,7 +34,7 @@ func PermissionDenied(s *rbac.Subject, action rbac.Action, scope string) error {
 	case s.Kind == rbac.KindAppliance:
 		caller = "the appliance"
 	case s.Kind == rbac.KindApplication && usesKey:
-		fix = "; check the context or key name and the application's grants"
+		fix = "; check the context or key name and the application's grants, which 'cryptoserve app grant' adds"
 	case s.Kind == rbac.KindApplication:
 		fix = "; log in as a user with a role that allows it"
 	case strings.HasPrefix(string(action), "crypto."):

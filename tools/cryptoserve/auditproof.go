@@ -16,7 +16,6 @@ func (a *app) auditProofCommand() *cobra.Command {
 proof links the record to a checkpoint signed by the nodes and can be verified offline. It
 uses the c2sp.org/tlog-proof format. Applications can also request proofs.`,
 		Example: "  cryptoserve audit proof node_98a7856e1e126639/1042/9f86d0... --out payment-17.tlog-proof",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.fetchFile(cmd.Context(), out, func(ctx context.Context, c *client.Client) ([]byte, error) { return c.ProveRecord(ctx, args[0]) })
 		},

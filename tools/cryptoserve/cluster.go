@@ -81,7 +81,7 @@ With the wrap method, a member's HSM wraps the cluster's keys for the new node's
 cluster cannot verify that the new node's private key is stored in an HSM. If there are
 two operators, one must invite the node and the other must approve it.`,
 			Example: "  cryptoserve cluster approve join_0123456789abcdef 0123 4567 89ab cdef",
-			Args:    cobra.MinimumNArgs(2), // spaces split a fingerprint into several arguments
+			Args:    argsValidator("approve JOIN FINGERPRINT..."), // spaces split a fingerprint into several arguments
 			RunE: func(cmd *cobra.Command, args []string) error {
 				join, err := call(cmd.Context(), a, withArgs((*client.Client).ApproveJoin, args[0], strings.Join(args[1:], " ")))
 				if err != nil {

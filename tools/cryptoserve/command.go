@@ -44,7 +44,8 @@ func completeCommand(cmd *cobra.Command) {
 // argsValidator derives an argument count check from a Use line: [FILE] is optional, ROLE... is repeatable, and a word
 // after a flag is that flag's value.
 func argsValidator(use string) cobra.PositionalArgs {
-	least, most, repeated := 0, 0, false
+	var required []string
+	most, repeated := 0, false
 	words := strings.Fields(use)
 	for i, word := range words[1:] {
 		if word == "|" || strings.Contains(word, "--") || strings.Contains(words[i], "--") {
@@ -52,21 +53,22 @@ func argsValidator(use string) cobra.PositionalArgs {
 		}
 		most++
 		if word[0] != '[' {
-			least++
+			required = append(required, strings.TrimSuffix(word, "..."))
 		}
 		repeated = repeated || strings.HasSuffix(word, "...")
 	}
-	switch {
-	case repeated:
-		return cobra.MinimumNArgs(least)
-	case most == 0:
+	if most == 0 {
 		return cobra.NoArgs
-	case least == most:
-		return cobra.ExactArgs(least)
-	case least == 0:
-		return cobra.MaximumNArgs(most)
-	default:
-		return cobra.RangeArgs(least, most)
+	}
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) < len(required):
+			return fmt.Errorf("missing argument %s; usage: %s", required[len(args)], cmd.UseLine())
+		case len(args) > most && !repeated:
+			return fmt.Errorf("too many arguments; usage: %s", cmd.UseLine())
+		default:
+			return nil
+		}
 	}
 }
 

@@ -25,6 +25,7 @@ const (
 type connection struct {
 	server string
 	ca     []byte             // PEM; nil means the system roots
+	caFrom string             // origin of ca, for error messages
 	token  client.TokenSource // nil means unauthenticated
 	saved  bool               // token comes from the saved session
 	// tokens is the path of an application token file, whose tokens are refreshed automatically. If it is set, the
@@ -74,9 +75,12 @@ func (a *app) connection(withToken bool) (connection, error) {
 		if err != nil {
 			return c, fmt.Errorf("read the CA file %s: %w", caFile, err)
 		}
-		c.ca = client.Certificates(userfile.PEM(pem))
+		c.ca, c.caFrom = client.Certificates(userfile.PEM(pem)), caFile
+		if a.caFile == "" {
+			c.caFrom += " from CRYPTOSERVE_CA"
+		}
 	case c.local == nil && saved != nil && saved.CA != "":
-		c.ca = client.Certificates([]byte(saved.CA))
+		c.ca, c.caFrom = client.Certificates([]byte(saved.CA)), "saved by 'cryptoserve login'"
 	}
 	if !withToken {
 		return c, nil
@@ -100,7 +104,10 @@ func (a *app) client() (*client.Client, error) {
 }
 
 func (a *app) connect(to connection) (*client.Client, error) {
-	cfg := client.Config{Server: to.server, CA: to.ca, UserAgent: "cryptoserve/" + version, Timeout: a.timeout, Token: to.token}
+	cfg := client.Config{
+		Server: to.server, CA: to.ca, CASource: to.caFrom, UserAgent: "cryptoserve/" + version, Timeout: a.timeout,
+		Token: to.token,
+	}
 	if to.local != nil {
 		cfg.Transport = localnode.Transport(to.local)
 	}

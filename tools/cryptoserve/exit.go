@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"cryptoserve/api/client"
 	"cryptoserve/engine/sys/userfile"
 )
@@ -83,21 +85,19 @@ func exitCode(err error) int {
 	}
 }
 
-// problemHints maps API error codes to hints.
+// problemHints maps API error codes to hints. The codes malformed-request and forbidden have none: each has many
+// causes, and the server's detail states the fix for the one that applies.
 var problemHints = map[string]string{
 	"unauthenticated": "the access token is invalid, expired or revoked; run 'cryptoserve login', or " +
 		"replace the token file",
-	"forbidden": "key operations require an application grant ('cryptoserve app grant'), so pass " +
-		"that application's credentials with --token-file; management operations require a role; a misspelled " +
-		"context or key name returns the same error",
 	"decrypt-failed": "use the same --context and --aad as for encryption, and check that the ciphertext " +
-		"is complete; an administrator can check for a suspended key version with 'cryptoserve key versions'",
+		"is complete; an administrator can check for a suspended or destroyed key version with " +
+		"'cryptoserve key versions'",
 	"context-mismatch": "set --context to the context that was used for encryption",
 	"not-found":        "check the spelling of the names",
 	"too-large":        "split the data into smaller parts",
 	"rate-limited":     "wait, then retry",
-	"conflict": "the resource already exists or its state conflicts with this request, possibly " +
-		"because of a concurrent update; check the resource named above",
+	"conflict":         "check the current state before you retry",
 	"key-state": "an administrator can check the key state with 'cryptoserve key versions', then " +
 		"resume, enable or rotate the key",
 	"algorithm-disallowed": "choose another algorithm or context ('cryptoserve algorithms' lists them), or ask an administrator",
@@ -164,6 +164,26 @@ func hintFor(err error) string {
 	default:
 		return ""
 	}
+}
+
+// withConflictHint adds a hint to a conflict error that names the command that shows the conflicting state. That is
+// the status or list command in the group of cmd, or master-key for the master key commands.
+func withConflictHint(cmd *cobra.Command, err error) error {
+	if _, done := errors.AsType[*hintError](err); done || !errors.Is(err, client.ErrConflict) || !cmd.HasParent() {
+		return err
+	}
+	names := []string{"status", "list"}
+	if strings.HasSuffix(cmd.Name(), "master-key") || cmd.Name() == "cancel-rotation" {
+		names = []string{"master-key"}
+	}
+	for _, name := range names {
+		for _, sibling := range cmd.Parent().Commands() {
+			if sibling.Name() == name && sibling != cmd && cmd.Parent().HasParent() {
+				return &hintError{err: err, hint: fmt.Sprintf("check the current state with '%s'", sibling.CommandPath())}
+			}
+		}
+	}
+	return err
 }
 
 // printError writes err and its hint. All command errors are printed here.

@@ -86,11 +86,11 @@ func run(ctx context.Context, args []string, getenv func(string) string, stdin i
 	root := a.root()
 	root.AddCommand(cmdutil.ManCommand("1"))
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
 	}
-	printError(stderr, err)
+	printError(stderr, withConflictHint(cmd, err))
 	return exitCode(err)
 }
 

@@ -228,7 +228,7 @@ func TestEveryProblemHasNextStep(t *testing.T) {
 	known := map[string]bool{}
 	for _, kind := range fault.Kinds() {
 		known[kind.Code()] = true
-		if kind == fault.Malformed {
+		if kind == fault.Malformed || kind == fault.Forbidden {
 			continue // its detail and its fields say what to change
 		}
 		if hintFor(&client.Error{Code: kind.Code()}) == "" {

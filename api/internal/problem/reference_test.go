@@ -70,12 +70,13 @@ var referenceText = map[string]struct{ meaning, remedy string }{
 	},
 	"unauthenticated": {
 		"The credential is missing, invalid, expired or revoked.",
-		"Refresh the access token or sign in again.",
+		"Send a token in the header `Authorization: Bearer TOKEN`. If it has expired, refresh it or log in again.",
 	},
 	"forbidden": {
 		"The caller lacks permission, or a policy denies the request. A misspelled context or key name can also " +
 			"return this code.",
-		"Check the names. Cryptographic operations require an application grant, and management operations require " +
+		"`detail` states the cause. If it names a policy, change the request or the policy. Otherwise check the " +
+			"names: cryptographic operations require an application grant, and management operations require " +
 			"a role. See [access control](../operate/access.md).",
 	},
 	"algorithm-disallowed": {

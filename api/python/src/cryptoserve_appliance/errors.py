@@ -139,7 +139,10 @@ class DecryptionError(CryptoServeError):
     """Decryption failed. The server deliberately does not reveal the cause."""
 
     code = "decrypt-failed"
-    hint = "pass the complete ciphertext with the context and associated data used to encrypt it"
+    hint = (
+        "pass the complete ciphertext with the context and associated data used to encrypt it, "
+        "and check that its key version is not suspended or destroyed"
+    )
 
 
 class ContextMismatchError(DecryptionError):
