@@ -48,8 +48,8 @@ func (c *Client) Decrypt(ctx context.Context, req wire.DecryptRequest) (wire.Dec
 
 // DataKey generates a data key and encrypts it in a context.
 //
-// For client-side envelope encryption. Use the plaintext key, zeroize it, and store the frame. Decrypt the frame to
-// recover the key.
+// For client-side envelope encryption. Encrypt your data with the plaintext key, zeroize that key, and store the
+// encrypted key with the data. Use the decrypt operation to recover the key.
 //
 // It calls POST /api/v1/crypto/datakey.
 func (c *Client) DataKey(ctx context.Context, req wire.DataKeyRequest) (wire.DataKeyResponse, error) {
@@ -79,11 +79,11 @@ func (c *Client) WrappedDataKey(ctx context.Context, req wire.DataKeyRequest) (w
 
 // MessageKey issues a message key for client-side encryption.
 //
-// For applications whose volume is too high to send each message to a node. A frame consists of the head, a random
-// 12-byte nonce and the AES-GCM output. The associated data is the length and header from the head, followed by the
-// caller's associated data. The decrypt operation accepts these frames. The context must enable message keys with
-// client_key_seconds. The request is denied if the application has a decryption budget or a policy depends on
-// message size or time.
+// For applications whose volume is too high to send each message to a node. The client builds each ciphertext from
+// the response's head field, a random 12-byte nonce and the AES-GCM output. The AES-GCM associated data is the
+// length prefix and header contained in head, followed by the caller's associated data. The decrypt operation
+// accepts these ciphertexts. The context must enable message keys with client_key_seconds. The request is denied if
+// the application has a decryption budget or a policy depends on message size or time.
 //
 // It calls POST /api/v1/crypto/message-key.
 func (c *Client) MessageKey(ctx context.Context, req wire.MessageKeyRequest) (wire.MessageKeyResponse, error) {
@@ -98,8 +98,8 @@ func (c *Client) MessageKey(ctx context.Context, req wire.MessageKeyRequest) (wi
 
 // OpenMessageKey returns the message key for client-side decryption.
 //
-// All messages encrypted with one message key have the same head, so one request covers them all. Requires both the
-// encrypt and decrypt permissions, because the key can also encrypt.
+// All ciphertexts under one message key start with the same bytes (the head), so one request covers them all.
+// Requires both the encrypt and decrypt permissions, because the key can also encrypt.
 //
 // It calls POST /api/v1/crypto/message-key/open.
 func (c *Client) OpenMessageKey(ctx context.Context, req wire.OpenMessageKeyRequest) (wire.MessageKeyResponse, error) {
@@ -226,8 +226,8 @@ func (c *Client) Agree(ctx context.Context, req wire.AgreeRequest) (wire.AgreeRe
 
 // EncryptWithKey encrypts with a named key.
 //
-// Uses the public key, or a symmetric key inside the HSM. The ciphertext has the algorithm's standard encoding and
-// is not framed.
+// Uses the public key, or a symmetric key inside the HSM. The ciphertext has the algorithm's standard encoding,
+// without a CryptoServe header.
 //
 // It calls POST /api/v1/crypto/key/encrypt.
 func (c *Client) EncryptWithKey(ctx context.Context, req wire.KeyEncryptRequest) (wire.KeyEncryptResponse, error) {
@@ -645,7 +645,8 @@ func (c *Client) AllTenants(ctx context.Context, p *Page) iter.Seq2[wire.Tenant,
 
 // CreateTenant creates a tenant and invites its first owner.
 //
-// After an unknown outcome check Tenants, then call InviteOwner.
+// If the outcome is unknown, check with Tenants whether the tenant exists, and call InviteOwner for a new
+// invitation.
 //
 // It calls POST /api/v1/tenants. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateTenant(ctx context.Context, req wire.CreateTenantRequest) (wire.InvitedTenant, error) {
@@ -748,7 +749,8 @@ func (c *Client) AllApplications(ctx context.Context, p *Page) iter.Seq2[wire.Ap
 // Without public_key or client_certificate, the appliance generates and stores the application's signing key.
 // Developers can grant only self-service contexts, and cannot set budgets or allow compromised keys.
 //
-// After an unknown outcome check Applications, then call RotateTokens.
+// If the outcome is unknown, check with Applications whether the application exists, and call RotateTokens for new
+// tokens.
 //
 // It calls POST /api/v1/applications. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateApplication(ctx context.Context, req wire.CreateApplicationRequest) (wire.IssuedApplication, error) {
@@ -982,7 +984,8 @@ func (c *Client) Login(ctx context.Context, req wire.LoginRequest) (wire.Session
 
 // SignInWithPasskey signs in with a passkey.
 //
-// With confirm, the new session replaces the request's session and must belong to the same user.
+// If the sign-in was started with confirm set, the new session replaces the request's session and must belong to
+// the same user.
 //
 // It calls POST /api/v1/auth/passkey. It needs no token. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) SignInWithPasskey(ctx context.Context, req wire.PasskeyAnswer) (wire.SessionResponse, error) {
@@ -1520,7 +1523,7 @@ func (c *Client) CreatePolicy(ctx context.Context, req wire.CreatePolicyRequest)
 //
 // Reports which successful requests would have violated the policy, and how many cannot be evaluated because an
 // input is no longer available. Attributes missing from the audit log, such as an application's team, use their
-// current values. Each request runs for a few seconds, newest records first; pass after to continue.
+// current values. One call replays records for a few seconds, newest first, and returns a cursor for the rest.
 //
 // To continue, pass Next as After, and merge the responses with Add.
 //
@@ -1804,7 +1807,7 @@ func (c *Client) Settings(ctx context.Context) (wire.Settings, error) {
 // ChangeSettings replaces the tenant's settings.
 //
 // Set revision to the revision that the change is based on. A rate of 0 means no limit. Operations that are not
-// listed require no approval.
+// listed in approvals require no approval.
 //
 // It calls PUT /api/v1/settings. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangeSettings(ctx context.Context, req wire.ChangeSettingsRequest) (Changed[wire.Settings], error) {
@@ -1989,7 +1992,7 @@ func (c *Client) RemoveMember(ctx context.Context, id string, req wire.RemoveMem
 
 // ConfirmClock confirms that the node's clock is correct.
 //
-// Clears the finding clock-untrusted on the node that responds and on every node whose clock agrees with it.
+// Clears the clock-untrusted status on the node that responds and on every node whose clock agrees with it.
 // Scheduled deletions keep their remaining waiting time. Returns 409 if the nodes' clocks differ by more than five
 // minutes.
 //
@@ -2051,7 +2054,8 @@ func (c *Client) ShutdownCluster(ctx context.Context) ([]wire.StoppedNode, error
 //
 // Applies to the responding node or another node. The node transfers leadership, finishes in-flight requests and
 // restarts. Returns 503 if the cluster cannot tolerate losing a node, and 409 if the installed version cannot take
-// over. If the installed version is already running, nothing happens and from equals to.
+// over. If the installed version is already running, nothing happens, and the response's from and to fields are
+// equal.
 //
 // It calls POST /api/v1/cluster/upgrade. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) UpgradeNode(ctx context.Context, req wire.UpgradeNodeRequest) (wire.UpgradedNode, error) {
@@ -2093,7 +2097,7 @@ func (c *Client) FinaliseVersion(ctx context.Context, version uint32) (uint32, e
 // RotateCA creates or activates a new CA for API certificates.
 //
 // The first request creates the CA, while nodes keep serving certificates from the previous one. Once all clients
-// trust both CAs, send a second request with use to switch the nodes to the new CA.
+// trust both CAs, send a second request with use set to true to switch the nodes to the new CA.
 //
 // It calls POST /api/v1/cluster/ca. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RotateCA(ctx context.Context, req wire.RotateCARequest) (wire.RotateCAResponse, error) {
@@ -2136,7 +2140,7 @@ func (c *Client) RotateMasterKey(ctx context.Context, req wire.RotateMasterKeyRe
 // CancelRotation cancels the master key rotation in progress.
 //
 // Nothing is encrypted under the new generation yet. The nodes delete the keys that the cluster created for it;
-// keys from a vendor utility stay. Requires cluster protocol version 4.
+// keys that were created with the HSM vendor's utility are not deleted. Requires cluster protocol version 4.
 //
 // It calls POST /api/v1/cluster/master-keys/cancel. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CancelRotation(ctx context.Context) (wire.MasterKeys, error) {
@@ -2180,7 +2184,7 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 //
 // The duration depends on the size of the state. A node runs only one backup, rehearsal or restore at a time.
 //
-// Its duration grows with the state: Config.Timeout must allow for that.
+// Set Config.Timeout high enough for the backup to finish.
 //
 // It calls POST /api/v1/backups. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateBackup(ctx context.Context, req wire.CreateBackupRequest) (wire.BackupRun, error) {

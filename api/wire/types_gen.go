@@ -84,8 +84,8 @@ type Context struct {
 	Consistency string `json:"consistency"`
 	// Key versions below this number cannot be used.
 	MinimumVersion uint32 `json:"minimum_version,omitzero"`
-	// How long, in seconds, applications may use a message key for client-side encryption and decryption. 0 disables
-	// message keys.
+	// How long, in seconds, an application may use a message key (a short-lived key that a node issues for client-side
+	// encryption and decryption). 0 disables message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
 	// The revision to send when updating the context.
 	Revision uint32 `json:"revision"`
@@ -184,29 +184,30 @@ type AccessPatterns struct {
 type CreateContextRequest struct {
 	Name        string `json:"name"`
 	Description string `json:"description,omitempty"`
-	// The default is derived from the layers. Without layers it is AES-256-GCM, or a hybrid classical and post-quantum
-	// algorithm if quantum safety is required.
+	// The default is derived from the data classification (layers). Without a classification it is AES-256-GCM, or a
+	// hybrid classical and post-quantum algorithm if quantum safety is required.
 	Algorithm string `json:"algorithm,omitempty"`
 	// The ciphertext format. If 0 or omitted, format 4 is used. One of: 0, 3, 4.
 	Format int `json:"format,omitempty"`
 	// The default is salted. One of: salted, deterministic.
 	Derivation      string           `json:"derivation,omitempty"`
 	AlgorithmPolicy *AlgorithmPolicy `json:"algorithm_policy,omitempty"`
-	// Classifies the data. Other members of the request take precedence over what the layers resolve to.
+	// Classifies the data. Settings given elsewhere in the request take precedence over the settings derived from the
+	// classification.
 	Layers *Layers `json:"layers,omitempty"`
 	// The key age in days at which the context rotates automatically. 0 means never. The default is derived from the
-	// layers, or never if there are none.
+	// data classification (layers), or never if the context has none.
 	RotationDays *int `json:"rotation_days,omitempty"`
 	// The approximate number of encrypted messages after which the context rotates automatically. 0 means never.
 	RotateAfter uint32 `json:"rotate_after,omitempty"`
 	// Whether developers may grant the context to their own applications.
 	SelfService bool `json:"self_service,omitempty"`
-	// How a node checks for revocations before it serves the context. The default, lease, adds no latency but relies on
-	// a steady clock rate. With strict, every request makes a round trip to a quorum and no clock is trusted. One of:
-	// lease, strict.
+	// How a node checks for revocations before it serves the context. With lease, the default, a node uses its local
+	// state while it holds a lease, which adds no latency but relies on a steady clock rate. With strict, every request
+	// makes a round trip to a quorum and no clock is trusted. One of: lease, strict.
 	Consistency string `json:"consistency,omitempty"`
-	// How long, in seconds, applications may use a message key for client-side encryption and decryption. 0 disables
-	// message keys.
+	// How long, in seconds, an application may use a message key (a short-lived key that a node issues for client-side
+	// encryption and decryption). 0 disables message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
 }
 
@@ -222,7 +223,7 @@ type RotateResponse struct {
 	// The key version ID.
 	KeyID   string `json:"key_id"`
 	Version uint32 `json:"version"`
-	// The key version ID.
+	// The ID of the previously active key version.
 	Previous string `json:"previous_key_id"`
 }
 
@@ -259,7 +260,7 @@ type BatchEncryptResponse struct {
 
 // BatchEncryptResult is used in BatchEncryptResponse.Results.
 //
-// The result of one item, either a ciphertext frame or an error.
+// The result of one item, either a ciphertext or an error.
 type BatchEncryptResult struct {
 	// A caller-chosen label that is returned with the item's result.
 	Reference string `json:"reference,omitempty"`
@@ -360,7 +361,7 @@ type MessageKeyRequest struct {
 // OpenMessageKeyRequest is the request body of POST /api/v1/crypto/message-key/open.
 type OpenMessageKeyRequest struct {
 	Context string `json:"context"`
-	// The start of a frame, up to but excluding the nonce.
+	// The first bytes of a ciphertext, up to but excluding the nonce.
 	Head []byte `json:"head"`
 	// The number of messages that the key may encrypt. If 0 or omitted, 1,000 is used. Capped at 1,048,576.
 	Messages int `json:"messages,omitzero"`
@@ -373,7 +374,7 @@ type OpenMessageKeyRequest struct {
 // random 12-byte nonce and the AES-GCM output. The AES-GCM associated data is the length prefix and header
 // contained in head, followed by the caller's associated data.
 type MessageKeyResponse struct {
-	// The prefix of every frame. Present only for encryption keys.
+	// The bytes that start every ciphertext under this key. Present only if the key was requested for encryption.
 	Head      []byte `json:"head,omitempty"`
 	Key       []byte `json:"key"`
 	Algorithm string `json:"algorithm"`
@@ -383,7 +384,7 @@ type MessageKeyResponse struct {
 	Messages int `json:"messages"`
 	// How long the key may be used, in seconds.
 	Seconds int `json:"seconds"`
-	// Same as rewrap in the decrypt response.
+	// Whether the context now uses a different key version or format, so the ciphertexts should be rewrapped.
 	Rewrap   bool     `json:"rewrap,omitzero"`
 	Warnings []string `json:"warnings"`
 }
@@ -422,7 +423,8 @@ type VerifyRequest struct {
 	Signature []byte `json:"signature,omitempty"`
 	// A detached JWS, sent instead of signature when the format is jws.
 	JWS string `json:"jws,omitempty"`
-	// The ID of the key version to use. The default depends on the operation.
+	// The ID of the key version to use. If it is omitted, verification and decryption try each version, and other
+	// operations use the active version.
 	KeyID string `json:"key_id,omitempty"`
 }
 
@@ -458,7 +460,8 @@ type MACResponse struct {
 type MACVerifyRequest struct {
 	MACRequest
 	MAC []byte `json:"mac"`
-	// The ID of the key version to use. The default depends on the operation.
+	// The ID of the key version to use. If it is omitted, verification and decryption try each version, and other
+	// operations use the active version.
 	KeyID string `json:"key_id,omitempty"`
 }
 
@@ -480,14 +483,15 @@ type EncapsulateResponse struct {
 // DecapsulateRequest is the request body of POST /api/v1/crypto/kem/decapsulate.
 type DecapsulateRequest struct {
 	Key string `json:"key"`
-	// The ID of the key version to use. The default depends on the operation.
+	// The ID of the key version to use. If it is omitted, verification and decryption try each version, and other
+	// operations use the active version.
 	KeyID      string `json:"key_id,omitempty"`
 	Ciphertext []byte `json:"ciphertext"`
 }
 
 // DecapsulateResponse is the response of POST /api/v1/crypto/kem/decapsulate.
 //
-// A ciphertext that was not created for the key yields a random secret (implicit rejection).
+// A ciphertext that was not created for the key yields a random secret instead of an error (implicit rejection).
 type DecapsulateResponse struct {
 	SharedSecret []byte `json:"shared_secret"`
 	// The key version ID.
@@ -499,7 +503,8 @@ type DecapsulateResponse struct {
 // AgreeRequest is the request body of POST /api/v1/crypto/agree.
 type AgreeRequest struct {
 	Key string `json:"key"`
-	// The ID of the key version to use. The default depends on the operation.
+	// The ID of the key version to use. If it is omitted, verification and decryption try each version, and other
+	// operations use the active version.
 	KeyID string `json:"key_id,omitempty"`
 	// A 32-byte X25519 public key or an uncompressed elliptic-curve point.
 	PeerPublicKey []byte `json:"peer_public_key,omitempty"`
@@ -513,7 +518,7 @@ type AgreeRequest struct {
 
 // AgreeResponse is the response of POST /api/v1/crypto/agree.
 type AgreeResponse struct {
-	// HKDF-SHA256 over the shared secret of the curve.
+	// The key derived from the Diffie-Hellman shared secret with HKDF-SHA256.
 	DerivedKey []byte `json:"derived_key"`
 	// The key version ID.
 	KeyID     string   `json:"key_id"`
@@ -542,7 +547,8 @@ type KeyEncryptResponse struct {
 // KeyDecryptRequest is the request body of POST /api/v1/crypto/key/decrypt.
 type KeyDecryptRequest struct {
 	Key string `json:"key"`
-	// The ID of the key version to use. The default depends on the operation.
+	// The ID of the key version to use. If it is omitted, verification and decryption try each version, and other
+	// operations use the active version.
 	KeyID          string `json:"key_id,omitempty"`
 	Ciphertext     []byte `json:"ciphertext"`
 	Info           []byte `json:"info,omitempty"`
@@ -589,27 +595,27 @@ type KDFRequest struct {
 	Label       []byte `json:"label,omitempty"`
 	Context     []byte `json:"context,omitempty"`
 	OutputBytes int    `json:"output_bytes"`
-	// The password hashing cost. Set either all or none of the algorithm's parameters.
+	// The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters.
 	Cost *KDFCost `json:"cost,omitempty"`
 }
 
 // KDFCost is used in KDFRequest.Cost.
 //
-// The password hashing cost. Set either all or none of the algorithm's parameters.
+// The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters.
 type KDFCost struct {
 	// The PBKDF2 iteration count.
 	Iterations int `json:"iterations,omitempty"`
 	// The Argon2id memory size in KiB.
 	MemoryKiB int `json:"memory_kib,omitempty"`
-	// The Argon2id memory size in KiB.
+	// The number of Argon2id passes.
 	Time int `json:"time,omitempty"`
-	// The Argon2id memory size in KiB.
+	// The number of Argon2id lanes.
 	Parallelism int `json:"parallelism,omitempty"`
 	// The scrypt CPU and memory cost.
 	N int `json:"n,omitempty"`
-	// The scrypt CPU and memory cost.
+	// The scrypt block size.
 	R int `json:"r,omitempty"`
-	// The scrypt CPU and memory cost.
+	// The scrypt parallelism.
 	P int `json:"p,omitempty"`
 }
 
@@ -702,7 +708,8 @@ type Key struct {
 //
 // The FIPS status of the algorithm and, separately, of its implementation.
 type KeyFIPS struct {
-	// Whether the algorithm is approved, regardless of its implementation. One of: yes, process, no.
+	// Whether the algorithm is FIPS-approved, regardless of its implementation. The value process means that it is
+	// approved only for decryption and verification. One of: yes, process, no.
 	ApprovedAlgorithm string `json:"approved_algorithm"`
 	// One of: module, composed, library, token.
 	RunsIn string `json:"runs_in"`
@@ -756,8 +763,9 @@ type CreateImportRequest struct {
 
 // ImportResponse is the response of POST /api/v1/key-imports.
 //
-// Wrap the key under an ephemeral AES-256 key with AES-KWP (RFC 5649), encrypt that key with RSA-OAEP, and
-// concatenate the two, RSA first (CKM_RSA_AES_KEY_WRAP in PKCS#11 v3.0).
+// A single-use RSA public key for importing a key. Wrap the key to import under an ephemeral AES-256 key with
+// AES-KWP (RFC 5649). Encrypt the AES key with RSA-OAEP, and concatenate the two results, RSA first
+// (CKM_RSA_AES_KEY_WRAP in PKCS#11 v3.0).
 type ImportResponse struct {
 	ImportID string `json:"import_id"`
 	// One of: host, hsm.
@@ -772,7 +780,7 @@ type ImportResponse struct {
 
 // Import is used in ImportsResponse.Imports.
 //
-// A key pair that is waiting for a wrapped key.
+// A pending key import, for which the appliance has generated an RSA key pair but not yet received the wrapped key.
 type Import struct {
 	ImportID string `json:"import_id"`
 	// One of: host, hsm.
@@ -793,7 +801,8 @@ type ImportsResponse struct {
 
 // ImportKeyRequest is the request body of POST /api/v1/key-imports/{import}.
 //
-// The wrapped key is a PKCS#8 private key or the bytes of a secret key. An existing named key gets a new version.
+// The wrapped key is a PKCS#8 private key or the bytes of a secret key. If a key with the same name exists, the
+// imported key becomes its next version.
 type ImportKeyRequest struct {
 	CreateKeyRequest
 	// The wrapped PKCS#8 private key or raw secret key.
@@ -805,8 +814,8 @@ type ImportKeyRequest struct {
 
 // LegacyImportRequest is the request body of POST /api/v1/legacy-imports.
 //
-// The master key is HMAC-SHA256(salt, master string). Wrap it as described in ImportResponse, using an import with
-// protection hsm.
+// The master key of an upstream CryptoServe deployment is HMAC-SHA256(salt, master key string). Wrap it as
+// described in ImportResponse, using an import with protection hsm.
 type LegacyImportRequest struct {
 	// The ID of the key import (protection hsm) used for wrapped_master.
 	ImportID string `json:"import_id,omitempty"`
@@ -848,7 +857,8 @@ type LegacyImportsResponse struct {
 
 // LegacyImport is used in LegacyImportsResponse.Imports.
 //
-// The master key of an imported deployment, with its keys by context.
+// The master key imported from an upstream CryptoServe deployment, with the number and usage of its keys per
+// context.
 type LegacyImport struct {
 	Master uint32 `json:"master"`
 	// An RFC 3339 time.
@@ -860,8 +870,7 @@ type LegacyImport struct {
 
 // LegacyContext is used in LegacyImport.Contexts.
 //
-// The usage of the imported keys of one context. A key that is still in use decrypts data that has not been
-// rewrapped.
+// The usage of the imported keys of one context. Recent use means that some data has not been rewrapped yet.
 type LegacyContext struct {
 	Context    string `json:"context"`
 	Keys       int    `json:"keys"`
@@ -886,14 +895,15 @@ type Algorithm struct {
 	Name string `json:"name"`
 	// One of: aead, hybrid, hash, mac, kdf, password, signature, kem, agreement, public-encryption.
 	Class string `json:"class"`
-	// The key size. 0 for key pairs and caller-supplied keys.
+	// The key size in bits. 0 for key pairs and caller-supplied keys.
 	KeyBits int `json:"key_bits"`
-	// The security strength against classical attacks.
+	// The security strength against classical attacks, in bits.
 	SecurityBits int  `json:"security_bits"`
 	QuantumSafe  bool `json:"quantum_safe"`
 	// The standard that defines the algorithm.
 	Source string `json:"source"`
-	// Whether the algorithm is approved, regardless of its implementation. One of: yes, process, no.
+	// Whether the algorithm is FIPS-approved, regardless of its implementation. The value process means that it is
+	// approved only for decryption and verification. One of: yes, process, no.
 	ApprovedAlgorithm string `json:"approved_algorithm"`
 	// The implementation on the node: the Go Cryptographic Module, a construction built from the module's primitives,
 	// or a library outside the module. One of: module, composed, library.
@@ -919,7 +929,7 @@ type AlgorithmsResponse struct {
 type FIPSResponse struct {
 	// One of: disabled, preferred, enabled.
 	Mode string `json:"mode"`
-	// The version of the Go Cryptographic Module. The version latest is not validated.
+	// The version of the Go Cryptographic Module. The value "latest" denotes a version that is not validated.
 	Module string `json:"module"`
 	// Whether the module runs in FIPS mode and has passed its self-tests.
 	ModuleEnabled bool `json:"module_enabled"`
@@ -962,12 +972,13 @@ type State struct {
 
 // Reason is used in State.Reasons.
 //
-// A finding about a node, with the next step for its operator.
+// A problem or notice about a node, with the next step for its operator.
 type Reason struct {
 	Code     string `json:"code"`
 	Detail   string `json:"detail"`
 	NextStep string `json:"next_step"`
-	// How soon operator action is required: immediately, within days, or when convenient. One of: page, ticket, notice.
+	// How soon operator action is required: immediately (page), within days (ticket) or when convenient (notice). One
+	// of: page, ticket, notice.
 	Urgency string `json:"urgency,omitempty"`
 }
 
@@ -985,7 +996,7 @@ type Overview struct {
 
 // Waiting is used in Overview.Waiting.
 //
-// A decision that is waiting for the caller.
+// An approval request or join request that is waiting for the caller's decision.
 type Waiting struct {
 	// One of: approval, join.
 	Kind string `json:"kind"`
@@ -998,17 +1009,18 @@ type Waiting struct {
 
 // AuditResponse is the response of GET /api/v1/audit.
 type AuditResponse struct {
-	// The versions, newest first.
+	// The matching audit records, newest first.
 	Records []AuditRecord `json:"records"`
-	// The earliest time that the search covered completely. Absent if the search ended for another reason. An RFC 3339
-	// time.
+	// How far back the search got before it reached its time or size limit. Absent if it did not reach a limit. An RFC
+	// 3339 time.
 	SearchedTo string `json:"searched_to,omitempty"`
 	// Nodes whose logs were not searched.
 	Missing []AuditMissing `json:"missing"`
-	// The start of the caller's previous session. Present only if missed was true and such a session exists. An RFC
-	// 3339 time.
+	// The start of the caller's previous session. Present only if the "missed" query parameter was true and such a
+	// session exists. An RFC 3339 time.
 	Since string `json:"since,omitempty"`
-	// Whether no record matches the given receipt. The record was modified or deleted, or the caller may not see it.
+	// A message that is present if no record matches the given receipt. Either the record was modified or deleted, or
+	// the caller may not see it.
 	Absent string `json:"absent,omitempty"`
 	More
 }
@@ -1098,8 +1110,8 @@ type AuditHoldsResponse struct {
 // Rows are ordered by month, tenant, subject and operation.
 type AuditUsageResponse struct {
 	Usage []AuditUsage `json:"usage"`
-	// The time from which the counts are complete. Older records were deleted or not reached before the time limit. An
-	// RFC 3339 time.
+	// The time from which the counts are complete. Older records were deleted, or the query's time limit expired before
+	// they were counted. An RFC 3339 time.
 	Since string `json:"since,omitempty"`
 	// Nodes whose logs were not counted.
 	Missing []AuditMissing `json:"missing"`
@@ -1166,9 +1178,9 @@ type Problem struct {
 	State     string         `json:"state"`
 	Retryable bool           `json:"retryable"`
 	Errors    []ProblemField `json:"errors,omitempty"`
-	// The new plan, if the plan of an incident has changed.
+	// The current effects of an incident response, if they have changed since the caller previewed them.
 	Plan *IncidentPlan `json:"plan,omitempty"`
-	// The new plan, if the plan of another operation has changed.
+	// The current effects of a destructive operation, if they have changed since the caller previewed them.
 	ActPlan *ActPlan `json:"act_plan,omitempty"`
 }
 
@@ -1188,7 +1200,7 @@ type IncidentPlan struct {
 	Name     string `json:"name"`
 	// Whether the plan was executed rather than only previewed.
 	Done bool `json:"done"`
-	// The plan digest.
+	// A digest that identifies the listed effects. Send it as plan in a second request to apply them.
 	Plan  string         `json:"plan"`
 	Ends  []IncidentItem `json:"ends"`
 	Stays []IncidentItem `json:"stays"`
@@ -1197,7 +1209,7 @@ type IncidentPlan struct {
 
 // IncidentItem is used in IncidentPlan.Ends.
 //
-// The objects of one kind that a plan affects.
+// A group of objects of one kind that an incident response concerns.
 type IncidentItem struct {
 	What string `json:"what"`
 	// The total number of objects.
@@ -1229,13 +1241,14 @@ type ActPlan struct {
 	Effects []string `json:"effects"`
 	// The number of approvals required from other users.
 	Approvers int `json:"approvers,omitempty"`
-	// The plan digest to send in the Act-Plan header.
+	// A digest that identifies the listed effects. Send it in the Act-Plan header of the actual request.
 	Plan string `json:"plan"`
 }
 
 // ActRequest is the request body of POST /api/v1/plan.
 //
-// The target is an ID or name, as the operation's own route takes it. Some operations have none.
+// Requests a preview of an operation's effects. The target is the ID or name that the operation's own route takes.
+// Some operations have no target.
 type ActRequest struct {
 	// The operation name. It matches the audit action, unless that action covers several operations. One of:
 	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
@@ -1334,7 +1347,7 @@ type Grant struct {
 	Decrypt bool   `json:"decrypt,omitempty"`
 	// Whether the application may decrypt with key versions marked as compromised.
 	Compromised bool `json:"compromised,omitempty"`
-	// The default is the budget in the tenant's settings.
+	// The application's decryption budget in the context. The default is the budget in the tenant's settings.
 	Budget *GrantBudget `json:"budget,omitempty"`
 }
 
@@ -1354,8 +1367,9 @@ type ApplicationIncident struct {
 	Application string `json:"application"`
 	// Whether to also disable the application.
 	Disable bool `json:"disable,omitempty"`
-	// The digest of the reviewed plan, or any. If the plan has changed, the request fails and the problem document
-	// contains the new plan. If omitted, the plan is returned and nothing is changed.
+	// If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest
+	// from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request fails
+	// and the problem document contains the new plan.
 	Plan string `json:"plan,omitempty"`
 }
 
@@ -1367,30 +1381,33 @@ type PersonIncident struct {
 	Left bool `json:"left,omitempty"`
 	// Whether to revoke the tokens of the applications that the user created.
 	RevokeApplications bool `json:"revoke_applications,omitempty"`
-	// The ID of the user who takes over those applications.
+	// The ID of another user who takes over the applications that this user created.
 	HandOverTo string `json:"hand_over_to,omitempty"`
-	// The digest of the reviewed plan, or any. If the plan has changed, the request fails and the problem document
-	// contains the new plan. If omitted, the plan is returned and nothing is changed.
+	// If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest
+	// from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request fails
+	// and the problem document contains the new plan.
 	Plan string `json:"plan,omitempty"`
 }
 
 // NodeIncident is the request body of POST /api/v1/incidents/node.
 type NodeIncident struct {
-	// The application ID.
+	// The node ID.
 	Node string `json:"node"`
 	// Removes the node even if the remaining nodes would lose quorum.
 	Force bool `json:"force,omitempty"`
-	// The digest of the reviewed plan, or any. If the plan has changed, the request fails and the problem document
-	// contains the new plan. If omitted, the plan is returned and nothing is changed.
+	// If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest
+	// from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request fails
+	// and the problem document contains the new plan.
 	Plan string `json:"plan,omitempty"`
 }
 
 // RecoveryIncident is the request body of POST /api/v1/incidents/recovery.
 type RecoveryIncident struct {
-	// The user or invitation, by ID, by name, or as shown in the cluster status.
+	// The user or invitation that the access recovery created, given by ID, by name, or as shown in the cluster status.
 	Who string `json:"who"`
-	// The digest of the reviewed plan, or any. If the plan has changed, the request fails and the problem document
-	// contains the new plan. If omitted, the plan is returned and nothing is changed.
+	// If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest
+	// from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request fails
+	// and the problem document contains the new plan.
 	Plan string `json:"plan,omitempty"`
 }
 
@@ -1426,7 +1443,7 @@ type CreateApplicationRequest struct {
 
 // ChangeApplicationRequest is the request body of PUT /api/v1/applications/{application}.
 //
-// If the previous grants are given, the request is rejected when the grants have changed since.
+// If previous_grants is set, the request is rejected unless it matches the application's current grants.
 type ChangeApplicationRequest struct {
 	Team           string   `json:"team"`
 	Description    string   `json:"description"`
@@ -1437,8 +1454,8 @@ type ChangeApplicationRequest struct {
 // IssuedApplication is the response of POST /api/v1/applications and the response of POST
 // /api/v1/applications/{application}/tokens/rotate.
 //
-// An application with its tokens, which are shown only once. There are none if the application holds its own key or
-// is disabled.
+// An application with its tokens, which are shown only once. No tokens are included if the application manages its
+// own private key or is disabled.
 type IssuedApplication struct {
 	Application Application `json:"application"`
 	IssuedTokens
@@ -1450,9 +1467,9 @@ type TokensResponse struct {
 	Algorithm string `json:"algorithm"`
 	KeyID     string `json:"key_id"`
 	KeptHere  bool   `json:"kept_here"`
-	// The maximum lifetime of an access token.
+	// The maximum lifetime of an access token, in seconds.
 	AccessSeconds int `json:"access_seconds"`
-	// The lifetime of an unused refresh token.
+	// The lifetime of an unused refresh token, in seconds.
 	RefreshSeconds  int            `json:"refresh_seconds"`
 	RefreshFamilies []TokensFamily `json:"refresh_families"`
 	// An RFC 3339 time.
@@ -1535,7 +1552,7 @@ type SessionResponse struct {
 	ExpiresAt string `json:"expires_at"`
 	User      User   `json:"user"`
 	// The passkey step that the session must complete before the user's roles take effect: signing in with an existing
-	// passkey, or registering one. Absent if no step is required. One of: show, add.
+	// passkey (show) or registering a new one (add). Absent if no step is required. One of: show, add.
 	PasskeyNeeded string `json:"passkey_needed,omitempty"`
 }
 
@@ -1603,11 +1620,11 @@ type RolesResponse struct {
 
 // BeginPasskeySignInRequest is the request body of POST /api/v1/auth/passkey/begin.
 //
-// With confirm, the sign-in is for the user of the request's session, whose tenant requires a passkey after another
-// sign-in method. Otherwise it is for any user.
+// Starts a passkey sign-in. If confirm is set, only the user who is already signed in can complete it. Otherwise
+// any user can.
 type BeginPasskeySignInRequest struct {
-	// Whether this is a passkey confirmation for the current session's user, as the tenant requires after another
-	// sign-in method.
+	// Whether a user who signed in by another method is confirming their identity, because the tenant requires a
+	// passkey.
 	Confirm bool `json:"confirm,omitzero"`
 }
 
@@ -1700,7 +1717,7 @@ type WhoAmIResponse struct {
 	Session  Session  `json:"session"`
 	Actions  []string `json:"actions"`
 	// The passkey step that the session must complete before the user's roles take effect: signing in with an existing
-	// passkey, or registering one. Absent if no step is required. One of: show, add.
+	// passkey (show) or registering a new one (add). Absent if no step is required. One of: show, add.
 	PasskeyNeeded string `json:"passkey_needed,omitempty"`
 	// The address at which passkeys work. Absent if passkeys are unavailable.
 	PasskeyAddress string `json:"passkey_address,omitempty"`
@@ -1861,7 +1878,7 @@ type DerivedAlternative struct {
 // ContextDetail is the response of GET /api/v1/contexts/{context}, and is used by other operations.
 type ContextDetail struct {
 	Context
-	// The requirements derived from the layers.
+	// The requirements derived from the context's data classification.
 	Derived *Derived `json:"derived,omitempty"`
 	// The versions, newest first.
 	Versions []ContextVersion `json:"versions"`
@@ -1894,18 +1911,18 @@ type ChangeContextRequest struct {
 	AlgorithmPolicy *AlgorithmPolicy `json:"algorithm_policy,omitempty"`
 	Layers          *Layers          `json:"layers,omitempty"`
 	// The key age in days at which the context rotates automatically. 0 means never. The default is derived from the
-	// layers, or never if there are none.
+	// data classification (layers), or never if the context has none.
 	RotationDays *int `json:"rotation_days,omitzero"`
 	// The approximate number of encrypted messages after which the context rotates automatically. 0 means never.
 	RotateAfter uint32 `json:"rotate_after,omitzero"`
 	// Whether developers may grant the context to their own applications.
 	SelfService bool `json:"self_service,omitzero"`
-	// How a node checks for revocations before it serves the context. The default, lease, adds no latency but relies on
-	// a steady clock rate. With strict, every request makes a round trip to a quorum and no clock is trusted. One of:
-	// lease, strict.
+	// How a node checks for revocations before it serves the context. With lease, the default, a node uses its local
+	// state while it holds a lease, which adds no latency but relies on a steady clock rate. With strict, every request
+	// makes a round trip to a quorum and no clock is trusted. One of: lease, strict.
 	Consistency string `json:"consistency,omitzero"`
-	// How long, in seconds, applications may use a message key for client-side encryption and decryption. 0 disables
-	// message keys.
+	// How long, in seconds, an application may use a message key (a short-lived key that a node issues for client-side
+	// encryption and decryption). 0 disables message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
 }
 
@@ -1916,8 +1933,8 @@ type ExplainRequest struct {
 
 // ExplainResponse is the response of POST /api/v1/context-explanations.
 type ExplainResponse struct {
-	// The algorithm that a context would get on this node. The FIPS mode may override the choice derived from the
-	// layers.
+	// The algorithm that a context with this classification would use. It can differ from the derived algorithm because
+	// of the node's FIPS mode.
 	Algorithm string  `json:"algorithm"`
 	Derived   Derived `json:"derived"`
 }
@@ -1936,7 +1953,7 @@ type PolicySpec struct {
 	// The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If empty
 	// or omitted, it applies to all.
 	Operations []string `json:"operations,omitempty"`
-	// The default is true.
+	// Whether the policy is enabled. The default is true.
 	Enabled *bool `json:"enabled,omitzero"`
 }
 
@@ -1961,7 +1978,7 @@ type Policy struct {
 	// The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If empty
 	// or omitted, it applies to all.
 	Operations []string `json:"operations"`
-	// The default is true.
+	// Whether the policy is enabled. The default is true.
 	Enabled bool `json:"enabled"`
 	// The creation time. Absent for policy templates. An RFC 3339 time.
 	CreatedAt string `json:"created_at,omitempty"`
@@ -1985,7 +2002,7 @@ type PolicyReplayRequest struct {
 	Expression string `json:"expression"`
 	// The contexts that the draft applies to. The default is all contexts.
 	Contexts []string `json:"contexts,omitempty"`
-	// The contexts that the draft applies to. The default is all contexts.
+	// The operations that the draft policy applies to. The default is all operations.
 	Operations []string `json:"operations,omitempty"`
 	// The start of the time range, inclusive. An RFC 3339 time.
 	From string `json:"from"`
@@ -2101,7 +2118,8 @@ type Version struct {
 	DestroyedAt string `json:"destroyed_at,omitempty"`
 	// The reason for the current state.
 	Reason string `json:"reason,omitempty"`
-	// The number of protect operations across all nodes. All usage counts and times are reported with a delay.
+	// The number of operations that protected data, such as encrypting or signing, across all nodes. All usage counts
+	// and times are reported with a delay.
 	Protected uint64 `json:"protected"`
 	Processed uint64 `json:"processed"`
 	// An RFC 3339 time.
@@ -2139,7 +2157,8 @@ type CompromiseRequest struct {
 // DestroyRequest is the request body of POST /api/v1/key-versions/{version}/destroy.
 type DestroyRequest struct {
 	Reason string `json:"reason"`
-	// Overrides the tenant's waiting period, down to the minimum in the node's configuration.
+	// The number of days to wait before destruction. It overrides the tenant's waiting period, but cannot be less than
+	// the minimum in the node's configuration.
 	WaitDays *int `json:"wait_days,omitempty"`
 }
 
@@ -2203,7 +2222,7 @@ type Cluster struct {
 	CommandVersion uint32 `json:"command_version"`
 	// Key check value of the master key.
 	MasterKCV string `json:"master_kcv"`
-	// A SHA-256 digest in hexadecimal.
+	// The SHA-256 fingerprint of the cluster CA certificate, in hexadecimal.
 	CAFingerprint string `json:"ca_fingerprint"`
 	// The ID of the responding node.
 	Node string `json:"node"`
@@ -2216,22 +2235,23 @@ type Cluster struct {
 	Majority int `json:"majority"`
 	// The number of additional node failures that the cluster can tolerate. Negative after quorum loss.
 	CanFail int `json:"can_fail"`
-	// A description of the failure tolerance, with the next step.
+	// A description of how many node failures the cluster can tolerate, with any recommended operator action.
 	FaultTolerance string `json:"fault_tolerance"`
 	// The remaining upgrade steps. Absent once the newest cluster protocol version is finalized.
 	Upgrade string `json:"upgrade,omitempty"`
 	// Items that require operator action but do not affect node health.
 	Notices []Reason `json:"notices,omitempty"`
-	// The status of scheduled backups, with the next step.
+	// The status of scheduled backups, with any recommended operator action.
 	Backups string `json:"backups,omitempty"`
-	// Which HSMs can decrypt the backups, with the next step.
+	// A description of which HSMs can decrypt the backups, with any recommended operator action.
 	Tokens string `json:"tokens,omitempty"`
 	// The PEM certificate of the cluster CA, for clients to trust.
 	CACertificate string          `json:"ca_certificate,omitempty"`
 	Members       []ClusterMember `json:"members"`
 	// The certificates that reachable nodes present and trust.
 	Certificates []NodeCertificate `json:"certificates,omitempty"`
-	// Per-minute data operations on reachable nodes over the last hour, oldest first.
+	// Statistics on the cryptographic operations of the reachable nodes, one entry per minute for the last hour, oldest
+	// first.
 	Activity []Minute `json:"activity,omitempty"`
 }
 
@@ -2258,7 +2278,7 @@ type ClusterMember struct {
 	Installed string `json:"installed,omitempty"`
 	// The current status. Absent for a removed node.
 	Now *MemberState `json:"now,omitempty"`
-	// The residual risk from the secrets that a removed node still holds, with the next step.
+	// A warning that a removed node's HSM still holds the cluster keys, with the recommended operator action.
 	StillKnows string `json:"still_knows,omitempty"`
 	// The HSM status. Absent if the node is unreachable.
 	Token *MemberToken `json:"token,omitempty"`
@@ -2294,7 +2314,8 @@ type MemberState struct {
 type MemberToken struct {
 	// The profile of the PKCS#11 module.
 	Profile string `json:"profile"`
-	// The kinds of keys that the HSM supports. A derive-only HSM cannot hold named keys. One of: full, derive-only.
+	// The kinds of keys that the HSM supports. A derive-only HSM can only derive keys from the master key and cannot
+	// hold named keys. One of: full, derive-only.
 	Keys    string `json:"keys"`
 	Answers bool   `json:"answers"`
 	// The number of PKCS#11 sessions in use.
@@ -2313,7 +2334,7 @@ type MemberToken struct {
 //
 // The validity period of a certificate.
 type NodeCertificate struct {
-	// The application ID.
+	// The node ID.
 	Node string `json:"node"`
 	// The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients),
 	// cluster (the cluster port) or api.
@@ -2326,13 +2347,13 @@ type NodeCertificate struct {
 
 // Minute is used in Cluster.Activity.
 //
-// The data operations of one minute.
+// Statistics on the cryptographic operations in one minute.
 type Minute struct {
 	// An RFC 3339 time.
 	At string `json:"at"`
 	// The number of requests served.
 	Answered uint64 `json:"answered"`
-	// The number of requests served.
+	// The number of requests that were rejected or failed.
 	Refused uint64 `json:"refused"`
 	// The p99 request latency in microseconds, or 0 if there were no requests.
 	WithinUS int64 `json:"within_us"`
@@ -2343,7 +2364,7 @@ type Minute struct {
 // Backups is the response of GET /api/v1/backups.
 type Backups struct {
 	Targets []BackupTarget `json:"targets"`
-	// The versions, newest first.
+	// The backups, newest first.
 	Backups []Backup `json:"backups"`
 	// Recent backup runs, oldest first.
 	Runs []BackupRun `json:"runs"`
@@ -2363,7 +2384,8 @@ type BackupTarget struct {
 
 // Backup is used in Backups.Backups.
 //
-// A backup in a target. Unless problem is set, its manifest was verified with this cluster's key.
+// A backup stored in a backup target. Unless the problem field is set, its manifest was verified with this
+// cluster's key.
 type Backup struct {
 	ID     string `json:"id"`
 	Target string `json:"target"`
@@ -2415,13 +2437,13 @@ type BackupRun struct {
 	Scheduled bool   `json:"scheduled"`
 	// Why the run failed.
 	Reason string `json:"reason,omitempty"`
-	// A warning, for example that no known HSM copy can decrypt the backup.
+	// A warning, for example that no other known HSM holds the keys needed to decrypt the backup.
 	Warning string `json:"warning,omitempty"`
 }
 
 // BackupSchedule is the response of GET /api/v1/backup-schedule, and is used by other operations.
 type BackupSchedule struct {
-	// The key age in days that triggers rotation. 0 means never.
+	// The interval between scheduled backups, in minutes. 0 disables scheduled backups.
 	EveryMinutes uint32 `json:"every_minutes"`
 	Target       string `json:"target"`
 	// The number of most recent backups to retain.
@@ -2429,9 +2451,9 @@ type BackupSchedule struct {
 	Days   uint32 `json:"days"`
 	Weeks  uint32 `json:"weeks"`
 	Months uint32 `json:"months"`
-	// The interval between rehearsals of the latest backup. 0 disables rehearsals.
+	// The interval in minutes between rehearsals (test restores) of the latest backup. 0 disables rehearsals.
 	RehearseMinutes uint32 `json:"rehearse_minutes"`
-	// The revision that a change is based on, or 0 if no schedule has been set.
+	// The revision number of the schedule, or 0 if none has been set. An update must send the current revision.
 	Revision uint32 `json:"revision"`
 }
 
@@ -2473,16 +2495,16 @@ type BackupReport struct {
 	Before string `json:"before,omitempty"`
 	// The number of records in the previous state that were changed or deleted.
 	Replaced int `json:"replaced"`
-	// The first 100 current safeguards and keys that a restore preserves because the backup lacks them or is less
-	// strict.
+	// The first 100 current keys and restrictions that a restore preserves, because the backup lacks them or has a less
+	// restrictive version.
 	Kept []string `json:"kept,omitempty"`
-	// The total number of preserved safeguards and keys.
+	// The total number of current keys and restrictions that a restore preserves.
 	KeptFound int `json:"kept_found,omitempty"`
 	// The first 100 current records that a restore changes or deletes.
 	Changed []string `json:"changed,omitempty"`
-	// The total number of preserved safeguards and keys.
+	// The total number of current records that a restore changes or deletes.
 	ChangedFound int `json:"changed_found,omitempty"`
-	// Which HSMs can decrypt the backup, as far as a rehearsal can determine, with the next step.
+	// A description of which HSMs are known to be able to decrypt the backup, with any recommended operator action.
 	Tokens string `json:"tokens,omitempty"`
 }
 
@@ -2634,8 +2656,9 @@ type TransferRequest struct {
 
 // ClusterDigest is the response of GET /api/v1/cluster/digest.
 type ClusterDigest struct {
-	// Whether the digests match. It is unknown unless all nodes reported a digest at the same index. The value
-	// different indicates divergence and should never occur. One of: equal, different, unknown.
+	// Whether the nodes' state digests match. The value is "unknown" unless all nodes reported a digest at the same
+	// Raft log index. The value "different" means that the nodes have diverged, which should never occur. One of:
+	// equal, different, unknown.
 	Agreement string       `json:"agreement"`
 	Nodes     []NodeDigest `json:"nodes"`
 }
@@ -2682,8 +2705,8 @@ type RotateMasterKeyRequest struct {
 	RotateKeys bool `json:"rotate_keys,omitempty"`
 	// The name or ID of a tenant that gets a dedicated master key. If omitted, the cluster's master key is rotated.
 	Tenant string `json:"tenant,omitempty"`
-	// The number of the new generation. Keys with that number that carry no cluster ID are adopted. The default is the
-	// next free number.
+	// The number of the new generation. If the HSM already holds keys with that number that are not marked with a
+	// cluster ID, the cluster uses them. The default is the next free number.
 	Generation uint32 `json:"generation,omitempty"`
 }
 
@@ -2693,7 +2716,8 @@ type RetireMasterKeyRequest struct {
 	LoseBackups bool `json:"lose_backups,omitempty"`
 	// Confirms the deletion of a master key that another cluster created, or may have.
 	DeleteInherited bool `json:"delete_inherited,omitempty"`
-	// Retires the generation without deleting it. If no node has the key, dependent records may remain.
+	// Retires the master key generation without deleting it from any HSM. If no node has the key, this is allowed even
+	// while records still depend on it.
 	Abandon bool `json:"abandon,omitempty"`
 }
 
@@ -2701,7 +2725,7 @@ type RetireMasterKeyRequest struct {
 type MasterKeys struct {
 	// The generation used for new keys, except in tenants with a dedicated master key.
 	Active uint32 `json:"active"`
-	// Recent backup runs, oldest first.
+	// The master key generations, oldest first.
 	Generations []MasterKey `json:"generations"`
 	// The required operator action, or the node that the rotation is waiting for.
 	NextStep string `json:"next_step,omitempty"`
@@ -2727,7 +2751,8 @@ type MasterKey struct {
 	// When the generation was retired and nodes began deleting it from their HSMs. Absent if it is not retired. An RFC
 	// 3339 time.
 	RetiredAt string `json:"retired_at,omitempty"`
-	// Whether the generation was retired without deletion. retired_at without active_at marks a canceled rotation.
+	// Whether the generation was retired without being deleted from the HSMs. A canceled rotation is different: it has
+	// retired_at but no active_at.
 	Abandoned bool `json:"abandoned,omitempty"`
 	// The number of key versions that depend on this generation.
 	KeyVersions int `json:"key_versions"`
@@ -2755,7 +2780,7 @@ type MasterKeyNeed struct {
 
 // MasterKeyNode is used in MasterKey.Nodes.
 //
-// Whether a node's HSM holds the keys.
+// Whether a node's HSM holds the keys of one master key generation.
 type MasterKeyNode struct {
 	ID    string `json:"id"`
 	Name  string `json:"name"`
@@ -2778,7 +2803,7 @@ type Settings struct {
 	DestroyWaitDays int `json:"destroy_wait_days"`
 	// The roles that require a passkey. If omitted from an update, the list is unchanged.
 	PasskeyRoles []string `json:"passkey_roles,omitzero"`
-	// The revision that a change is based on.
+	// The revision number of the settings. An update must send the current revision.
 	Revision uint32 `json:"revision"`
 }
 
@@ -2868,7 +2893,8 @@ type AnswerNote struct {
 
 // FirstRunRecord is the response of POST /api/v1/setup.
 //
-// The setup record to print and store. It is shown only once.
+// The setup record, which holds the new cluster's initial passwords and recovery shares. Print and store it,
+// because it is shown only once.
 type FirstRunRecord struct {
 	Node    string `json:"node"`
 	Name    string `json:"name"`
