@@ -31,7 +31,7 @@ func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, clai
 	}
 	signed, err := w.Latest(ctx, s.Origin)
 	if err == nil {
-		err = n.checkConsistent(signed, s)
+		err = n.verifyFork(signed, s)
 	}
 	if err != nil {
 		return false, fmt.Errorf("%w; ignoring this claim because the witness provided no proof: %w", claim, err)
@@ -39,10 +39,10 @@ func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, clai
 	return true, claim
 }
 
-// checkConsistent checks a witness's evidence of a fork. It returns nil if the evidence is valid: signed is a
+// verifyFork checks a witness's evidence of a fork. It returns nil if the evidence is valid: signed is a
 // checkpoint that this log signed and that contradicts the current checkpoint s. It returns an error if the two
 // checkpoints are consistent.
-func (n *Notary) checkConsistent(signed []byte, s *Signed) error {
+func (n *Notary) verifyFork(signed []byte, s *Signed) error {
 	var keys []note.Verifier
 	for _, name := range s.Keys {
 		key, err := checkpoint.NewVerifier(name)
