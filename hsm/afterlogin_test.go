@@ -11,7 +11,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestAfterLogin counts the hook at opening and at recovery, and makes it fail.
+// TestAfterLogin checks that the AfterLogin hook runs when the token is opened and again on recovery.
 func TestAfterLogin(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -22,7 +22,7 @@ func TestAfterLogin(t *testing.T) {
 	if n := calls.Load(); n != 1 {
 		t.Fatalf("%d calls at opening", n)
 	}
-	if err := r.Provision(t.Context()); err != nil { // it opens the token once more, to read back what it made
+	if err := r.Provision(t.Context()); err != nil { // Provision reopens the token to verify the new keys
 		t.Fatal(err)
 	}
 	before := calls.Load()

@@ -64,8 +64,8 @@ func BenchmarkSign(b *testing.B) {
 	}
 }
 
-// BenchmarkSignDigest compares a signature through the keyring with a bare C_SignInit and C_Sign by a key that is loaded for
-// good: raw without and checked with the check of the signature, which never is left out in SignDigest.
+// BenchmarkSignDigest compares signing through the keyring with a bare C_SignInit and C_Sign on a key that stays
+// loaded. The "checked" variant also verifies the signature, as SignDigest always does; "raw" does not.
 func BenchmarkSignDigest(b *testing.B) {
 	r := newToken(b)
 	h := hashes[algs.SHA256]

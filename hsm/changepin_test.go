@@ -12,7 +12,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestChangePIN changes the PIN of a token, and says for certain where nothing was changed.
+// TestChangePIN checks that ChangePIN sets the new PIN, and that a failure matches ErrPINKept only if the PIN is
+// certainly unchanged.
 func TestChangePIN(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -44,8 +45,8 @@ func TestChangePIN(t *testing.T) {
 		err  error
 		kept bool
 	}{
-		{&subprocess.LostError{Cause: errors.New("killed")}, false}, // the module ends during the change: nobody knows
-		{pkcs11.Error(pkcs11.CKR_DEVICE_ERROR), false},              // a device on the network, which may have done it
+		{&subprocess.LostError{Cause: errors.New("killed")}, false}, // the helper process died; outcome unknown
+		{pkcs11.Error(pkcs11.CKR_DEVICE_ERROR), false},              // a network HSM may have applied the change
 		{pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID), false},
 		{pkcs11.Error(pkcs11.CKR_FUNCTION_CANCELED), false},
 		{pkcs11.Error(pkcs11.CKR_VENDOR_DEFINED + 1), false},

@@ -13,7 +13,7 @@ import (
 func TestDrill(t *testing.T) {
 	testenv.Slow(t)
 	r := provisionedFixture(t)
-	r.cfg.Wait = 200 * time.Millisecond // so that a hang is noticed soon
+	r.cfg.Wait = 200 * time.Millisecond // detect hangs quickly
 	r.load(t)
 	r.run(t)
 	outages, err := r.Drill(t.Context())

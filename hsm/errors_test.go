@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Every code that PKCS#11 v2.40 names has a row, and the row has the name.
+// Every return code defined by PKCS#11 v2.40 must appear in ckrTable under its standard name.
 func TestEveryCKRHasARow(t *testing.T) {
 	rows := 0
 	for code := pkcs11.Error(1); code < 0x1000; code++ {
@@ -35,7 +35,7 @@ func TestEveryCKRBecomesAFault(t *testing.T) {
 			if !strings.HasPrefix(row.name, "CKR_") || row.class == classNone || row.kind == fault.Unknown {
 				t.Fatalf("incomplete row %+v", row)
 			}
-			// Whatever is about the token rather than the call is worth another try.
+			// Errors caused by the HSM rather than by the request must be retryable.
 			if row.class != classRequest && row.kind != fault.HSMUnavailable {
 				t.Errorf("class %d has kind %v", row.class, row.kind)
 			}

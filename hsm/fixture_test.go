@@ -32,14 +32,14 @@ func pin(s string) secret.Bytes { return secret.New([]byte(s)) }
 type fixture struct {
 	*Token
 	faults *p11test.Injector
-	client *subprocess.Client // nil for a module of this process
+	client *subprocess.Client // nil if the module is loaded in process
 	store  *softhsm.Store
 	cfg    Config
 	log    *lockedBuffer
-	taken  map[algs.Name]int // RSA pairs of newKey; nil for a token that is no copy of ready
+	taken  map[algs.Name]int // RSA key pairs used by newKey; nil unless the token is a copy of ready
 }
 
-// lockedBuffer collects the log.
+// lockedBuffer is a log buffer that is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -119,7 +119,7 @@ func (r *fixture) open(tb testing.TB) *fixture {
 	return r
 }
 
-// run runs Run until the test ends.
+// run calls Run in the background until the test ends.
 func (r *fixture) run(tb testing.TB) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -135,7 +135,7 @@ func (r *fixture) run(tb testing.TB) {
 	})
 }
 
-// waitFor waits until the health is as wanted. It looks at each change of it.
+// waitFor blocks until the health state satisfies want, rechecking on every change.
 func (r *fixture) waitFor(tb testing.TB, what string, want func(h *health) bool) {
 	tb.Helper()
 	limit := time.NewTimer(2 * time.Minute)
@@ -163,7 +163,8 @@ func (r *fixture) waitDown(tb testing.TB) {
 	r.waitFor(tb, "down", (*health).down)
 }
 
-// waitServes waits until the token derives. With the short waits of some tests it may look silent again on a busy machine.
+// waitServes blocks until a key derivation succeeds. It retries because, with the short timeouts that some tests use, a
+// busy host can make the HSM appear unresponsive again.
 func (r *fixture) waitServes(tb testing.TB) {
 	tb.Helper()
 	for {
@@ -188,7 +189,7 @@ func (r *fixture) mustExpand(tb testing.TB) []byte {
 	return out.Reveal()
 }
 
-// ImportLegacy brings in a key of an imported deployment and keeps it.
+// ImportLegacy unwraps the master key of an imported deployment and stores it in the token.
 func (r *fixture) ImportLegacy(ctx context.Context, n uint32, pair, wrapped []byte) (blob, kcv []byte, err error) {
 	if blob, kcv, err = r.UnwrapLegacy(ctx, "", pair, wrapped); err != nil {
 		return nil, nil, err

@@ -28,7 +28,8 @@ func (r *fixture) expandWith(tb testing.TB, generation uint32) []byte {
 	return out.Reveal()
 }
 
-// A later generation reaches another token by a transfer, while both serve, and what was made under each generation is of use everywhere.
+// A new master key generation can be transferred to another token while that token serves requests. Afterwards, both
+// tokens can use keys wrapped under either generation.
 func TestGenerationMovesBetweenTokens(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -45,7 +46,7 @@ func TestGenerationMovesBetweenTokens(t *testing.T) {
 	if err := giver.open(t).Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	joiner.cfg.Wait = time.Minute // the pair that it makes below takes a busy machine long
+	joiner.cfg.Wait = time.Minute // key pair generation below is slow on a busy host
 	joiner.open(t).mustReceive(t)
 	joiner.run(t)
 	first, blobBefore := giver.mustExpand(t), must(giver.GenerateKey(t.Context(), "acme", algs.HMACSHA256))
@@ -142,7 +143,7 @@ func must2(b []byte, err error) []byte {
 	return b
 }
 
-// What cannot be made whole leaves the keys in use alone, and the next try makes it.
+// An interrupted MakeGeneration must leave the active keys intact, and a retry must succeed.
 func TestGenerationIsCutOff(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -186,7 +187,8 @@ func TestGenerationIsCutOff(t *testing.T) {
 	}
 }
 
-// A generation that was retired leaves the token, and those around it stay; a token that lacks it from then on is the same one.
+// Dropping a retired generation removes only that generation. The token must still be recognized as the same token
+// afterwards.
 func TestDroppedGeneration(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -235,7 +237,7 @@ func TestDroppedGeneration(t *testing.T) {
 	}
 }
 
-// Operations wait for a token that is opened anew, however long that takes a busy machine.
+// Operations must wait, even beyond Config.Wait, while MakeGeneration reopens the token.
 func TestOperationsWaitForANewGeneration(t *testing.T) {
 	r := newFixture(t)
 	r.cfg.Wait = time.Millisecond

@@ -147,7 +147,7 @@ func TestImportPairsOfKeys(t *testing.T) {
 	}
 }
 
-// Whatever is wrong with a wrapped key, the answer is the same, the token stays up and nothing is left in it.
+// Every kind of invalid wrapped key must produce the same error, cause no outage and leave no object in the token.
 func TestImportRefuses(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -229,7 +229,7 @@ func TestImportRefuses(t *testing.T) {
 	r.inToken(t, p, algs.ECDSAP256, ec)
 }
 
-// objects counts what the token holds.
+// objects returns the number of objects in the token.
 func (r *fixture) objects(t *testing.T) (n int) {
 	t.Helper()
 	err := r.do(t.Context(), "test", func(s *session) error {
@@ -243,7 +243,7 @@ func (r *fixture) objects(t *testing.T) (n int) {
 	return n
 }
 
-// Keys with bytes changed at random are wrapped well, so that the token parses them: it must not fall over.
+// Randomly corrupted keys are wrapped correctly so that the HSM parses them. They must not cause an outage.
 func TestImportOfDamagedKeys(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -268,7 +268,7 @@ func TestImportOfDamagedKeys(t *testing.T) {
 				}
 				continue
 			}
-			// What was changed does not matter, or made another key: then that key works.
+			// The corruption was harmless or produced another valid key, so signing must work.
 			if err := r.sign(t.Context(), tokenKey{name, public, blob}); err != nil {
 				t.Errorf("%s was taken and does not work: %v", name, err)
 			}
@@ -279,7 +279,7 @@ func TestImportOfDamagedKeys(t *testing.T) {
 	}
 }
 
-// A failure of the token while a key comes in is the token's, not the key's.
+// An HSM failure during an import must be reported as an outage, not as an invalid key.
 func TestImportDuringAnOutage(t *testing.T) {
 	testenv.Slow(t)
 	r := newToken(t)
@@ -307,7 +307,7 @@ func TestImportDuringAnOutage(t *testing.T) {
 	}
 }
 
-// Without a way to learn the exact length the padded form must do.
+// Without CKM_AES_KEY_WRAP the exact key length cannot be determined, so the import checks the padded length.
 func TestImportLengthWithoutKeyWrap(t *testing.T) {
 	r := provisionedFixture(t)
 	inject := r.cfg.wrapModule
@@ -366,7 +366,7 @@ func TestLegacy(t *testing.T) {
 	}
 	r.legacyIsRestricted(t, 7)
 
-	// The same key once more changes nothing; another one is refused.
+	// Importing the same key again is a no-op. A different key is rejected.
 	again, sameKCV, err := r.ImportLegacy(t.Context(), 7, p.blob, p.wrap(t, key))
 	if err != nil || !bytes.Equal(sameKCV, kcv) {
 		t.Errorf("the same key again: %v", err)
@@ -382,7 +382,7 @@ func TestLegacy(t *testing.T) {
 		t.Errorf("another key: %v", err)
 	}
 
-	// After a restart it is the object again, on another node the blob.
+	// After a restart the token object is used again. A node without the object uses the blob.
 	if err := r.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -436,7 +436,8 @@ func (r *fixture) countLabel(t *testing.T, label string) (n int) {
 	return n
 }
 
-// legacyIsRestricted tries on the object what a logged-in program could.
+// legacyIsRestricted checks that a logged-in client cannot read, wrap, modify or copy imported key n, or use it with
+// another mechanism.
 func (r *fixture) legacyIsRestricted(t *testing.T, n uint32) {
 	t.Helper()
 	err := r.do(t.Context(), "test", func(s *session) error {
@@ -475,7 +476,7 @@ func (r *fixture) legacyIsRestricted(t *testing.T, n uint32) {
 	}
 }
 
-// A new object that cannot be made durable is taken back.
+// A new object is deleted again if it cannot be persisted.
 func TestLegacyThatCannotBeKept(t *testing.T) {
 	r := provisionedFixture(t)
 	var broken atomic.Bool
@@ -509,7 +510,8 @@ func TestLegacyThatCannotBeKept(t *testing.T) {
 	}
 }
 
-// An object with the right label and the wrong key, or with attributes that would let it out, is passed over for the blob.
+// If the token object has the right label but the wrong key, or is extractable, it is ignored and the blob is used
+// instead.
 func TestLegacyObjectIsProved(t *testing.T) {
 	r := newToken(t)
 	p := r.newReceiver(t)
@@ -558,7 +560,7 @@ func TestLegacyObjectIsProved(t *testing.T) {
 	}
 }
 
-// No form of an imported key is in a blob, an error or the log, whatever fails on the way.
+// An imported key must not appear, in any encoding, in a blob, an error or the log, regardless of which call fails.
 func TestInvariant07ImportedKeysAreNotSeen(t *testing.T) {
 	testenv.Slow(t)
 	r := newToken(t)

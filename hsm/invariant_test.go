@@ -14,8 +14,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// Each call of the seam fails in each class of ways, while every operation runs; then neither the log nor an error may
-// hold the PIN or a derived key.
+// Each PKCS#11 call is made to fail with each class of error during every operation. Neither the log nor any error may
+// contain the PIN or a derived key.
 func TestInvariant07NoSecretInErrorsOrLog(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

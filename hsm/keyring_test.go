@@ -21,11 +21,11 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// ringToken is a provisioned token whose keyring holds a few keys only.
+// ringToken returns a provisioned token whose keyring holds at most limit keys.
 func ringToken(tb testing.TB, limit int) *fixture {
 	tb.Helper()
 	r := provisionedFixture(tb)
-	r.cfg.UnwrappedKeys, r.cfg.Wait = limit, 30*time.Second // the machine may be busy with other tests
+	r.cfg.UnwrappedKeys, r.cfg.Wait = limit, 30*time.Second // the host may be busy with other tests
 	return r.load(tb)
 }
 
@@ -36,7 +36,7 @@ func (r *fixture) mustSign(t *testing.T, k tokenKey) {
 	}
 }
 
-// settled checks that no user is counted any more.
+// settled checks that the keyring is consistent and that no key is still in use.
 func (r *fixture) settled(t *testing.T) {
 	t.Helper()
 	r.ring.mu.Lock()
@@ -69,7 +69,7 @@ func TestKeysAreUnwrappedOnce(t *testing.T) {
 	r.settled(t)
 }
 
-// Keys that had to go are deleted in the token.
+// Keys evicted from the keyring must be deleted from the token.
 func TestEvictedKeysAreDeleted(t *testing.T) {
 	t.Parallel()
 	r := ringToken(t, 3)
@@ -88,7 +88,7 @@ func TestEvictedKeysAreDeleted(t *testing.T) {
 	}
 }
 
-// A key that has to go while it is in use is deleted by its last user, not before.
+// A key that is evicted while in use must be deleted only when its last user releases it.
 func TestEvictionWaitsForUsers(t *testing.T) {
 	t.Parallel()
 	r := ringToken(t, 1)
@@ -114,7 +114,7 @@ func TestEvictionWaitsForUsers(t *testing.T) {
 	r.settled(t)
 }
 
-// The same blob for two algorithms is two objects, each with its own usages.
+// Using one blob with two algorithms creates two objects, each with its own usage attributes.
 func TestOneBlobTwoUses(t *testing.T) {
 	t.Parallel()
 	r := newToken(t)
@@ -134,7 +134,7 @@ func TestOneBlobTwoUses(t *testing.T) {
 	}
 }
 
-// Many callers who miss the same key unwrap it once.
+// Concurrent cache misses for the same key must unwrap it only once.
 func TestConcurrentMisses(t *testing.T) {
 	t.Parallel()
 	r := newToken(t)
@@ -172,7 +172,7 @@ func lostKey(t *testing.T, code pkcs11.Error) {
 	if n := r.faults.Calls("C_UnwrapKey") - unwraps; n != 1 {
 		t.Errorf("%d unwraps", n)
 	}
-	// Twice is not bad luck any more; but the token is well.
+	// A second consecutive failure fails the operation but does not count as an outage.
 	r.faults.Set("C_SignInit", p11test.Fault{Err: code, Times: 2})
 	if err := r.sign(t.Context(), k); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("twice: %v", err)
@@ -184,7 +184,7 @@ func lostKey(t *testing.T, code pkcs11.Error) {
 	r.settled(t)
 }
 
-// The token itself deletes the object, not only the injector.
+// The objects are really deleted from the token here, rather than reported missing by the fault injector.
 func TestDeletedKeyIsUnwrappedAnew(t *testing.T) {
 	t.Parallel()
 	r := newToken(t)
@@ -206,7 +206,7 @@ func TestDeletedKeyIsUnwrappedAnew(t *testing.T) {
 	}
 }
 
-// The keeper's session ends in the token, and all its keys with it.
+// Closing the key session destroys all unwrapped keys. Each must be unwrapped again exactly once.
 func TestLostKeeper(t *testing.T) {
 	t.Parallel()
 	r := newToken(t)
@@ -240,7 +240,7 @@ func TestLostKeeper(t *testing.T) {
 	r.settled(t)
 }
 
-// The keeper's session is found lost by an unwrap.
+// The key session must be replaced when an unwrap finds that it is invalid.
 func TestKeeperIsReplacedAtUnwrap(t *testing.T) {
 	t.Parallel()
 	r := newToken(t)
@@ -250,7 +250,7 @@ func TestKeeperIsReplacedAtUnwrap(t *testing.T) {
 	r.faults.Set("C_UnwrapKey", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID), Times: 1})
 	unwraps := r.faults.Calls("C_UnwrapKey")
 	r.mustSign(t, b)
-	r.mustSign(t, a) // it died with the session
+	r.mustSign(t, a) // a was lost with the session
 	if n := r.faults.Calls("C_UnwrapKey") - unwraps; n != 3 {
 		t.Errorf("%d unwraps", n)
 	}
@@ -264,7 +264,8 @@ func TestKeeperIsReplacedAtUnwrap(t *testing.T) {
 	}
 }
 
-// A new key never takes the place of a lost one that somebody is about to use: the token could give it the same handle.
+// An unwrap must wait until no caller holds the handle of a lost key, because the HSM could reuse that handle for the
+// new key.
 func TestUnwrapWaitsForUsersOfLostKeys(t *testing.T) {
 	r := provisionedFixture(t)
 	r.cfg.Wait = 100 * time.Millisecond
@@ -281,7 +282,7 @@ func TestUnwrapWaitsForUsersOfLostKeys(t *testing.T) {
 	generation := r.ring.generation
 	r.ring.mu.Unlock()
 	r.ring.invalidate(generation)
-	r.ring.invalidate(generation) // the second one is late
+	r.ring.invalidate(generation) // stale, so it has no effect
 	unwraps, opened := r.faults.Calls("C_UnwrapKey"), r.faults.Calls("C_OpenSession")
 	if err := r.sign(t.Context(), b); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("an unwrap beside a user of a lost key: %v", err)
@@ -305,7 +306,7 @@ func TestUnwrapWaitsForUsersOfLostKeys(t *testing.T) {
 	r.settled(t)
 }
 
-// The token is gone between the unwrap and the use.
+// The token disappears after a key is unwrapped but before it is used.
 func TestTokenLostBetweenUnwrapAndUse(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -343,7 +344,7 @@ func TestTokenLostBetweenUnwrapAndUse(t *testing.T) {
 	r.settled(t)
 }
 
-// Recovery forgets every handle: after it they would name other objects.
+// Recovery must discard all cached handles, because they could refer to other objects afterwards.
 func TestRecoveryForgetsHandles(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -353,7 +354,7 @@ func TestRecoveryForgetsHandles(t *testing.T) {
 	for range 3 {
 		r.faults.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 		if err := r.sign(t.Context(), k); !errors.Is(err, fault.HSMUnavailable) {
-			// The health check may have taken the fault.
+			// The health check may have consumed the injected fault.
 			r.waitDown(t)
 		}
 		r.faults.Clear()
@@ -412,8 +413,8 @@ func TestKeysAcrossAnOutage(t *testing.T) {
 	}
 }
 
-// Every operation at once, from more callers than there are sessions and with more keys than the keyring holds, while sessions,
-// keys and the token get lost.
+// TestKeysUnderLoad runs all operations concurrently, with more callers than sessions and more keys than the keyring
+// holds, with and without injected session, key and token failures.
 func TestKeysUnderLoad(t *testing.T) {
 	testenv.Slow(t)
 	for _, trouble := range []bool{false, true} {
@@ -514,7 +515,7 @@ func load(t *testing.T, r *fixture, p receiver, trouble bool) {
 		time.Sleep(40 * time.Millisecond)
 		r.waitUp(t)
 	}
-	// A busy machine may have done little until now.
+	// On a busy host, too few operations may have completed so far.
 	for end, i := time.Now().Add(time.Minute), 0; (worked.Load() < 100 || trouble && failed.Load() == 0) && time.Now().Before(end); i++ {
 		if trouble {
 			disturb(r, i)
@@ -537,7 +538,7 @@ func load(t *testing.T, r *fixture, p receiver, trouble bool) {
 	r.settled(t)
 }
 
-// disturb makes two calls of one sort fail in one way.
+// disturb makes one PKCS#11 function fail twice. i selects the function and the error code.
 func disturb(r *fixture, i int) {
 	calls := []string{"C_SignInit", "C_UnwrapKey", "C_Sign", "C_EncryptInit", "C_Decrypt", "C_DestroyObject"}
 	codes := []pkcs11.Error{
@@ -547,7 +548,7 @@ func disturb(r *fixture, i int) {
 	r.faults.Set(calls[i%len(calls)], p11test.Fault{Err: codes[i%len(codes)], Times: 2})
 }
 
-// Who wants every session takes the keeper last: an operation that has a session may still need it.
+// exclusively must acquire the key session last, because an operation that holds another session may still need it.
 func TestKeeperIsTakenLast(t *testing.T) {
 	t.Parallel()
 	r := newToken(t)

@@ -25,13 +25,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maskedKey is a key that this process knows without holding it: the bytes are the exclusive or of the two.
+// maskedKey represents a key as two XOR shares, so that the key itself is never in this process's memory.
 type maskedKey struct{ one, two [keyBytes]byte }
 
-// at returns byte i. Nobody may put them side by side.
+// at returns byte i of the key. Callers must not store the bytes contiguously.
 func (m *maskedKey) at(i int) byte { return m.one[i] ^ m.two[i] }
 
-// form is a way to write the key: its length, and each byte of it by itself.
+// form is an encoding of the key, accessible only one byte at a time.
 type form struct {
 	name   string
 	length int
@@ -55,13 +55,13 @@ func (m *maskedKey) forms() []form {
 		"base64":    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/",
 		"base64url": "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_",
 	} {
-		// 42 characters are the same with and without padding.
+		// The first 42 characters are the same with and without padding.
 		forms = append(forms, form{name, 42, func(i int) byte { return alphabet[sixBits(i)] }})
 	}
 	return forms
 }
 
-// find returns where the form begins in b. It compares byte by byte, so that no copy of the key is made.
+// find returns the offsets of the encoded key in b. It compares byte by byte to avoid creating a copy of the key.
 func (f *form) find(b []byte) (found []int) {
 	first, second := f.at(0), f.at(1)
 	for from := 0; ; {
@@ -84,8 +84,8 @@ func (f *form) find(b []byte) (found []int) {
 	}
 }
 
-// scan looks for every form of the key in all memory of this process that it may write, and names the mapping of each. The window
-// through which it looks is no part of that.
+// scan searches the writable memory of this process, excluding its own read buffer, for every encoding of the key. Each
+// result names the mapping that contains the match.
 func (m *maskedKey) scan(tb testing.TB) (found []string, scanned int) {
 	tb.Helper()
 	window, err := unix.Mmap(-1, 0, 1<<20, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
@@ -119,9 +119,10 @@ func (m *maskedKey) scan(tb testing.TB) (found []string, scanned int) {
 			n := min(uint64(len(window)), end-at)
 			if at < own+uint64(len(window)) && own < at+n {
 				if own+uint64(len(window)) >= end && own <= at {
-					break // nothing but the window
+					break // only the window remains
 				}
-				// The kernel joined the window to its neighbours: look at what is before it, then go on behind it.
+				// The kernel merged the window with adjacent mappings. Scan the part before the window, then continue
+				// after it.
 				if at >= own {
 					at = own + uint64(overlap)
 					continue
@@ -130,7 +131,7 @@ func (m *maskedKey) scan(tb testing.TB) (found []string, scanned int) {
 			}
 			got, err := memory.ReadAt(window[:n], int64(at)) // #nosec G115 -- an address of this process
 			if err != nil {
-				break // pages that cannot be read, or went meanwhile
+				break // unreadable or since unmapped
 			}
 			scanned += got
 			for i := range forms {
@@ -144,7 +145,8 @@ func (m *maskedKey) scan(tb testing.TB) (found []string, scanned int) {
 	return found, scanned
 }
 
-// makeKnownMaster makes a provisioned token whose master key is known: a token that made it itself would not tell.
+// makeKnownMaster provisions a token with a known master key. The key is imported because a generated key cannot be
+// read.
 func makeKnownMaster(o childRequest) error {
 	ctx := context.Background()
 	t, err := Open(ctx, o.config())
@@ -168,7 +170,7 @@ func makeKnownMaster(o childRequest) error {
 	return errors.Join(err, t.Load(ctx), t.Close(ctx))
 }
 
-// replacedAll gives the value in the place of its length.
+// replacedAll returns a copy of rows with CKA_VALUE_LEN replaced by a CKA_VALUE of value.
 func replacedAll(rows []attribute, value []byte) []attribute {
 	rows = append([]attribute(nil), rows...)
 	for i := range rows {
@@ -179,7 +181,7 @@ func replacedAll(rows []attribute, value []byte) []attribute {
 	return rows
 }
 
-// newKnownDonor returns a closed token whose master key is known, beside the token that waits for the keys of a cluster.
+// newKnownDonor returns an unopened token with a known master key. Its store also holds the joiner's token.
 func newKnownDonor(tb testing.TB) (*fixture, *maskedKey) {
 	tb.Helper()
 	var key maskedKey
@@ -199,9 +201,9 @@ func newKnownDonor(tb testing.TB) (*fixture, *maskedKey) {
 	return durableFixture(tb, joiner.cfg.Module, joiner.store, "known"), &key
 }
 
-// The master key of the token is known to this test, and to nothing else in this process, which does the work of both sides:
-// between calls neither the memory of the process, the module's included, nor what goes over the wire, nor the files of the tokens
-// hold it. What the module has during a call shows TestMasterKeyIsInTheModuleOnly.
+// TestTransferHidesTheMasterKey runs both sides of a key transfer in this process, with a master key that the test
+// holds only in masked form. Between calls, the key must not appear in process memory (including the module's), in the
+// transferred data or in the token files. TestMasterKeyIsInTheModuleOnly covers the module's memory during a call.
 func TestTransferHidesTheMasterKey(t *testing.T) {
 	testenv.Slow(t)
 	giver, key := newKnownDonor(t)
@@ -241,7 +243,7 @@ func TestTransferHidesTheMasterKey(t *testing.T) {
 	joiner.closeNow(t)
 	look("closed")
 
-	// The wire, the log and the files.
+	// Search the transferred data, the logs and the token files.
 	texts := map[string][]byte{"wire": bytes.Join([][]byte{transfer.Master, transfer.WrapPrivate, transfer.WrapSecret,
 		transfer.KeyCheckValues.Master}, nil), "log": append(giver.log.b.Bytes(), joiner.log.b.Bytes()...)}
 	for _, path := range objectFiles(t, joiner) {
@@ -259,7 +261,8 @@ func TestTransferHidesTheMasterKey(t *testing.T) {
 		}
 	}
 
-	// It was that key: from here on this process holds it, and the search finds each form of it.
+	// As a positive control, unmask the key, confirm that the joiner received it, and check that the scan finds every
+	// encoding.
 	raw := make([]byte, keyBytes)
 	for i := range raw {
 		raw[i] = key.at(i)
@@ -272,7 +275,8 @@ func TestTransferHidesTheMasterKey(t *testing.T) {
 	copies := []any{&raw, hex.EncodeToString(raw), strings.ToUpper(hex.EncodeToString(raw)), base64.StdEncoding.EncodeToString(raw),
 		base64.RawURLEncoding.EncodeToString(raw)}
 	withSession(t, joiner.open(t), func(s *session) {
-		// In the module's memory it would be found, too: as the label of an object it is no secret there.
+		// The scan must also cover the module's memory. Put the key there as an object label, which the module does not
+		// protect.
 		public := append(secretTemplate(false, false, true), pkcs11.NewAttribute(pkcs11.CKA_VALUE, make([]byte, keyBytes)),
 			pkcs11.NewAttribute(pkcs11.CKA_LABEL, raw))
 		public[3] = pkcs11.NewAttribute(pkcs11.CKA_PRIVATE, false)
@@ -298,9 +302,9 @@ func TestTransferHidesTheMasterKey(t *testing.T) {
 	runtime.KeepAlive(copies)
 }
 
-// While the module works with the key it holds it in clear, in memory of its own that it overwrites afterwards (measured: one to
-// three copies in malloc arenas and on its stacks during C_Sign and C_WrapKey, none between calls). The Go heap never does, and a
-// process that does not load the module has nothing of it.
+// During a call, the module holds the plaintext key in its own memory and zeroizes it afterwards (measured: one to
+// three copies in malloc arenas and on its stacks during C_Sign and C_WrapKey, none between calls). The key must never
+// be on the Go heap, or anywhere in a process that does not load the module.
 func TestMasterKeyIsInTheModuleOnly(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t) // it would also have to scan the shadow memory of the race detector
@@ -322,7 +326,7 @@ func masterKeyIsInTheModuleOnly(t *testing.T, inProcess bool) {
 	for range 2 {
 		workers.Go(func() {
 			for ctx.Err() == nil {
-				_, _ = giver.Expand(ctx, []byte("info"), 32) // its end may be refused
+				_, _ = giver.Expand(ctx, []byte("info"), 32) // the last call may fail on cancellation
 				time.Sleep(time.Millisecond)
 			}
 		})

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// operations is every call to the token that a caller can make, for tests that hold for all of them.
+// operations returns the token's operations by name, for tests that apply to all of them.
 func operations(r *fixture, node, wrapped crypto.Signer) map[string]func(context.Context) error {
 	digest := sha256.Sum256([]byte("message"))
 	ops := map[string]func(context.Context) error{
@@ -38,7 +38,7 @@ func operations(r *fixture, node, wrapped crypto.Signer) map[string]func(context
 	return ops
 }
 
-// tokenFiles returns the files of the objects in the store's only token, and those of the token itself.
+// tokenFiles returns the key object files and the token.object files in the fixture's store.
 func tokenFiles(tb testing.TB, r *fixture) (objects, tokens []string) {
 	tb.Helper()
 	all, err := filepath.Glob(filepath.Join(r.store.Tokens(), "*", "*.object"))
@@ -55,7 +55,7 @@ func tokenFiles(tb testing.TB, r *fixture) (objects, tokens []string) {
 	return objects, tokens
 }
 
-// relabel gives the token with the old label that of the test's token, by writing its file, as a cloned disk would.
+// relabel changes a token's label from old to testLabel by editing its file, which simulates a cloned disk.
 func relabel(tb testing.TB, r *fixture, old string) {
 	tb.Helper()
 	_, tokens := tokenFiles(tb, r)

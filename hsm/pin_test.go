@@ -28,7 +28,7 @@ func TestWrongPINIsTriedOnce(t *testing.T) {
 	if n := r.faults.Calls("C_Login"); n != 1 {
 		t.Fatalf("%d logins were tried, not 1", n)
 	}
-	// Whatever loop calls again, the token does not hear of it.
+	// Retries with the rejected PIN must not reach the HSM.
 	for range 3 {
 		if _, err := Open(t.Context(), r.cfg); !errors.Is(err, ErrPIN) {
 			t.Fatalf("again: %v", err)
@@ -99,7 +99,7 @@ func TestRecoveryStopsAtARefusedPIN(t *testing.T) {
 				t.Errorf("an operation afterwards: %v", err)
 			}
 			r.faults.Clear()
-			for range 3 { // Run looks again, and must still not try; once the third is taken the first was dealt with
+			for range 3 { // wake Run; the third send proves that the first was handled
 				r.wake <- struct{}{}
 			}
 			if n := r.faults.Calls("C_Login") - logins; n != 1 {

@@ -25,10 +25,10 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// lostModule is what a call says whose module has ended.
+// lostModule is the error returned by a call when the helper process has exited.
 var lostModule = &subprocess.LostError{Cause: errors.New("killed by the test")}
 
-// signal sends a signal to the process of the module.
+// signal sends s to the helper process.
 func (r *fixture) signal(tb testing.TB, s syscall.Signal) {
 	tb.Helper()
 	if err := syscall.Kill(r.client.PID(), s); err != nil {
@@ -39,8 +39,8 @@ func (r *fixture) signal(tb testing.TB, s syscall.Signal) {
 	}
 }
 
-// The token comes back after each death of its module, with the same keys, and nobody who asks meanwhile gets anything but an error
-// that can be tried again.
+// The token must recover with the same keys each time the helper process is killed. Concurrent callers may see only
+// retryable errors.
 func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 	testenv.Slow(t)
 	r := newToken(t)
@@ -52,7 +52,7 @@ func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	failed := make(chan error, 1)
-	go func() { // somebody works all the time
+	go func() { // continuous background load
 		defer close(failed)
 		for ctx.Err() == nil {
 			if out, err := r.Expand(context.Background(), []byte("info"), 32); err == nil && !bytes.Equal(out.Reveal(), want) {
@@ -62,12 +62,12 @@ func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 				failed <- err
 				return
 			}
-			time.Sleep(time.Millisecond) // the processor is for the module that starts
+			time.Sleep(time.Millisecond) // leave CPU time for the restarting helper
 		}
 	}()
 	var outages []time.Duration
 	for range 20 {
-		time.Sleep(minBackOff) // a module that ends sooner is started less and less often
+		time.Sleep(minBackOff) // an earlier exit would increase the restart backoff
 		h, begin := r.health.Load(), time.Now()
 		r.signal(t, syscall.SIGKILL)
 		<-h.changed
@@ -89,7 +89,7 @@ func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 func TestCallThatHangsFailsAndTheModuleIsReplaced(t *testing.T) {
 	testenv.Slow(t)
 	r := provisionedFixture(t)
-	r.cfg.Limit, r.cfg.Wait = 3*time.Second, time.Minute // so that nothing else ends the call
+	r.cfg.Limit, r.cfg.Wait = 3*time.Second, time.Minute // only Limit may end the call
 	r.load(t)
 	want, before := r.mustExpand(t), r.client.PID()
 	r.signal(t, syscall.SIGSTOP)
@@ -103,7 +103,7 @@ func TestCallThatHangsFailsAndTheModuleIsReplaced(t *testing.T) {
 	}
 }
 
-// A health check that gets no answer ends the process long before the limit of a call.
+// An unanswered health check must kill the helper process long before the call timeout.
 func TestFrozenModuleIsReplaced(t *testing.T) {
 	r := provisionedFixture(t)
 	r.cfg.Limit, r.cfg.Wait = time.Hour, 200*time.Millisecond
@@ -118,7 +118,8 @@ func TestFrozenModuleIsReplaced(t *testing.T) {
 	}
 }
 
-// A module that works on one call at a time answers no health check while it makes a key pair.
+// A module that serializes calls cannot respond to a health check while it generates a key pair. It must not be killed
+// for that.
 func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
 	r := newFixture(t)
 	r.cfg.Limit, r.cfg.Wait = time.Hour, 50*time.Millisecond
@@ -139,7 +140,7 @@ func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
 	}
 	r.run(t)
 	r.waitDown(t)
-	time.Sleep(4 * r.cfg.Wait) // for whoever would end the process
+	time.Sleep(4 * r.cfg.Wait) // allow time for an erroneous kill
 	if err := syscall.Kill(before, syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +150,7 @@ func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
 	r.waitUp(t)
 }
 
-// Nobody knows whether a PIN was right when the module ends while it is tried.
+// If the helper process exits during a login, the PIN may have been wrong, so it must not be retried.
 func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -170,7 +171,7 @@ func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
 	r.forgetPIN()
 	r.cfg.wrapModule = wrap
 	r.open(t)
-	// A PIN that was right before may be tried again while the token has counted no wrong one.
+	// A PIN that worked before may be retried as long as the token reports no failed attempts.
 	r.faults.Set("C_Login", crash)
 	r.run(t)
 	r.signal(t, syscall.SIGKILL)
@@ -190,11 +191,12 @@ func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
 	}
 }
 
-// The child has the descriptors of its own work and no others, and its PIN is nowhere to be read.
+// The helper process must not inherit stray file descriptors, and the PIN must not appear in its command line or
+// environment.
 func TestModuleInheritsNothing(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Require(t, testenv.CanInspectProcesses())
-	leak, err := syscall.Open("/dev/null", syscall.O_RDONLY, 0) // as a parent that forgot O_CLOEXEC passes it on
+	leak, err := syscall.Open("/dev/null", syscall.O_RDONLY, 0) // deliberately without O_CLOEXEC
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +213,7 @@ func TestModuleInheritsNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		n, _ := strconv.Atoi(l.Name())
-		// Go keeps files of its own for the poller and the limits of the control group.
+		// The Go runtime opens its own files for the poller and for cgroup limits.
 		own := n <= 3 || strings.HasPrefix(to, "anon_inode:") || strings.HasPrefix(to, "/sys/") || strings.HasPrefix(to, r.store.Dir())
 		if !own || n > 0 && to == "/dev/null" {
 			t.Errorf("descriptor %d is %s", n, to)
@@ -223,9 +225,10 @@ func TestModuleInheritsNothing(t *testing.T) {
 			t.Errorf("%s: %d bytes, %v", name, len(text), err)
 		}
 	}
-	// What the module starts ends with the unit: it would inherit an ignored signal.
+	// SIGTERM must be caught rather than ignored. Processes spawned by the module would inherit an ignored signal and
+	// not stop with the service.
 	status, err := os.ReadFile(proc + "/status")
-	terminate := regexp.MustCompile(`SigIgn:\s+[0-9a-f]{12}[0-38-b].*\nSigCgt:\s+[0-9a-f]{12}[4-7c-f]`) // the bit of SIGTERM
+	terminate := regexp.MustCompile(`SigIgn:\s+[0-9a-f]{12}[0-38-b].*\nSigCgt:\s+[0-9a-f]{12}[4-7c-f]`) // the SIGTERM bit
 	if err != nil || !terminate.Match(status) {
 		t.Errorf("SIGTERM is not caught, or ignored: %v\n%s", err, status)
 	}
@@ -235,7 +238,7 @@ func TestModuleInheritsNothing(t *testing.T) {
 	}
 }
 
-// openAndWait is a child of the test that opens a token, says which process has the module, and waits to be killed.
+// openAndWait runs in a child process. It opens a token, prints the helper's PID and waits to be killed.
 func openAndWait(o childRequest) error {
 	var client *subprocess.Client
 	c := o.config()
@@ -280,13 +283,13 @@ func TestModuleDiesWithItsParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = parent.Wait()
-	// One that has ended is listed as a zombie until somebody asks how it ended. The test's own timeout is the limit.
+	// An exited process remains a zombie until it is reaped. The test timeout bounds this loop.
 	for syscall.Kill(module, 0) == nil && !inState(module, "Z") {
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// inState reports whether a process is in a state as /proc names it.
+// inState reports whether the process has the given state letter in /proc/PID/stat.
 func inState(pid int, state string) bool {
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	return err == nil && strings.Contains(string(status), ") "+state+" ")

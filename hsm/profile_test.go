@@ -17,7 +17,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// Clusters store the check values of wrapping keys, so they must stay what they were, whatever way the token lets the zeros in.
+// Clusters store the key check values of wrapping keys, so the value must be stable whether or not the HSM can import
+// the all-zero key with C_CreateObject.
 func TestCheckValueOfAWrappingKey(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -62,7 +63,7 @@ func keyWrapOfZeros(t *testing.T, key []byte) []byte {
 	return out
 }
 
-// A token that takes no secret key in clear is as good as another one.
+// An HSM that rejects plaintext key import must load and produce the same key check values.
 func TestProofWithoutImport(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

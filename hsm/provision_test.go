@@ -103,7 +103,8 @@ func TestProvisionSaysWhatIsLeft(t *testing.T) {
 	}
 }
 
-// SoftHSM2 on a full disk answers CKR_OK and leaves an empty file. The object in its memory works until the next start.
+// On a full disk, SoftHSM2 returns CKR_OK but leaves an empty object file. The in-memory object keeps working until the
+// next restart, so Provision must detect the loss.
 func TestProvisionFindsEmptyObjectFiles(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -144,7 +145,7 @@ func TestLoadRefusesTwoObjectsOfOneLabel(t *testing.T) {
 	}
 }
 
-// Each attribute of each object in turn is made wrong, and Load has to name it.
+// Each boolean attribute of each key is inverted in turn, and the error from Load must name it.
 func TestLoadNamesTheWrongAttribute(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

@@ -16,14 +16,14 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// openJoiner opens the token that waits for the keys of a cluster.
+// openJoiner opens a token that is prepared to receive the cluster keys.
 func openJoiner(tb testing.TB) *fixture {
 	tb.Helper()
 	_, joiner := newPair(tb)
 	return joiner.open(tb)
 }
 
-// mustHaveNothing fails unless the token holds no key of a cluster, uses none, and waits for them as before.
+// mustHaveNothing fails the test unless the token is unprovisioned, with no cluster keys stored or loaded.
 func (r *fixture) mustHaveNothing(tb testing.TB) {
 	tb.Helper()
 	for _, label := range sharedLabels() {
@@ -42,7 +42,7 @@ func (r *fixture) mustHaveNothing(tb testing.TB) {
 	}
 }
 
-// mustReceive shows that the transfer can still be received.
+// mustReceive checks that the token can still receive the valid transfer.
 func (r *fixture) mustReceive(tb testing.TB) {
 	tb.Helper()
 	if err := r.ReceiveKeys(tb.Context(), transferTemplate.transfer); err != nil {
@@ -142,7 +142,7 @@ func TestReceiveFailsHalfWay(t *testing.T) {
 	}
 }
 
-// What cannot be deleted because the token is gone is not used, and goes with the next try.
+// Keys left behind by an HSM failure during a transfer must not be used, and the next attempt must delete them.
 func TestReceiveIsCutOff(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -158,7 +158,8 @@ func TestReceiveIsCutOff(t *testing.T) {
 			r.faults.Set("C_Initialize", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
 		}},
 		{"the process ends before cs-join is deleted", func(r *fixture) {
-			// The two proofs delete three objects of the session each; the next would be the first half of cs-join.
+			// The two verification passes each delete three session objects. The next deletion is the first key of the
+			// cs-join pair.
 			r.faults.Set("C_DestroyObject", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), After: 6})
 		}},
 	}
@@ -193,7 +194,7 @@ func TestReceiveIsCutOff(t *testing.T) {
 	}
 }
 
-// A full disk: SoftHSM2 answers CKR_OK and leaves an empty file, here for each of the three keys.
+// On a full disk, SoftHSM2 returns CKR_OK but leaves an empty object file. This is simulated for each of the three keys.
 func TestReceiveFindsEmptyObjectFiles(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -218,7 +219,7 @@ func TestReceiveFindsEmptyObjectFiles(t *testing.T) {
 	}
 }
 
-// objectFiles returns the files of objects of every token in the store.
+// objectFiles returns the object files of all tokens in the store.
 func objectFiles(tb testing.TB, r *fixture) []string {
 	tb.Helper()
 	files, err := filepath.Glob(filepath.Join(r.store.Tokens(), "*", "*.object"))
@@ -248,7 +249,7 @@ func TestPrepareJoin(t *testing.T) {
 	t.Parallel()
 	_, r := newPair(t)
 	r.open(t)
-	// What an earlier try received half: it goes, and so does that cs-join.
+	// PrepareJoin must delete the keys left by an incomplete transfer, along with the old cs-join key pair.
 	withSession(t, r, func(s *session) {
 		if err := r.unwrapKeys("test", s, &transferTemplate.transfer, &joinSpec, r.generationSpecs(1)); err != nil {
 			t.Fatal(err)
@@ -278,7 +279,7 @@ func TestPrepareJoin(t *testing.T) {
 		t.Errorf("a transfer for the pair of an earlier try: %v", err)
 	}
 
-	// A fault half way leaves neither pair half.
+	// A failure midway must not leave an incomplete key pair.
 	r.faults.Set("C_GenerateKeyPair", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), Times: 1})
 	if _, err := r.PrepareJoin(t.Context()); err == nil {
 		t.Error("no error")
@@ -340,7 +341,7 @@ func TestNodeLabels(t *testing.T) {
 	}
 }
 
-// Two nodes with one token: each finds its own node key and both have the same keys.
+// Two nodes that share a token must have the same cluster keys but separate node keys.
 func TestAdoptKeys(t *testing.T) {
 	t.Parallel()
 	first := newToken(t)
@@ -357,7 +358,7 @@ func TestAdoptKeys(t *testing.T) {
 	if err := r.AdoptKeys(t.Context(), KCVs{kcvs.Master, kcvs.WrapSecret, kcvs.WrapPrivate}); !errors.Is(err, ErrOtherMaster) {
 		t.Errorf("other check values: %v", err)
 	}
-	// The proof after the node key was made.
+	// Fail the verification that follows node key generation.
 	r.faults.Set("C_WrapKey", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), After: 2, Times: 1})
 	if err := r.AdoptKeys(t.Context(), kcvs); err == nil {
 		t.Error("no error")
@@ -389,7 +390,7 @@ func TestAdoptKeys(t *testing.T) {
 		r.closeNow(t)
 	}
 
-	// A copied token: whose cs-node this is cannot be told.
+	// On a copied token, the owner of the default cs-node key cannot be determined.
 	r.cfg.NodeLabel = LabelNode
 	err = r.open(t).AdoptKeys(t.Context(), kcvs)
 	if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "unique key label") {

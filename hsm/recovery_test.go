@@ -69,7 +69,8 @@ func TestInvariant05TokenDirectoryGoesAndComesBack(t *testing.T) {
 	}
 }
 
-// Without Run an operation notices by itself. Random is not in the list: SoftHSM2 gives random bytes without a token.
+// An operation must detect the loss of the token even if Run is not active. Random is omitted because SoftHSM2 returns
+// random bytes without a token.
 func TestOperationNoticesTheLoss(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"Expand", "GenerateWrapped", "Provisioned", "Load", "NodeSigner"} {
@@ -95,7 +96,7 @@ func TestAnotherMasterKeyIsRefused(t *testing.T) {
 	if err := r.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// Make a second token with the same label, PIN and objects.
+	// Create a second token with the same label, PIN and object labels.
 	rename(t, r.store.Tokens(), mine)
 	if err := os.Mkdir(r.store.Tokens(), 0o700); err != nil {
 		t.Fatal(err)
@@ -121,7 +122,7 @@ func TestAnotherMasterKeyIsRefused(t *testing.T) {
 	rename(t, away, r.store.Tokens())
 	r.run(t)
 	r.waitDown(t)
-	for range 4 { // before each try, and after each refused one
+	for range 4 { // C_Finalize runs before each attempt and after each failure
 		<-refused
 	}
 	if _, err := r.Expand(t.Context(), nil, 32); !errors.Is(err, fault.HSMUnavailable) {
@@ -157,7 +158,7 @@ func TestLostSessionIsReplaced(t *testing.T) {
 					t.Fatal(err)
 				}
 				opened := r.faults.Calls("C_OpenSession")
-				// Mid-way: the second of three blocks fails.
+				// Fail the second of three blocks.
 				r.faults.Set(call, p11test.Fault{Err: code, After: 1, Times: 1})
 				got, err := r.Expand(t.Context(), nil, 96)
 				if err != nil {
@@ -177,7 +178,8 @@ func TestLostSessionIsReplaced(t *testing.T) {
 	}
 }
 
-// The token really closes the sessions, not only the injector: all but one, because the end of the last is a logout.
+// The sessions are really closed here, rather than reported invalid by the fault injector. One stays open because
+// closing the last session logs the user out.
 func TestClosedSessionIsReplaced(t *testing.T) {
 	t.Parallel()
 	r := newToken(t)
@@ -260,7 +262,7 @@ func TestErrorsThatMeanAnOutage(t *testing.T) {
 				r.mustExpand(t)
 				return
 			}
-			// Down means down until Run has brought it back.
+			// The token stays unavailable until Run recovers it.
 			if _, err := r.Expand(t.Context(), nil, 32); !errors.Is(err, fault.HSMUnavailable) {
 				t.Errorf("the next call: %v", err)
 			}
@@ -298,7 +300,7 @@ func TestBlockedCallDoesNotBlockOthersForEver(t *testing.T) {
 		go func() { _, err := r.Random(t.Context(), 8); done <- err }()
 		<-blocked
 	}
-	// Every session is in a call that does not return.
+	// Every session is now blocked in a call.
 	if _, err := r.Expand(t.Context(), nil, 32); !errors.Is(err, fault.HSMUnavailable) || !strings.Contains(err.Error(), "busy") {
 		t.Errorf("got %v", err)
 	}

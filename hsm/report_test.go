@@ -54,7 +54,7 @@ func TestProbe(t *testing.T) {
 	if strings.Contains(text.String(), testPIN) {
 		t.Error("the text has the PIN")
 	}
-	r.open(t) // nothing keeps the module
+	r.open(t) // Probe must have released the module
 }
 
 func TestProbeWithoutPIN(t *testing.T) {

@@ -23,17 +23,17 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// faultyHSM is an HSM whose module fails at each call in turn.
+// faultyHSM is a token used to inject a fault into each PKCS#11 call in turn.
 type faultyHSM struct {
 	dir    string
-	module string // behind the shim
+	module string // the real module behind the shim
 	config hsm.Config
 	key    []byte
 	pub    crypto.PublicKey
 	shims  int
 }
 
-// newFaultyHSM makes a token with its keys.
+// newFaultyHSM creates and provisions a token.
 func newFaultyHSM(t *testing.T, soft hsm.Config, number int) *faultyHSM {
 	t.Helper()
 	f := &faultyHSM{dir: t.TempDir(), module: soft.Module, config: soft}
@@ -57,7 +57,8 @@ func newFaultyHSM(t *testing.T, soft hsm.Config, number int) *faultyHSM {
 	return f
 }
 
-// try starts, derives a key and signs while one call gets an answer. What fails must be tried again, and then works with the same keys.
+// try opens the token, derives a key and signs, with the fault answer injected into call number turn. Failures must be
+// retryable, and the retry must use the same keys. met reports whether the fault was triggered.
 func (f *faultyHSM) try(ctx context.Context, answer, turn uint) (met bool, err error) {
 	once := filepath.Join(f.dir, fmt.Sprintf("%x-%d", answer, turn))
 	for {
@@ -80,7 +81,7 @@ func (f *faultyHSM) try(ctx context.Context, answer, turn uint) (met bool, err e
 }
 
 func (f *faultyHSM) start(ctx context.Context, rule Rule) (*hsm.Token, error) {
-	f.shims++ // a PIN whose login was cut off is never tried again with the same library
+	f.shims++ // a PIN is never retried with the same library after an interrupted login
 	c := f.config
 	c.Module = filepath.Join(f.dir, fmt.Sprintf("%d.so", f.shims))
 	if err := writeShim(c.Module, f.module, rule); err != nil {
@@ -96,13 +97,13 @@ func (f *faultyHSM) start(ctx context.Context, rule Rule) (*hsm.Token, error) {
 	return token, nil
 }
 
-// use works with a token until it has come back from what happens meanwhile.
+// use derives a key and signs, retrying each operation until the token has recovered from any injected fault.
 func (f *faultyHSM) use(ctx context.Context, token *hsm.Token) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var recovery sync.WaitGroup
 	defer recovery.Wait()
 	defer cancel()
-	recovery.Go(func() { _ = token.Run(ctx) }) // it returns nil
+	recovery.Go(func() { _ = token.Run(ctx) }) // Run returns nil
 	digest := digestOf(crypto.SHA256)
 	for _, work := range []func() error{
 		func() error {
@@ -131,7 +132,8 @@ func (f *faultyHSM) use(ctx context.Context, token *hsm.Token) error {
 	return nil
 }
 
-// TestModuleFailsAtEachCall has the module's process abort, and hang, at each call of a start, a derivation and a signature.
+// TestModuleFailsAtEachCall makes the helper process abort, and then hang, at each PKCS#11 call of startup, key
+// derivation and signing.
 func TestModuleFailsAtEachCall(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t) // with the race detector, healthy calls would exceed the short call limit
@@ -144,7 +146,7 @@ func TestModuleFailsAtEachCall(t *testing.T) {
 	}
 	for name, answer := range map[string]uint{"abort": Abort, "hang": Hang} {
 		var next atomic.Int64
-		var calls atomic.Int64 // that met the fault
+		var calls atomic.Int64 // calls that triggered the fault
 		var workers sync.WaitGroup
 		for _, f := range tokens {
 			workers.Go(func() {

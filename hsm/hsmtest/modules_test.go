@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// Other modules are tested as far as they are on the machine, and for derivation only. The suite that decides is
-// SoftHSM2's. `go test -v -run 'TestNSS|TestOpencryptoki'` tells which were found and ran; without one its test has nothing
-// to say.
+// Modules other than SoftHSM2 are tested only if they are installed, and only for key derivation. The SoftHSM2 suite is
+// authoritative. `go test -v -run 'TestNSS|TestOpencryptoki'` logs which modules were found and tested; a test whose
+// module is missing checks nothing.
 
-// TestNSS runs on the soft token of NSS. It wants its configuration in pReserved of C_Initialize. The token used is its
-// slot for generic operations, which has no login and keeps nothing.
+// TestNSS runs against the NSS software token, which takes its configuration in the pReserved argument of C_Initialize.
+// It uses the slot for generic operations, which has no login and no persistent storage.
 func TestNSS(t *testing.T) {
 	libraries := installed(t,
 		"/usr/lib/*-linux-*/libsoftokn3.so", "/usr/lib/*-linux-*/nss/libsoftokn3.so", "/usr/lib64/libsoftokn3.so",
@@ -31,8 +31,8 @@ func TestNSS(t *testing.T) {
 	}
 }
 
-// TestOpencryptoki runs on the token named by CRYPTOSERVE_TEST_OPENCRYPTOKI_LABEL and _PIN: opencryptoki serves tokens
-// through a daemon that an operator sets up, so there is none to make here.
+// TestOpencryptoki runs against the token given by CRYPTOSERVE_TEST_OPENCRYPTOKI_LABEL and _PIN. The test cannot create
+// its own token, because opencryptoki serves tokens through a daemon that an operator must set up.
 func TestOpencryptoki(t *testing.T) {
 	label, pin := os.Getenv("CRYPTOSERVE_TEST_OPENCRYPTOKI_LABEL"), os.Getenv("CRYPTOSERVE_TEST_OPENCRYPTOKI_PIN")
 	libraries := installed(t, "/usr/lib/*-linux-*/opencryptoki/libopencryptoki.so",
@@ -59,7 +59,7 @@ func logModules(tb testing.TB, module string, found, ran []string) {
 	tb.Logf("%s: libraries found: %q; ran on: %q", module, found, ran)
 }
 
-// installed returns the files that match, each real file once.
+// installed returns the files that match the patterns, omitting duplicates that resolve to the same file.
 func installed(tb testing.TB, patterns ...string) []string {
 	tb.Helper()
 	var files []string

@@ -31,7 +31,7 @@ func logVerdict(t *testing.T, name string, r hsm.Report) {
 	t.Logf("verdict on %-16s %s, profile %s", name, r.Verdict.Keys, r.Verdict.Profile.Name)
 }
 
-// standard is the configuration of a module that nobody knows.
+// standard returns c with the "standard" profile, which is used for unrecognized modules.
 func standard(t *testing.T, c hsm.Config) hsm.Config {
 	t.Helper()
 	p, err := hsm.ProfileNamed("standard")
@@ -42,7 +42,8 @@ func standard(t *testing.T, c hsm.Config) hsm.Config {
 	return c
 }
 
-// TestProbeOfVendors wants the verdict on each HSM to be what its profile says, and a profile found for those that nobody knows.
+// TestProbeOfVendors checks that the probe's verdict on each vendor's HSM matches its profile, and that the probe
+// prints a working profile when the HSM is treated as unrecognized.
 func TestProbeOfVendors(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -55,7 +56,7 @@ func TestProbeOfVendors(t *testing.T) {
 				t.Errorf("as %s: %+v, refused %v", v.Name, report.Verdict, report.Refused)
 			}
 			if v.Made {
-				return // no trial can tell what a vendor's tool makes
+				return // the probe cannot discover keys that need a vendor tool
 			}
 			report, text := probe(t, standard(t, c))
 			if report.Verdict.Keys == "" || len(report.Refused) == 0 {
@@ -80,7 +81,8 @@ func TestProbeOfVendors(t *testing.T) {
 	}
 }
 
-// TestRefusedAttributesAreNamed refuses one attribute at a time: the probe names it, and so does a start that fails for it.
+// TestRefusedAttributesAreNamed makes the module reject one attribute at a time. Both the probe report and the
+// provisioning error must name that attribute.
 func TestRefusedAttributesAreNamed(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -112,7 +114,7 @@ func TestRefusedAttributesAreNamed(t *testing.T) {
 			if err := token.Close(t.Context()); err != nil {
 				t.Error(err)
 			}
-			left := openRaw(t, soft) // neither the trial nor the start leaves a key behind
+			left := openRaw(t, soft) // neither Probe nor Provision may leave a key behind
 			if found, err := left.m.Find(left.s, nil); err != nil || len(found) > 0 {
 				t.Errorf("%d objects are left: %v", len(found), err)
 			}
@@ -120,7 +122,7 @@ func TestRefusedAttributesAreNamed(t *testing.T) {
 	}
 }
 
-// TestProbeSaysWhyATokenIsNotUsable has tokens that lack what nothing can replace.
+// TestProbeSaysWhyATokenIsNotUsable probes tokens that lack a capability for which there is no fallback.
 func TestProbeSaysWhyATokenIsNotUsable(t *testing.T) {
 	t.Parallel()
 	for what, rule := range map[string]Rule{

@@ -13,18 +13,18 @@ import (
 	"cryptoserve/hsm"
 )
 
-// TestRealToken runs the conformance suite on the token that the environment names, as testdata/tokens/run.sh sets it up. Its keys are
-// deleted before each test, but for those that the vendor's tool made.
+// TestRealToken runs the conformance suite on the token specified by the environment, as set up by
+// testdata/tokens/run.sh. The token's keys are deleted before each test, except those created by the vendor's tool.
 func TestRealToken(t *testing.T) {
 	module := os.Getenv("PKCS11_MODULE")
 	if os.Getenv("PKCS11_SHIM") != "" {
-		module = Shim(t, module) // one module for all who load it
+		module = Shim(t, module) // all users share one module instance
 	}
 	if symbol := os.Getenv("PKCS11_SYMBOL"); symbol != "" {
 		module = Shim(t, module, ListedBy(symbol))
 	}
 	c := hsm.Config{Module: module, Parameters: os.Getenv("PKCS11_PARAMETERS"), TokenLabel: Label, PIN: secret.New([]byte(os.Getenv("PKCS11_PIN")))}
-	if name := os.Getenv("PKCS11_PROFILE"); name != "" { // the maker does not tell
+	if name := os.Getenv("PKCS11_PROFILE"); name != "" { // the manufacturer ID does not identify the profile
 		var err error
 		if c.Profile, err = hsm.ProfileNamed(name); err != nil {
 			t.Fatal(err)
@@ -41,7 +41,7 @@ func TestRealToken(t *testing.T) {
 	})
 }
 
-// empty deletes the appliance's keys but those with a label that is kept.
+// empty deletes the appliance's keys, except those whose label is in kept.
 func (r *rawSession) empty(kept []string) {
 	r.Helper()
 	for _, label := range []string{hsm.LabelMaster, hsm.LabelNode, hsm.LabelWrapPrivate, hsm.LabelWrapSecret} {

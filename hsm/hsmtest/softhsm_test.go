@@ -22,7 +22,8 @@ func TestConcurrentOperations(t *testing.T) {
 	t.Run("in process", func(t *testing.T) { concurrency(t, InProcess(t, SoftHSM(t))) })
 }
 
-// The module of this process does the same. What keys it makes, and what they refuse, is read below hsm in either case.
+// TestSoftHSMInProcess runs the operations with the module loaded in process. Key attributes and restrictions are not
+// retested, because those checks bypass package hsm in either mode.
 func TestSoftHSMInProcess(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -33,7 +34,7 @@ func TestSoftHSMInProcess(t *testing.T) {
 
 func freshSoftHSM(t *testing.T) hsm.Config { return SoftHSM(t) }
 
-// Everything that PKCS#11 offers a program with the user PIN is tried on the keys, and on the keys they wrap.
+// No PKCS#11 operation available with the user PIN may extract the token's keys or the keys that they wrap.
 func TestInvariant01MasterKeyNeverLeavesToken(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
@@ -41,7 +42,7 @@ func TestInvariant01MasterKeyNeverLeavesToken(t *testing.T) {
 	t.Run("WrappedKeys", func(t *testing.T) { wrappedKeys(t, freshSoftHSM(t)) })
 }
 
-// TestVendors has each HSM that is not here do what the probe says that it can.
+// TestVendors checks that each simulated vendor HSM supports the operations that the probe reports for it.
 func TestVendors(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

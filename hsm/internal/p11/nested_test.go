@@ -45,7 +45,7 @@ func TestShapeRefusesHalfARow(t *testing.T) {
 	}
 }
 
-// What another process sends is not trusted to be whole.
+// Nested templates come from another process, so truncated ones must be rejected.
 func TestCutNestedTemplateIsRefused(t *testing.T) {
 	whole := Nested(pkcs11.CKA_UNWRAP_TEMPLATE, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_LABEL, "label")})
 	for n := 1; n < len(whole.Value); n++ {

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/softhsm/softhsmtest"
 )
 
-// signer is a module with a key for HMAC-SHA256 and sessions to use it in.
+// signer is a module with an HMAC-SHA256 key and open sessions.
 type signer struct {
 	p11.Module
 	sessions []pkcs11.SessionHandle
@@ -26,7 +26,7 @@ func (s *signer) sign(tb testing.TB, session pkcs11.SessionHandle) {
 	}
 }
 
-// newSigner opens the first token, which it makes if there is none.
+// newSigner opens the first token, initializing it if necessary.
 func newSigner(tb testing.TB, m p11.Module, sessions int) *signer {
 	tb.Helper()
 	must := func(err error) {
@@ -61,8 +61,9 @@ func newSigner(tb testing.TB, m p11.Module, sessions int) *signer {
 	return s
 }
 
-// BenchmarkHMAC compares a module in a process of its own with the same one in this process, in slices by turns, so that other work on
-// the machine strikes both alike: the median time of a call by one caller, and the calls of 16 callers.
+// BenchmarkHMAC compares a module in a helper process with the same module loaded in process. It reports the median
+// latency for one caller and the throughput for 16 callers. The two modes alternate in short time slices so that other
+// load on the host affects both equally.
 func BenchmarkHMAC(b *testing.B) {
 	const callers, slice = 16, 50 * time.Millisecond
 	path, store := softhsmtest.New(b)

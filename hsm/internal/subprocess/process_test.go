@@ -20,7 +20,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// talk returns a client whose process is a function in this one, and a channel that gets the error when it is lost.
+// talk returns a client whose helper process is simulated by peer, and a channel that receives the error when the
+// helper is lost.
 func talk(t *testing.T, limit time.Duration, peer func(conn *os.File)) (*Client, chan error) {
 	t.Helper()
 	ours, theirs, err := socketPair()
@@ -40,7 +41,7 @@ func talk(t *testing.T, limit time.Duration, peer func(conn *os.File)) (*Client,
 	return c, onExit
 }
 
-// echo is a module that signs by giving the data back.
+// echo is a fake module whose Sign returns its input.
 type echo struct{ p11.Module }
 
 func (echo) Sign(_ pkcs11.SessionHandle, _ p11.Mechanism, _ pkcs11.ObjectHandle, data []byte) ([]byte, error) {
@@ -106,7 +107,7 @@ func TestErrorsKeepTheirMeaning(t *testing.T) {
 	}
 }
 
-// Whatever comes from the other side, the call fails like one to a device that was removed, and the process is given up.
+// A malformed or missing reply must fail the call with a LostError, and the client must abandon the helper process.
 func TestNonsenseIsALoss(t *testing.T) {
 	answer := func(b []byte) func(*os.File) {
 		return func(conn *os.File) {
@@ -150,7 +151,7 @@ func TestNonsenseIsALoss(t *testing.T) {
 	}
 }
 
-// The child ends when it is asked for what it does not know.
+// The helper process must stop serving when it receives an unknown or malformed request.
 func TestServeRefusesNonsense(t *testing.T) {
 	good := frameOf(t, &request{call: callGetInfo})
 	for name, c := range map[string]struct {
@@ -202,7 +203,8 @@ func TestLinesOfTheModule(t *testing.T) {
 	}
 }
 
-// A program that the module started can keep its output open. Nobody reads that after Finalize: the PIN is overwritten then.
+// A process spawned by the module can keep the helper's output open. The client must stop reading that output after
+// Finalize, because the PIN needed for redaction is then zeroized.
 func TestNobodyReadsLinesAfterTheEnd(t *testing.T) {
 	testenv.Slow(t)
 	c, _ := talk(t, time.Minute, serveEcho())
@@ -223,7 +225,8 @@ func TestNobodyReadsLinesAfterTheEnd(t *testing.T) {
 	}
 }
 
-// Whoever reads for all may find replies to callers that have left because the process ended.
+// The caller that reads on behalf of all others may find replies for callers that already returned because the process
+// exited.
 func TestRepliesToCallersThatLeft(t *testing.T) {
 	ours, theirs, err := socketPair()
 	if err != nil {
@@ -249,7 +252,7 @@ func TestRepliesToCallersThatLeft(t *testing.T) {
 	}
 }
 
-// An HSM that is reached over the network starts and logs in slowly when a member of it is dead.
+// Slow calls get a longer timeout. A network HSM is slow to initialize and log in when one of its members is down.
 func TestSlowCallsGetMoreTime(t *testing.T) {
 	const limit = 5 * time.Millisecond
 	for _, call := range []call{callLoad, callInitialize, callLogin, callInitToken, callGenerateKeyPair} {
@@ -279,7 +282,7 @@ func TestOthersWaitForASlowCall(t *testing.T) {
 	}
 	delete(p.calls, 1)
 	p.lastSlowCall = time.Now()
-	p.onTimeout(making) // its reply came in time
+	p.onTimeout(making) // its reply arrived in time
 	p.onTimeout(signing)
 	if err := p.exitCause(); err != nil || !c.Busy(time.Hour) {
 		t.Errorf("just after a pair was made: %v", err)

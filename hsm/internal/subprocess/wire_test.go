@@ -16,7 +16,7 @@ import (
 
 var attributes = []*pkcs11.Attribute{{Type: pkcs11.CKA_LABEL, Value: []byte("label")}, {Type: pkcs11.CKA_VALUE, Value: []byte{}}}
 
-// requests has every kind of mechanism and every field.
+// requests returns sample requests that cover every mechanism type and every field.
 func requests() []*request {
 	all := []*request{{call: callGetInfo}}
 	for _, m := range []p11.Mechanism{
@@ -48,7 +48,7 @@ func messages() (all []message) {
 	return all
 }
 
-// parseLike parses a message of the same type.
+// parseLike parses b as a message of the same type as m.
 func parseLike(m message, b []byte) (message, error) {
 	if _, ok := m.(*request); ok {
 		return parseRequest(b)
@@ -115,7 +115,7 @@ func TestBadFramesAreRefused(t *testing.T) {
 	}
 }
 
-// There is one way to write each message, so what is parsed and written again is the same.
+// The encoding is canonical, so parsing and re-encoding a message must reproduce the input.
 func FuzzRequest(f *testing.F) {
 	for _, r := range requests() {
 		f.Add(r.append(nil))
