@@ -17,7 +17,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestLegalHoldOutlastsRetention has a node keep its audit log when all of it is long past its time: what a case needs stays until it is released.
+// TestLegalHoldOutlastsRetention checks that audit records under a legal hold are kept past the retention period and
+// removed after the hold is released.
 func TestLegalHoldOutlastsRetention(t *testing.T) {
 	testenv.Slow(t)
 	n := newDevNode(t, func(c *Config) {
@@ -34,7 +35,7 @@ func TestLegalHoldOutlastsRetention(t *testing.T) {
 		t.Fatal(err)
 	}
 	items := make([]audit.Item, audit.MaxItems)
-	for range 300 { // some segments
+	for range 300 { // fill several segments
 		if _, err := n.audit.Append(&audit.Record{Action: "crypto.decrypt-batch", Result: audit.Success, Items: items}); err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +45,7 @@ func TestLegalHoldOutlastsRetention(t *testing.T) {
 	if err := n.clock.Confirm(n.clock.Read()); err != nil {
 		t.Fatal(err)
 	}
-	firstIsThere := func() bool { // also packed, which a disk with little room has it be
+	firstIsThere := func() bool { // the segment may be compressed if disk space is low
 		found, err := filepath.Glob(filepath.Join(n.cfg.AuditDir(), "audit-00000000000000000001.log*"))
 		return err == nil && len(found) > 0
 	}

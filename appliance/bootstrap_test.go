@@ -18,7 +18,8 @@ import (
 	"cryptoserve/appliance/internal/pki"
 )
 
-// TestSetupCodeInNoLog: what a node prints goes to the journal, which many may read. It says where the setup code is, and not the code.
+// TestSetupCodeInNoLog checks that a node prints the path of the setup code file but not the code, because its output
+// goes to the widely readable system journal.
 func TestSetupCodeInNoLog(t *testing.T) {
 	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	certificate, err := pki.TemporaryCertificate(nil)
@@ -26,7 +27,7 @@ func TestSetupCodeInNoLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	stop() // after the first code
+	stop() // return after publishing the first code
 	place := n.cfg.Dir().Path(datadir.AccessFile)
 	journal, err := os.Create(filepath.Join(t.TempDir(), "journal"))
 	if err != nil {

@@ -24,7 +24,8 @@ import (
 	"cryptoserve/tools/compat"
 )
 
-// TestCompatReleasedNodesOpen serves the directory of a node of each released version, and asks for everything that it held.
+// TestCompatReleasedNodesOpen starts a node on the data directory of each released version and checks its responses to
+// the stored requests.
 func TestCompatReleasedNodesOpen(t *testing.T) {
 	versions, err := compat.Versions()
 	if err != nil || len(versions) == 0 {
@@ -83,7 +84,7 @@ type served struct {
 	stop func()
 }
 
-// serveAt serves the node of a directory, with a clock that starts at a time.
+// serveAt starts the node in dir with its clock set to from.
 func serveAt(t *testing.T, dir string, from time.Time) served {
 	t.Helper()
 	cfg, err := Load(filepath.Join(dir, datadir.ConfigFile))
@@ -97,7 +98,7 @@ func serveAt(t *testing.T, dir string, from time.Time) served {
 	ended := make(chan error, 1)
 	go func() {
 		err := Serve(ctx, cfg, out, slog.New(slog.DiscardHandler))
-		_ = out.Close() // it never fails
+		_ = out.Close() // closing a pipe never fails
 		ended <- err
 	}()
 	stop := func() {
@@ -116,7 +117,8 @@ func serveAt(t *testing.T, dir string, from time.Time) served {
 	return served{strings.TrimSpace(strings.TrimPrefix(line, "ready ")), stop}
 }
 
-// TestCompatConfigurationLoads reads the config file of each released version, which sets every key, and wants each value to stay.
+// TestCompatConfigurationLoads loads the configuration file of each released version, which sets every key, and checks
+// that all values are preserved.
 func TestCompatConfigurationLoads(t *testing.T) {
 	versions, err := compat.Versions()
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestDevConfigOfALaterStart wants the file of the first run to count, but for what the command line says.
+// TestDevConfigOfALaterStart checks that a restart uses the configuration file written during initial setup, and that
+// command-line flags override it.
 func TestDevConfigOfALaterStart(t *testing.T) {
 	dir := t.TempDir()
 	first, err := DevConfig{Dir: dir, Listen: "127.0.0.1:1"}.initialConfig()
@@ -79,7 +80,8 @@ func TestDevConfigOfALaterStart(t *testing.T) {
 	}
 }
 
-// TestDevConfigOfAFile wants the address of the file that a first run begins with, unless the command line names one.
+// TestDevConfigOfAFile checks that initial setup takes the listen address from the given configuration file unless a
+// flag overrides it.
 func TestDevConfigOfAFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "own.yaml")
 	if err := os.WriteFile(file, []byte("version: 1\nlisten: 127.0.0.1:3\n"), 0o600); err != nil {
@@ -115,7 +117,8 @@ func TestWrittenConfigLoads(t *testing.T) {
 	}
 }
 
-// TestOnlyNewNodesRemoveAuditRecords: a configuration file of before, or one that says nothing, keeps the audit log for ever.
+// TestOnlyNewNodesRemoveAuditRecords checks that new nodes get a default audit retention period, while an existing
+// configuration file without one keeps audit records indefinitely.
 func TestOnlyNewNodesRemoveAuditRecords(t *testing.T) {
 	fresh, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:1"}.initialConfig()
 	if err != nil || fresh.Audit.Searchable != 90*24*time.Hour || fresh.Audit.Keep != 400*24*time.Hour {
@@ -139,7 +142,8 @@ func TestDevHonorsRetention(t *testing.T) {
 	}
 }
 
-// A first run takes a token that is there only when it is told to, uses its keys, and leaves it alone when it is cut off.
+// TestFirstRunAdoptsAToken checks that initial setup adopts an existing PKCS#11 token only on request, reuses its keys,
+// and preserves the token after an interrupted attempt.
 func TestFirstRunAdoptsAToken(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -185,7 +189,7 @@ func TestFirstRunAdoptsAToken(t *testing.T) {
 		t.Errorf("a refused first run left its mark: %v", err)
 	}
 
-	// Cut off, with half a cluster beside the token.
+	// Simulate an interrupted setup that left a partially created cluster.
 	cut := datadir.NewIdentity()
 	cut.TokenAdopted = true
 	if err := errors.Join(datadir.Dir(dir).WriteUnfinished(cut), os.Mkdir(filepath.Join(dir, "raft"), 0o700)); err != nil {
@@ -202,7 +206,7 @@ func TestFirstRunAdoptsAToken(t *testing.T) {
 		t.Error(err)
 	}
 
-	// Where an own token was begun, none is adopted: starting over would remove it.
+	// A token cannot be adopted after an interrupted setup created its own, because restarting setup would delete it.
 	dir = t.TempDir()
 	if err := datadir.Dir(dir).WriteUnfinished(datadir.NewIdentity()); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestInvariantsAreDocumented keeps docs/security/assurance.md and the tests named after invariants equal.
+// TestInvariantsAreDocumented checks that docs/security/assurance.md lists exactly the invariant tests in the source,
+// and that every invariant has a test.
 func TestInvariantsAreDocumented(t *testing.T) {
 	doc, err := os.ReadFile("docs/security/assurance.md")
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestInvariant03ForceNew: going on alone leaves a record before it changes anything and one of how it ended; when it is refused,
-// or has no record, nothing changes.
+// TestInvariant03ForceNew checks that forcing a new cluster writes an audit record before any change and another with
+// the outcome. Nothing changes if the operation is denied or cannot be audited.
 func TestInvariant03ForceNew(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -82,7 +82,7 @@ func TestInvariant03ForceNew(t *testing.T) {
 	}
 }
 
-// readAllFiles returns the text of all files in a directory.
+// readAllFiles returns the concatenated contents of all files in dir.
 func readAllFiles(t *testing.T, dir string) string {
 	t.Helper()
 	var text strings.Builder

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/api/client"
 )
 
-// What the API can do, the command line and the console can do too, but for these operations.
+// The CLI and the console support every API operation except those listed here, each with a reason.
 var (
 	withoutCommand = map[string]string{
 		"auditLines": "audit export is made of it", "auditLogs": "likewise",
@@ -41,11 +41,11 @@ var (
 		"createUser": "people are invited, and choose their own password", "readBackup": "the list links to the file",
 		"createImport": "the key is wrapped on the machine that has it, by the command line", "importKey": "likewise", "importLegacy": "likewise",
 	}
-	// forPrograms are the tags of operations that take data: people have none in a browser.
+	// forPrograms lists the tags of operations that process application data, which the console does not need.
 	forPrograms = []string{"crypto", "keys in use", "compute"}
 )
 
-// recording notes which requests a client makes, and answers with an empty object.
+// recording is an http.RoundTripper that records each request and responds with an empty JSON object.
 type recording struct{ requests []string }
 
 func (r *recording) RoundTrip(q *http.Request) (*http.Response, error) {
@@ -58,7 +58,7 @@ func (r *recording) RoundTrip(q *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// sdkMethods returns the methods of the SDK that make the request of each operation, by its id.
+// sdkMethods maps each operation ID to the client methods that call the operation.
 func sdkMethods(t *testing.T, document *apitest.Document) map[string][]string {
 	t.Helper()
 	seen := &recording{}
@@ -80,7 +80,7 @@ func sdkMethods(t *testing.T, document *apitest.Document) map[string][]string {
 				args = append(args, sampleArgument(m.Type.In(n), yes))
 			}
 			for _, out := range m.Func.Call(args) {
-				if out.Kind() == reflect.Func { // a list asks when it is read
+				if out.Kind() == reflect.Func { // an iterator sends its request only when consumed
 					for range out.Seq2() {
 						break
 					}
@@ -114,7 +114,7 @@ func sampleArgument(of reflect.Type, yes bool) reflect.Value {
 	}
 }
 
-// sourcesOf returns the text of a package, without its tests.
+// sourcesOf returns the concatenated source of a package, excluding tests.
 func sourcesOf(t *testing.T, folder string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(folder, "*.go"))
@@ -135,7 +135,7 @@ func sourcesOf(t *testing.T, folder string) string {
 	return all.String()
 }
 
-// TestNoGaps holds each operation of the API against the command line and the console.
+// TestNoGaps checks that the CLI and the console each support every API operation that is not a listed exception.
 func TestNoGaps(t *testing.T) {
 	document, err := apitest.Load()
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestGoProgramsFindTheSDK does what docs/develop/go-sdk.md says, with a git server that is a folder, and builds its program. No other module
-// can be fetched meanwhile: the SDK needs none.
+// TestGoProgramsFindTheSDK follows the installation steps in docs/develop/go-sdk.md against a local Git repository and
+// vets the example program. The module proxy is disabled, because the SDK must not need other modules.
 func TestGoProgramsFindTheSDK(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -15,7 +15,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestJoinedButDidNotOpen: a node has joined, and then did not open. The same command opens it, and joins no second time.
+// TestJoinedButDidNotOpen covers a node that joined a cluster but then failed to start. Repeating the join command must
+// start the node without joining again.
 func TestJoinedButDidNotOpen(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -75,7 +76,8 @@ func TestJoinedButDidNotOpen(t *testing.T) {
 	}
 }
 
-// TestNoFirstRunWhileJoining: both would make the node of one directory.
+// TestNoFirstRunWhileJoining checks that initial setup is rejected during a join, because both would provision the same
+// data directory.
 func TestNoFirstRunWhileJoining(t *testing.T) {
 	s := &setupServer{join: &joinRun{}}
 	if _, err := s.FirstRun(t.Context(), &wire.FirstRun{}); fault.Of(err) != fault.Conflict || !strings.Contains(err.Error(), "join is in progress") {

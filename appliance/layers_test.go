@@ -15,28 +15,29 @@ import (
 
 const module = "cryptoserve"
 
-// layer is the place of one package. It may import only packages of ours that stand above it in the table, and of those
-// only what `only` lists, if it lists any, and nothing that `never` lists. Entries may end in "/..." for a folder and
-// all below it.
+// layer holds the import rules of one package. Within the module, a package may import only packages listed earlier in
+// the layers table, further restricted by only and never. A pattern that ends in "/..." matches a directory and its
+// subdirectories.
 type layer struct {
 	path  string
-	alone bool     // no package of ours at all
-	std   bool     // no package of others either
-	only  []string // if nil, everything above
+	alone bool     // may not import any package of this module
+	std   bool     // may not import third-party packages
+	only  []string // allowed imports; nil allows all earlier packages
 	never []string
-	tests bool // helpers of tests: may import everything in the table, and only tests may import them
+	tests bool // test helper: may import anything, and only tests may import it
 }
 
-// device and network are what the service in the middle must not know.
+// The core service must not import the device (HSM) or network (cluster) packages.
 var (
 	device  = []string{"hsm/...", "softhsm/..."}
 	network = []string{"cluster/..."}
 	values  = []string{"engine/fault", "engine/secret", "engine/format/lp", "engine/crypto/algs", "engine/record/keys", "engine/record/classify", "engine/record/directory", "engine/format/seal"}
 )
 
-// layers is the order of the whole module. A new package must be placed here, and the place says what it may know.
+// layers lists every package of the module in dependency order. Add each new package here; its position determines
+// which packages it may import.
 var layers = []layer{
-	// Words that everybody uses.
+	// Basic types and utilities.
 	{path: "engine/fault", alone: true, std: true},
 	{path: "engine/secret", alone: true, std: true},
 	{path: "engine/format/lp", alone: true, std: true},
@@ -49,7 +50,7 @@ var layers = []layer{
 	{path: "engine/sys/filelock", alone: true, std: true},
 	{path: "appliance/cmd/cmdutil", alone: true},
 
-	// Pure values and functions, each knowing those before it.
+	// Data types and algorithms.
 	{path: "engine/crypto/algs"},
 	{path: "engine/clock", std: true, only: []string{"engine/sys/atomicfile"}},
 	{path: "engine/record/keys", never: []string{"api/wire"}},
@@ -86,7 +87,7 @@ var layers = []layer{
 	{path: "engine/derive", only: values},
 	{path: "engine/custodian", only: append([]string{"engine/record/command"}, values...)},
 
-	// The device.
+	// HSM access.
 	{path: "softhsm", only: []string{"engine/sys/atomicfile"}},
 	{path: "softhsm/cmd/softhsm-install", only: []string{"softhsm"}},
 	{path: "hsm/internal/hkdf", alone: true},
@@ -103,7 +104,7 @@ var layers = []layer{
 	{path: "cluster/storage", only: []string{"engine/sys/atomicfile", "engine/sys/filelock", "cluster/rollback", "engine/record/command", "engine/secret", "engine/format/lp", "engine/format/seal"}},
 	{path: "cluster", only: append([]string{"engine/record/command", "cluster/state", "cluster/storage", "cluster/rollback", "cluster/fence", "cluster/transport"}, values...)},
 
-	// The service, free of transport and device.
+	// The core service, independent of the transport and the HSM.
 	{path: "engine/crypto/selftest", never: slices.Concat(device, network, []string{"api/..."})},
 	{path: "engine/usecase", never: slices.Concat(device, network, []string{"api/..."})},
 	{path: "engine/auditquery", only: []string{
@@ -114,7 +115,7 @@ var layers = []layer{
 	{path: "engine/fleet", never: slices.Concat(device, network, []string{"api/...", "engine/iam"})},
 	{path: "engine", never: slices.Concat(device, network, []string{"api/..."})},
 
-	// HTTP for programs.
+	// The REST API and its clients.
 	{path: "api/spool", alone: true, std: true},
 	{path: "api/auth", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/ticket", only: []string{"engine/secret"}},
@@ -138,7 +139,7 @@ var layers = []layer{
 	{path: "api/sdk", std: true, only: []string{"api/client", "api/credentials", "api/wire", "engine/crypto/algs"}},
 	{path: "api/evidence", only: []string{"engine/sys/atomicfile", "api/client", "api/wire", "engine/access/rbac", "engine/audit", "engine/audit/checkpoint"}},
 
-	// The product: the one place that knows all parts, and its programs.
+	// The appliance, which wires all components together, and its daemon.
 	{path: "appliance/finding", only: []string{"engine/fleet"}},
 	{path: "appliance/metrics", never: []string{"api/client", "engine/record/command"}},
 	{path: "appliance/console/openapi", alone: true},
@@ -205,7 +206,7 @@ var layers = []layer{
 	{path: "appliance", never: []string{"api/client"}},
 	{path: "appliance/cmd/cryptoserved", only: []string{"appliance", "engine/sys/atomicfile", "appliance/cmd/cmdutil", "engine/audit", "engine/fault"}},
 
-	// Programs around it, which know only the API.
+	// Command-line tools.
 	{path: "tools/cryptoserve", only: []string{
 		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/upstream", "engine/redact", "engine/sys/userfile", "appliance/cmd/cmdutil",
 	}},
@@ -214,7 +215,7 @@ var layers = []layer{
 	{path: "tools/abuse", std: true},
 	{path: "tools/vectors", std: true},
 
-	// Helpers of tests, and tests of the whole.
+	// Test helpers and end-to-end tests.
 	{path: "tools/testenv", tests: true},
 	{path: "tools/compat", tests: true},
 	{path: "tools/compat/cmd/release-data", tests: true},
@@ -242,7 +243,7 @@ var layers = []layer{
 	{path: "appliance/test/programs", tests: true},
 }
 
-// owners says which folders alone may know a library, so that it can be exchanged there.
+// owners maps a third-party library to the only directories that may import it, which keeps the library replaceable.
 var owners = map[string][]string{
 	"github.com/miekg/pkcs11":                        {"hsm"},
 	"github.com/hashicorp/raft":                      {"cluster"},
@@ -263,7 +264,7 @@ var owners = map[string][]string{
 	"github.com/prometheus/client_golang/prometheus": {"appliance/metrics"},
 }
 
-// listed is what `go list -json` tells about a package. Imports are those of the program, not of its tests.
+// listed is a package as reported by `go list -json`. Imports excludes test imports.
 type listed struct {
 	ImportPath string
 	Doc        string
@@ -316,7 +317,7 @@ func TestTopLevelDirectories(t *testing.T) {
 	}
 }
 
-// TestLayerRules shows that the check above finds what it is for.
+// TestLayerRules checks that the rules used by TestLayers accept and reject the expected imports.
 func TestLayerRules(t *testing.T) {
 	rank := map[string]int{}
 	for i, l := range layers {
@@ -380,7 +381,7 @@ func TestPackageComments(t *testing.T) {
 	}
 }
 
-// refuses says why the package at place i must not import another one; empty if it may.
+// refuses returns the reason why the package at index i may not import imported, or "" if the import is allowed.
 func (l layer) refuses(imported string, i int, rank map[string]int) string {
 	if l.tests {
 		return ""
@@ -417,13 +418,13 @@ func matches(name string, patterns []string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return inFolder(name, pattern) })
 }
 
-// inFolder reports whether a pattern, a path or a folder with "/...", stands for the package.
+// inFolder reports whether the package name matches pattern, which is a package path with an optional "/..." suffix.
 func inFolder(name, pattern string) bool {
 	folder, whole := strings.CutSuffix(pattern, "/...")
 	return name == folder || whole && strings.HasPrefix(name, folder+"/")
 }
 
-// ours returns a package's path below the module, "." for the module's own.
+// ours returns importPath relative to the module root, or "." for the root package.
 func ours(importPath string) string {
 	if importPath == module {
 		return "."
@@ -431,7 +432,7 @@ func ours(importPath string) string {
 	return strings.TrimPrefix(importPath, module+"/")
 }
 
-// isLibrary reports whether a package comes from another module: the first element of its path then is a host's name.
+// isLibrary reports whether importPath is a third-party package, that is, whether it starts with a hostname.
 func isLibrary(importPath string) bool {
 	host, _, _ := strings.Cut(importPath, "/")
 	return path.Ext(host) != ""

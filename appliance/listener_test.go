@@ -13,8 +13,9 @@ import (
 	"cryptoserve/appliance/internal/health"
 )
 
-// TestListenerIsHandedOverAfterSetup: who connects once a first run is confirmed, as a browser does on its way to the sign-in, waits for the node that opens.
-// The closed one would cut them off, or ask for its setup code.
+// TestListenerIsHandedOverAfterSetup checks that a connection opened after setup is confirmed, such as a browser
+// loading the login page, waits for the provisioned node. The setup server would drop the connection or ask for the
+// setup code.
 func TestListenerIsHandedOverAfterSetup(t *testing.T) {
 	cfg, log := Config{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}, slog.New(slog.DiscardHandler)
 	n, made := &node{cfg: cfg, log: log}, &node{cfg: cfg, log: log, identity: datadir.NewIdentity()}
@@ -41,7 +42,7 @@ func TestListenerIsHandedOverAfterSetup(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-ended
-	second, err := dialer.DialContext(t.Context(), "tcp", address) // so that there is one in any case
+	second, err := dialer.DialContext(t.Context(), "tcp", address) // ensures that Accept does not block
 	if err != nil {
 		t.Fatal(err)
 	}

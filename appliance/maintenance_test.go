@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestRecoverAccessGivesTwoRoles: another role is refused before anything is opened.
+// TestRecoverAccessGivesTwoRoles checks that RecoverAccess rejects an unsupported role before it opens the node.
 func TestRecoverAccessGivesTwoRoles(t *testing.T) {
 	err := RecoverAccess(t.Context(), Config{}, "default", []string{"owner", "viewer"}, io.Discard, io.Discard, slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "--role viewer") {

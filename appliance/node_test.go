@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// newDevNode returns a node that has just been provisioned in a directory of its own.
+// newDevNode returns a newly provisioned development node in a temporary directory.
 func newDevNode(t *testing.T, change ...func(*Config)) *node {
 	t.Helper()
 	cfg, err := DevConfig{Dir: filepath.Join(t.TempDir(), "D"), Listen: "127.0.0.1:0"}.initialConfig()

@@ -13,7 +13,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestWriteAuthority: the machine of a node gives the certificate to those who cannot ask it any more, and never one that has ended.
+// TestWriteAuthority checks that the CA certificate can be exported on the node's host, and that an expired certificate
+// is never exported.
 func TestWriteAuthority(t *testing.T) {
 	testenv.Slow(t)
 	n := newDevNode(t)

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/crypto/selftest"
 )
 
-// TestSelfTestComesFirst: an algorithm that computes wrongly ends the start before the token, or anything in the directory but its
-// lock, is touched.
+// TestSelfTestComesFirst checks that a failed known-answer test aborts startup before the node touches the HSM or any
+// file in the data directory other than the lock.
 func TestSelfTestComesFirst(t *testing.T) {
 	wrong := errors.New("AES-256-GCM: the answer differs")
 	runKnownAnswerTests = func() error { return wrong }
@@ -40,8 +40,9 @@ func TestSelfTestComesFirst(t *testing.T) {
 	}
 }
 
-// TestStartRemovesUnfinishedMarker: a power cut came after the node was made and before the mark of its first run was removed. With that mark, a node that
-// loses its identity some day would count as one that never was.
+// TestStartRemovesUnfinishedMarker simulates a power failure after provisioning but before the unfinished-setup marker
+// was removed. Startup must remove the marker; otherwise a node that later lost its identity file would be treated as
+// never provisioned.
 func TestStartRemovesUnfinishedMarker(t *testing.T) {
 	cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TestPeriodicTasks: with each tick the use of keys is told and what is due is destroyed, at once in development; what was used
-// after the last one is told when the node closes.
+// TestPeriodicTasks checks that each tick reports key usage and destroys the key versions that are due, and that
+// closing the node reports the remaining usage. A development node allows destruction without a waiting period.
 func TestPeriodicTasks(t *testing.T) {
 	t.Parallel()
 	n := newDevNode(t)
@@ -52,7 +52,7 @@ func TestPeriodicTasks(t *testing.T) {
 	var loop sync.WaitGroup
 	loop.Go(func() { n.runPeriodicTasks(ctx, tick) })
 	tick <- time.Now()
-	tick <- time.Now() // taken when the first round is over
+	tick <- time.Now() // received once the first round has finished
 	stop()
 	loop.Wait()
 	after := n.cluster.View().Tenant(app.Tenant)
@@ -63,7 +63,7 @@ func TestPeriodicTasks(t *testing.T) {
 		t.Errorf("told %+v", u)
 	}
 	encrypt()
-	last := n.closers[len(n.closers)-1] // the engine's
+	last := n.closers[len(n.closers)-1] // closes the engine
 	n.closers = n.closers[:len(n.closers)-1]
 	if err := last.Close(); err != nil {
 		t.Fatal(err)
@@ -74,13 +74,14 @@ func TestPeriodicTasks(t *testing.T) {
 	}
 }
 
-// TestMinimumDestroyWait is seven days, and none only in development.
+// TestMinimumDestroyWait checks that the minimum waiting period defaults to seven days and that only a development node
+// may shorten or disable it.
 func TestMinimumDestroyWait(t *testing.T) {
 	none, hour, week := time.Duration(0), time.Hour, 14*24*time.Hour
 	for name, c := range map[string]struct {
 		configured *time.Duration
 		soft       string
-		want       time.Duration // as the engine has it; 0 is refused
+		want       time.Duration // value passed to the engine; 0 if validation must fail
 	}{
 		"absent":            {nil, "", 7 * 24 * time.Hour},
 		"longer":            {&week, "", week},

@@ -16,7 +16,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// An unconfirmed setup leaves its keys in an operator's HSM. Its retries use them, and no other node's do.
+// An unconfirmed setup leaves its keys in the operator's HSM. A retry on the same node must reuse those keys, and setup
+// on another node must be rejected.
 func TestSetupRetryUsesOnlyItsOwnKeys(t *testing.T) {
 	testenv.Slow(t)
 	const pin = "31415926"

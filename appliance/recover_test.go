@@ -76,7 +76,7 @@ func TestCustodianRecovery(t *testing.T) {
 		t.Errorf("the PIN file was overwritten: %v", err)
 	}
 
-	// The marker of an interrupted attempt must not cost an HSM that has keys.
+	// A marker left by an interrupted attempt must not cause an HSM that holds keys to be deleted.
 	writeTestFile(t, filepath.Join(dir, "token.unfinished"), "")
 	if err := Recover(t.Context(), cfg, file, &bytes.Buffer{}, io.Discard, log); err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ import (
 	"cryptoserve/softhsm/softhsmtest"
 )
 
-// clusterAdapter joins a cluster node to an engine.
+// clusterAdapter adapts a cluster node for use as the engine's replicated state.
 type clusterAdapter struct{ *cluster.Node }
 
 func (l clusterAdapter) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
@@ -37,11 +37,11 @@ type viewAdapter struct{ *cluster.View }
 
 func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
-// TestReferenceDerivations reads what an engine with a real token wrote, from the text of docs/reference/formats.md and docs/security/keys.md: a frame of
-// format 4 from its data key's info on, and a stored key from the info of its seal on.
+// TestReferenceDerivations decrypts a format 4 frame and a stored key, both produced by an engine with SoftHSM2, using
+// only the derivations described in docs/reference/formats.md and docs/security/keys.md.
 func TestReferenceDerivations(t *testing.T) {
 	defer func() {
-		if p := recover(); p != nil { // of must
+		if p := recover(); p != nil { // must panics on error
 			t.Fatal(p)
 		}
 	}()
@@ -96,7 +96,7 @@ func TestReferenceDerivations(t *testing.T) {
 	}
 }
 
-// referenceEngine returns an engine on a real token, Raft log and audit log.
+// referenceEngine returns an engine backed by SoftHSM2, a real Raft log and a real audit log.
 func referenceEngine(t *testing.T) (*hsm.Token, *engine.Engine, *cluster.Node) {
 	t.Helper()
 	ctx := t.Context()

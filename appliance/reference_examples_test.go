@@ -11,20 +11,20 @@ import (
 	"testing"
 )
 
-// example is one worked example of the documents: a fenced block whose first line gives its kind, which decides
-// how it is recomputed, and whose other lines are
+// example is a worked example from the manual. It is a fenced block whose first line gives the kind, which selects how
+// it is recomputed. Each remaining line has one of these forms:
 //
-//	name = hex 00ff       bytes; further lines, indented by two spaces, go on with them
-//	name = text user-pii  the bytes of a text, up to the end of the line
+//	name = hex 00ff       bytes; continuation lines are indented by two spaces
+//	name = text user-pii  text up to the end of the line
 //	name = number 1
 type example struct {
 	kind   string
-	fields map[string][]byte // numbers as their digits
+	fields map[string][]byte // numbers are stored as decimal text
 	used   map[string]bool
 	wrong  []string
 }
 
-// examples reads all of them from the document.
+// examples parses all worked examples in examplesPage.
 func examples(t *testing.T) []*example {
 	t.Helper()
 	var list []*example
@@ -84,7 +84,7 @@ func (e *example) bytes(name string) []byte {
 	return e.fields[name]
 }
 
-// optional is bytes, and nil for a field that the example does not have.
+// optional is like bytes but returns nil if the field is absent.
 func (e *example) optional(name string) []byte {
 	if !e.has(name) {
 		return nil
@@ -96,14 +96,14 @@ func (e *example) text(name string) string { return string(e.bytes(name)) }
 
 func (e *example) number(name string) int { return must(strconv.Atoi(e.text(name))) }
 
-// want compares what was computed with what the document shows.
+// want records a mismatch if got differs from the documented value of the field.
 func (e *example) want(name string, got []byte) {
 	if shown := e.bytes(name); !bytes.Equal(shown, got) {
 		e.wrong = append(e.wrong, fmt.Sprintf("%s is\n%x, the document has\n%x", name, got, shown))
 	}
 }
 
-// run recomputes the example and returns what is wrong with it.
+// run recomputes the example and returns its mismatches and unused fields.
 func (e *example) run(read func(*example)) (wrong []string) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -120,7 +120,7 @@ func (e *example) run(read func(*example)) (wrong []string) {
 	return e.wrong
 }
 
-// must stops the recomputation of an example.
+// must returns v, or panics if err is not nil.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -128,7 +128,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// TestReferenceExamples recomputes every worked example from the text of the document, with the standard library alone.
+// TestReferenceExamples recomputes every worked example in the manual using only the standard library.
 func TestReferenceExamples(t *testing.T) {
 	done := map[string]bool{}
 	for _, e := range examples(t) {
@@ -149,10 +149,10 @@ func TestReferenceExamples(t *testing.T) {
 	}
 }
 
-// TestReferenceExamplesCanFail changes each field of each example: one that no longer adds up is found.
+// TestReferenceExamplesCanFail corrupts each field of each example and checks that recomputation detects the change.
 func TestReferenceExamplesCanFail(t *testing.T) {
 	for _, e := range examples(t) {
-		if e.kind == "password-string" { // a second for each field
+		if e.kind == "password-string" { // too slow: one second per field
 			continue
 		}
 		for _, name := range slices.Sorted(maps.Keys(e.fields)) {
@@ -170,7 +170,7 @@ func TestReferenceExamplesCanFail(t *testing.T) {
 	}
 }
 
-// TestReferenceExamplesAreTheProducts gives what the document shows to the packages of the product.
+// TestReferenceExamplesAreTheProducts checks the worked examples against the production packages.
 func TestReferenceExamplesAreTheProducts(t *testing.T) {
 	done := map[string]bool{}
 	for _, e := range examples(t) {

@@ -28,7 +28,7 @@ var background = context.Background()
 
 var errProduct = errors.New("the product has another answer")
 
-// products do with the examples what the product does. TestReferenceDerivations does it for those that need a token.
+// products checks each kind of example with production code. TestReferenceDerivations covers those that need an HSM.
 var products = map[string]func(*example){
 	"purpose": func(e *example) {
 		var parts []string
@@ -50,7 +50,7 @@ var products = map[string]func(*example){
 		e.want("plaintext", must(f.Open(nil, e.bytes(root), e.bytes("aad"))))
 	},
 	"format-4-stream": func(e *example) {
-		// The document shows the first segment in part only: the reading makes the whole, and compares its hash.
+		// The manual shows only part of the first segment, so rebuild the full stream with readStream.
 		prefix, body, _ := readStream(e)
 		f, _, err := envelope.ParseHeader(prefix)
 		must(0, err)
@@ -94,7 +94,7 @@ var products = map[string]func(*example){
 		e.want("shared-secret", must(key.Agree(e.bytes("peer"))))
 	},
 	"hybrid-signature": func(e *example) {
-		// The Ed25519 half of a hybrid signature of the product is the one that the document shows.
+		// The Ed25519 component of the hybrid signature must match the documented value.
 		seeds := join(e.bytes("ed25519-seed"), make([]byte, 32))
 		key := must(signature.ParsePrivate(algs.Ed25519MLDSA65, seeds))
 		signed := must(key.Sign(e.bytes("message"), signature.Options{Context: e.bytes("context")}))
@@ -113,8 +113,8 @@ func derived(e *example, name algs.Name, p *kdf.Params) []byte {
 	return must(kdf.Derive(background, name, p))
 }
 
-// auditLine has a log write the record of the document's line, and returns it with that line's place in the chain, which a
-// log of one record does not have.
+// auditLine writes the example record to a new audit log and returns the resulting line. It copies the hash chain
+// fields from shown, because a new log cannot reproduce that position in the chain.
 func auditLine(shown string) string {
 	dir := must(os.MkdirTemp("", "reference"))
 	defer func() { _ = os.RemoveAll(dir) }()

@@ -19,8 +19,8 @@ import (
 	"strings"
 )
 
-// readings recompute the examples of the documents as a reader of it would: with the standard library alone, and
-// nothing of the product. A reading stops by panic.
+// readings recomputes each kind of example as an independent implementer would, with the standard library and no
+// production code. The functions panic on failure.
 var readings = map[string]func(*example){
 	"dek": func(e *example) {
 		info := join(part("cryptoserve/1/dek"), part(e.text("tenant")), part(e.text("context")),
@@ -189,7 +189,7 @@ func readFormat4(e *example) {
 	e.want("frame", join(prefix, e.optional("kem-ciphertext"), body))
 }
 
-// readStream returns a stream and where its last segment begins in the body.
+// readStream builds the example's encrypted stream. last is the offset of the final segment in body.
 func readStream(e *example) (prefix, body []byte, last int) {
 	okm := expand(e.bytes("dek"), join(part("cryptoserve/4"), part("AES-256-GCM"), part(e.text("salt"))), 64)
 	header := fmt.Sprintf(`{"v":4,"ctx":"%s","kid":"%s","alg":"AES-256-GCM","salt":"%s","kc":"%s","seg":65536}`,
@@ -254,7 +254,7 @@ func readFormats1to3(e *example) {
 
 func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 
-// part is lp of the document: a two-byte length and the bytes.
+// part implements the manual's lp function: it prefixes s with its two-byte length.
 func part(s string) []byte { return append(uint16Bytes(len(s)), s...) }
 
 func uint16Bytes(n int) []byte { return []byte{byte(n >> 8), byte(n)} }
@@ -285,7 +285,7 @@ func mac(key, message []byte) []byte {
 
 func gcm(key []byte) cipher.AEAD { return must(cipher.NewGCM(must(aes.NewCipher(key)))) }
 
-// cbc pads as PKCS#7 does and encrypts.
+// cbc encrypts plaintext with AES-CBC and PKCS#7 padding.
 func cbc(key, iv, plaintext []byte) []byte {
 	n := 16 - len(plaintext)%16
 	padded := append(bytes.Clone(plaintext), bytes.Repeat([]byte{byte(n)}, n)...)

@@ -47,7 +47,7 @@ func TestDocumentedTestsExist(t *testing.T) {
 	}
 }
 
-// declaredTests returns the tests and fuzz targets of the module, each as folder.Test.
+// declaredTests returns the module's tests and fuzz targets in the form dir.TestName.
 func declaredTests(t *testing.T) map[string]bool {
 	t.Helper()
 	function := regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)
@@ -81,7 +81,7 @@ func readDocument(t *testing.T, name string) string {
 	return string(text)
 }
 
-// TestReferenceAlgorithms holds the table of the documents equal to the one that the program decides by.
+// TestReferenceAlgorithms checks that the algorithm table in the manual matches algs.Rows.
 func TestReferenceAlgorithms(t *testing.T) {
 	const begin, end = "<!-- algorithms: begin -->\n", "<!-- algorithms: end -->"
 	text := readDocument(t, algorithmsPage)
@@ -127,7 +127,8 @@ func algorithmsTable() string {
 	return b.String()
 }
 
-// TestDependenciesAreDocumented wants each library that a program of the module imports in the first column of the list of libraries.
+// TestDependenciesAreDocumented checks that docs/internals/dependencies.md lists every third-party library imported by
+// non-test code.
 func TestDependenciesAreDocumented(t *testing.T) {
 	listed := map[string]bool{}
 	for row := range strings.Lines(readDocument(t, "docs/internals/dependencies.md")) {
@@ -143,7 +144,7 @@ func TestDependenciesAreDocumented(t *testing.T) {
 			if host, _, _ := strings.Cut(imported, "/"); host == module || !strings.Contains(host, ".") {
 				continue
 			}
-			// The list leaves out the most usual host, and names a module or one of its packages.
+			// Entries omit the "github.com/" prefix and name either a module or one of its packages.
 			parts := strings.Split(strings.TrimPrefix(imported, "github.com/"), "/")
 			n := len(parts)
 			for n > 0 && !listed[strings.Join(parts[:n], "/")] {

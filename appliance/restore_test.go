@@ -12,8 +12,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestRestoreCreatesNewCluster: a backup and a copy of a token make a new cluster with the old CA, schedule and data; a second try, another token and
-// a directory with a node are refused with what to do.
+// TestRestoreCreatesNewCluster checks that restoring a backup with the original HSM creates a new cluster with the
+// original CA and data, and that restoring over an existing node is rejected.
 func TestRestoreCreatesNewCluster(t *testing.T) {
 	t.Parallel()
 	old := newDevNode(t)
@@ -33,7 +33,7 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 	if err := Restore(t.Context(), old.cfg, "", &out, log); err == nil {
 		t.Error("a node was restored over another one")
 	}
-	if err := Restore(t.Context(), cfg, "", &out, log); err != nil { // the newest
+	if err := Restore(t.Context(), cfg, "", &out, log); err != nil { // an empty path selects the newest backup
 		t.Fatal(err)
 	}
 	if !bytes.Contains(out.Bytes(), []byte(id)) {
@@ -61,7 +61,7 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 	}
 }
 
-// TestRestoreWritesProblems: who restores a backup whose records do not fit together reads which.
+// TestRestoreWritesProblems checks that a restore reports missing master keys and inconsistent records.
 func TestRestoreWritesProblems(t *testing.T) {
 	for want, report := range map[string]fleet.StateReport{
 		"":                                   {},

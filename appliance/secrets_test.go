@@ -23,9 +23,9 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestInvariant02NoFileHoldsAKey lets a node work and take a snapshot, derives the very keys it used, and looks for them in every
-// file it left, in binary, hex and base64; and for the names, which only the audit log may hold, and the tokens, which only the
-// files of the hand-over may.
+// TestInvariant02NoFileHoldsAKey encrypts data on a node, takes a snapshot, derives the keys that the node used, and
+// searches every file in the data directory for them in binary, hex and base64. It also checks that context and
+// application names appear only in the audit log, and credentials only in the development credential files.
 func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -51,7 +51,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The derivation is written out here once more, from the specification of the bytes.
+		// Reimplement the derivation from its specification.
 		v := n.cluster.View().Tenant(tenant).Version(out.KeyID)
 		if !v.Derived() {
 			secrets["private key of "+c.Name] = openSealed(t, n, v)
@@ -120,7 +120,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	}
 }
 
-// openSealed opens the private half of a version as the documentation of its bytes says.
+// openSealed decrypts the private key of a key version according to the documented format.
 func openSealed(t *testing.T, n *node, v *keys.Version) []byte {
 	t.Helper()
 	key, err := n.hsm.Expand(t.Context(), derive.Info("key-seal", v.Tenant), 32)
@@ -139,7 +139,7 @@ func openSealed(t *testing.T, n *node, v *keys.Version) []byte {
 	return private
 }
 
-// seedOf returns the private half of an application's signer.
+// seedOf returns the Ed25519 seed of an application's signer.
 func seedOf(t *testing.T, s crypto.Signer) []byte {
 	t.Helper()
 	key, ok := s.(ed25519.PrivateKey)

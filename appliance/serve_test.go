@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// runningLoops counts the loops of serve that run.
+// runningLoops returns the number of background loops started by serve that are still running.
 func runningLoops() (n int) {
 	stacks := make([]byte, 1<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
@@ -23,8 +23,8 @@ func runningLoops() (n int) {
 	return n
 }
 
-// TestServeLeavesNothingRunning ends serve in different ways. Once it has returned, its listener is closed and none of its loops
-// runs, so that the parts may be closed.
+// TestServeLeavesNothingRunning checks that when serve returns, with or without an error, its listener is closed and
+// its background loops have stopped, so the node can be closed safely.
 func TestServeLeavesNothingRunning(t *testing.T) {
 	n := newDevNode(t)
 	failure := errors.New("the files of the hand-over cannot be written")
@@ -42,7 +42,7 @@ func TestServeLeavesNothingRunning(t *testing.T) {
 			var address string
 			err := n.serve(ctx, func(a string) error {
 				address = a
-				for runningLoops() < 4 { // all loops have begun, and are found
+				for runningLoops() < 4 { // wait until all loops have started
 					runtime.Gosched()
 				}
 				return c.ready(stop)

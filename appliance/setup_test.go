@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestSetupAndJoinRejectImpossibleClock: a clock of 1970 makes neither a cluster nor a member of one.
+// TestSetupAndJoinRejectImpossibleClock checks that initial setup and join both fail when the clock reads 1970.
 func TestSetupAndJoinRejectImpossibleClock(t *testing.T) {
 	before := host.Now
 	host.Now = func() time.Time { return time.Unix(0, 0) }

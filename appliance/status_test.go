@@ -15,8 +15,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestEveryReasonCodeIsRegistered looks for the codes of reasons, troubles and notices in the code: what the table of findings lacks has no
-// metric and no alert.
+// TestEveryReasonCodeIsRegistered checks that every status reason and notice code in the source is listed in
+// finding.Kinds. An unlisted code would have no metric and no alert.
 func TestEveryReasonCodeIsRegistered(t *testing.T) {
 	found := map[string]bool{}
 	for _, pattern := range []string{"*.go", "internal/*/*.go", "../engine/fleet/*.go"} {

@@ -18,11 +18,11 @@ import (
 	"cryptoserve/hsm"
 )
 
-// The documents have tables of what the code lists: labels of derivations, sign-in causes, HSM profiles. These tests compare the
-// sets, and name what is missing on either side.
+// The tests in this file compare tables in the manual, such as derivation labels, login failure causes and HSM
+// profiles, with the code and report entries missing from either side.
 
-// TestDerivationsAreDocumented compares the labels in docs/security/keys.md with those in the code: what a key is derived with, and what
-// separates other uses of a key or hash.
+// TestDerivationsAreDocumented compares the key derivation and domain separation labels in docs/security/keys.md with
+// those in the code.
 func TestDerivationsAreDocumented(t *testing.T) {
 	label := regexp.MustCompile(`^cryptoserve/(\d+(/[a-z-]+)?|[a-z-]+/\d+|kcv)$`)
 	coded := map[string]bool{}
@@ -37,7 +37,7 @@ func TestDerivationsAreDocumented(t *testing.T) {
 				if text := unquote(n); !imported[n] && label.MatchString(text) {
 					coded[text] = true
 				}
-			case *ast.CallExpr: // the infos and salts of the public original have other forms
+			case *ast.CallExpr: // upstream CryptoServe's HKDF infos and salts do not match the pattern
 				if called, ok := n.Fun.(*ast.SelectorExpr); ok && isName(called.X, "hkdf") {
 					for _, a := range n.Args {
 						ast.Inspect(a, func(n ast.Node) bool {
@@ -48,7 +48,7 @@ func TestDerivationsAreDocumented(t *testing.T) {
 						})
 					}
 				}
-			case *ast.ValueSpec: // the purposes that derive.Info is given
+			case *ast.ValueSpec: // purposes passed to derive.Info
 				for _, v := range n.Values {
 					if l, ok := v.(*ast.BasicLit); ok && l.Kind == token.STRING && f.Name.Name == "derive" {
 						coded["cryptoserve/1/"+unquote(l)] = true
@@ -104,12 +104,12 @@ func TestProfilesAreDocumented(t *testing.T) {
 	compareSets(t, "docs/operate/hsms.md", "profile", documented, coded, 12)
 }
 
-// sources parses the files under a folder that are no tests.
+// sources parses the non-test Go files under folder.
 func sources(t *testing.T, folder string) []*ast.File {
 	t.Helper()
 	var files []*ast.File
 	err := filepath.WalkDir(folder, func(name string, e fs.DirEntry, err error) error {
-		if err == nil && e.IsDir() && strings.HasSuffix(name, "test") { // helpers of tests
+		if err == nil && e.IsDir() && strings.HasSuffix(name, "test") { // test helper packages
 			return filepath.SkipDir
 		}
 		if err != nil || e.IsDir() || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
@@ -138,7 +138,7 @@ func unquote(l *ast.BasicLit) string {
 	return text
 }
 
-// tableRows returns the cells of the tables in a section of a document, without their heads.
+// tableRows returns the table rows in a section of a document, excluding header rows.
 func tableRows(t *testing.T, document, section string) [][]string {
 	t.Helper()
 	_, text, found := strings.Cut(readDocument(t, document), "\n## "+section+"\n")
@@ -161,7 +161,7 @@ func tableRows(t *testing.T, document, section string) [][]string {
 	return rows
 }
 
-// inCode returns what stands in code type in a cell.
+// inCode returns the contents of the code spans in a table cell.
 func inCode(cell string) []string {
 	var list []string
 	for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cell, -1) {

@@ -95,7 +95,7 @@ func deleteContext(w *world) {
 	}
 }
 
-// enabledContext picks an enabled context, and provides one if there is none.
+// enabledContext picks an enabled context, creating one if necessary.
 func (w *world) enabledContext() *keyContext {
 	enabled := func(c *keyContext) bool { return !c.disabled }
 	if find(w.model.contexts, enabled) == nil {
@@ -104,7 +104,7 @@ func (w *world) enabledContext() *keyContext {
 	return pick(w, filter(w.model.contexts, enabled))
 }
 
-// liveVersion picks a live version, and provides one if there is none.
+// liveVersion picks a live version, creating one if necessary.
 func (w *world) liveVersion() *version {
 	if len(w.model.versionsIn(live)) == 0 {
 		rotateContext(w)

@@ -125,7 +125,7 @@ func (w *world) tryRetire(generation uint32, loseBackups bool) (accepted bool) {
 		request := wire.RetireMasterKeyRequest{LoseBackups: loseBackups, DeleteInherited: true}
 		_, err := c.RetireMasterKey(w.ctx, decimal(generation), request)
 		if err != nil && strings.Contains(err.Error(), "less than 10 minutes ago") {
-			return pending("%v", err) // this conflict ends by itself and would hide a missing check
+			return pending("%v", err) // a temporary conflict, which would hide a missing check
 		}
 		accepted = err == nil
 		return ignore(err, "conflict")
