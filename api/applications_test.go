@@ -105,7 +105,7 @@ func encodePEM(kind string, der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }
 
-// TestIssuedTokens: a new application whose key is kept here has tokens that work, as has one whose key was rotated.
+// TestIssuedTokens checks that the tokens issued on application creation and on key rotation are valid.
 func TestIssuedTokens(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -130,7 +130,7 @@ func TestIssuedTokens(t *testing.T) {
 			t.Errorf("%s: the refresh token: %s", path, a.Status)
 		}
 	}
-	// A disabled one gets none.
+	// A disabled application receives no tokens.
 	f.mustRun("POST " + applicationPath + "/disable")
 	a := f.do(t, "POST", rotate, "")
 	if a.StatusCode != 200 || strings.Contains(string(a.body), "_token") {
@@ -138,7 +138,8 @@ func TestIssuedTokens(t *testing.T) {
 	}
 }
 
-// TestRegister reads the whole answer: a new application, one that exists, and one that asks for more than it has.
+// TestRegister checks the response for a new application, an existing one, and one that requests contexts it has no
+// grant for.
 func TestRegister(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -161,7 +162,8 @@ func TestRegister(t *testing.T) {
 	}
 }
 
-// TestRegisterHasNoOtherMethod: the row that the router has no place for behaves like any other.
+// TestRegisterHasNoOtherMethod checks that the register route, which is dispatched outside the router, rejects other
+// methods and paths like any other route.
 func TestRegisterHasNoOtherMethod(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -198,7 +200,7 @@ func TestVerifyToken(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	refresh := f.refreshToken()
-	end := len(f.token) - 2 // the last character but one: of the last some bits do not count
+	end := len(f.token) - 2 // the last character has unused bits, so change the one before it
 	other := map[bool]string{true: "B", false: "A"}[f.token[end] == 'A']
 	for name, token := range map[string]string{
 		"forged": f.token[:end] + other + f.token[end+1:], "refresh token": refresh, "empty": "", "session": auth.SessionPrefix + strings.Repeat("A", 43),
@@ -209,7 +211,8 @@ func TestVerifyToken(t *testing.T) {
 	}
 }
 
-// TestRevokeToken ends a family, an access token and a session, and answers about everything else as if it had.
+// TestRevokeToken revokes a refresh token family, a session and an access token. An unknown token gets the same
+// response.
 func TestRevokeToken(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -293,7 +296,8 @@ func TestBadKeysOfApplications(t *testing.T) {
 	}
 }
 
-// TestClientCertificates authenticates with a certificate where the node asks for one, and only without a token.
+// TestClientCertificates checks that a client certificate authenticates a request only if the node requests
+// certificates and no bearer token is sent.
 func TestClientCertificates(t *testing.T) {
 	t.Parallel()
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -340,7 +344,7 @@ func TestClientCertificates(t *testing.T) {
 			if r := f.Audit.Last(t); r.Kind != "application" || r.Subject != f.app.ID {
 				t.Errorf("recorded %+v", r)
 			}
-			get(401, func(r *http.Request) { r.Header.Set("Authorization", "Bearer hello") }) // a bad token is not made good
+			get(401, func(r *http.Request) { r.Header.Set("Authorization", "Bearer hello") }) // no fallback to the certificate
 			get(403, func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") })
 			get(403, func(r *http.Request) { r.Header.Set("Origin", "https://elsewhere.example") })
 			f.mustRun(rotate + ` {"public_key":"` + b64(string(f.app.PublicKey)) + `"}`)

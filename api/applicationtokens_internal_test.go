@@ -17,7 +17,8 @@ import (
 	"cryptoserve/engine/iam"
 )
 
-// opensslCSR is what openssl 3.0 makes of an Ed25519 key by: openssl req -new -key key.pem -subj "/O=default/CN=billing"
+// opensslCSR was generated from an Ed25519 key by OpenSSL 3.0: openssl req -new -key key.pem -subj
+// "/O=default/CN=billing"
 const opensslCSR = `-----BEGIN CERTIFICATE REQUEST-----
 MIGjMFcCAQAwJDEQMA4GA1UECgwHZGVmYXVsdDEQMA4GA1UEAwwHYmlsbGluZzAq
 MAUGAytlcAMhADI9N9jHT3TD7PEEI4Lb3VW5ol7U3Vlq6OLpvxInl1sboAAwBQYD
@@ -26,7 +27,7 @@ KWj+WDIRVjoivPMJ8mKgJ1bTTZ+CDA==
 -----END CERTIFICATE REQUEST-----
 `
 
-// TestProofs reads certificate requests of each kind of key, and refuses what proves nothing.
+// TestProofs parses certificate requests for each key type and rejects malformed or forged ones.
 func TestProofs(t *testing.T) {
 	_, ed, _ := ed25519.GenerateKey(rand.Reader)
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -7,7 +7,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestApprovalThatNobodyDecided shows as expired; one that was decided stays what it is.
+// TestApprovalThatNobodyDecided checks that a pending approval is reported as expired after its deadline, while a
+// decided one keeps its state.
 func TestApprovalThatNobodyDecided(t *testing.T) {
 	end := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, c := range []struct {

@@ -115,7 +115,8 @@ func TestAuditLines(t *testing.T) {
 	}
 }
 
-// TestIncompleteAuditSearch has a node run out of time. The responses say how far the search went and where it resumes.
+// TestIncompleteAuditSearch simulates a node that times out. The response must report how far the search got and where
+// to resume.
 func TestIncompleteAuditSearch(t *testing.T) {
 	t.Parallel()
 	f := newUnstartedFixture(t, func(c *engine.Config) {
@@ -153,13 +154,13 @@ func TestSignedLogs(t *testing.T) {
 	}
 }
 
-// TestCachedLogFileIsNotOverwritten: the node shows its newest checkpoint to others as well, so no other answer may be
-// written over it.
+// TestCachedLogFileIsNotOverwritten checks that the cached checkpoint, which is shared between requests, is never
+// reused as a response buffer.
 func TestCachedLogFileIsNotOverwritten(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.signAuditLogs()
-	for range 100 { // answers take turns with their buffers
+	for range 100 { // cycle through the pooled response buffers
 		f.mustRun("GET /api/v1/audit/files?node=node_1&path=checkpoint", "GET /api/v1/audit/policy",
 			"GET /api/v1/policies")
 		if string(cachedCheckpoint) != "checkpoint" {

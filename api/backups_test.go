@@ -76,7 +76,8 @@ func TestRestoreOptions(t *testing.T) {
 	}
 }
 
-// TestDownloadBackup: the file comes as it is, with a trailer that says that it is whole, and without one when it broke off.
+// TestDownloadBackup checks that the file is returned unchanged and that only a complete download has the completion
+// trailer.
 func TestDownloadBackup(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -97,7 +98,7 @@ func TestDownloadBackup(t *testing.T) {
 	})
 	resp, err := f.rawClient(t, true).Do(f.request(t, "GET", f.expand(backupPath), ""))
 	if err != nil {
-		return // it broke off before anything came
+		return // aborted before the headers were sent
 	}
 	defer resp.Body.Close()
 	if _, err := io.Copy(io.Discard, resp.Body); err == nil || resp.Trailer.Get("X-Stream-Status") == "complete" {

@@ -65,7 +65,8 @@ func TestBatch(t *testing.T) {
 		})
 	}
 
-	// An empty plaintext is there, which its wire type could not tell from one that is not.
+	// An empty plaintext must be present in the response. Check the raw JSON, because the wire type cannot distinguish
+	// empty from absent.
 	a := f.do(t, "POST", batchPath+"decrypt",
 		`{"context":"user-pii","items":[{"ciphertext":"`+b64(f.encrypt("", ""))+`"}]}`)
 	want := `{"results":[{"plaintext":"","key_id":"` + f.vars[".key_id"] + `"}],"succeeded":1,"failed":0}`
@@ -79,7 +80,7 @@ func TestBatch(t *testing.T) {
 	}
 }
 
-// TestBatchThatIsTooLong: the items are counted while they are read.
+// TestBatchThatIsTooLong checks that the item limit is enforced during parsing.
 func TestBatchThatIsTooLong(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -97,7 +98,7 @@ func TestBatchThatIsTooLong(t *testing.T) {
 	}
 }
 
-// TestLargeBatch moves as much as fits, so that buffers grow.
+// TestLargeBatch sends a maximum-size batch to force the buffers to grow.
 func TestLargeBatch(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// nullWriter takes an answer as the HTTP server does, without the network.
+// nullWriter is an http.ResponseWriter that discards the body.
 type nullWriter struct {
 	header http.Header
 	status int

@@ -20,7 +20,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// stubSetup is a first run that makes nothing.
+// stubSetup implements initial setup without provisioning anything.
 type stubSetup struct{ runs int }
 
 func (s *stubSetup) SetupPlace(context.Context) (wire.SetupPlace, error) {
@@ -45,7 +45,7 @@ func (s *stubSetup) JoinCluster(context.Context, *wire.JoinCluster) (wire.JoinPr
 	return wire.JoinProgress{State: "waiting", Join: "j", Fingerprint: "f"}, nil
 }
 
-// closedFixture is a node before its first run.
+// closedFixture is a node that serves only the bootstrap API.
 type closedFixture struct {
 	t      *testing.T
 	closed *api.Closed
@@ -76,7 +76,7 @@ func (f *closedFixture) do(method, path, code, body string) *httptest.ResponseRe
 	return w
 }
 
-// TestClosedRoutesAreTheDocument holds the routes of a closed node, their requests and their answers against closed.yaml.
+// TestClosedRoutesAreTheDocument validates the bootstrap routes, requests and responses against their OpenAPI document.
 func TestClosedRoutesAreTheDocument(t *testing.T) {
 	t.Parallel()
 	var tree map[string]any
@@ -147,7 +147,7 @@ func bootstrapDocument(t *testing.T, f *closedFixture) []byte {
 	return text
 }
 
-// TestBootstrapRejections everybody without the setup code, whatever others try.
+// TestBootstrapRejections checks that setup requires the current setup code and that wrong guesses do not invalidate it.
 func TestBootstrapRejections(t *testing.T) {
 	t.Parallel()
 	f := newClosedFixture(t, "unprovisioned")

@@ -122,7 +122,7 @@ func TestRetireMasterKeyOptions(t *testing.T) {
 	}
 }
 
-// TestClusterWithoutBodies: what needs no fields needs no body.
+// TestClusterWithoutBodies checks that routes without required fields accept an empty body.
 func TestClusterWithoutBodies(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -143,7 +143,7 @@ func TestClusterWithoutBodies(t *testing.T) {
 	}
 }
 
-// TestJoinCodeMatchesInvitation: what the operator gets is what a new node can read.
+// TestJoinCodeMatchesInvitation checks that the join code parses and matches the stored invitation and the cluster CA.
 func TestJoinCodeMatchesInvitation(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

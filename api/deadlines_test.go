@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api"
 )
 
-// bothProtocolsWithFakeTime runs a test over HTTP/1.1 and over HTTP/2, each in a bubble with a clock of its own.
+// bothProtocolsWithFakeTime runs a test over HTTP/1.1 and HTTP/2, each in its own synctest bubble.
 func bothProtocolsWithFakeTime(t *testing.T, test func(t *testing.T, f *fixture, http2 bool)) {
 	t.Helper()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
@@ -18,7 +18,7 @@ func bothProtocolsWithFakeTime(t *testing.T, test func(t *testing.T, f *fixture,
 	})
 }
 
-// TestStalledClients: one that sends nothing more and one that reads nothing more lose their stream.
+// TestStalledClients checks that a stream is aborted when the client stops sending or stops reading.
 func TestStalledClients(t *testing.T) {
 	t.Parallel()
 	bothProtocolsWithFakeTime(t, func(t *testing.T, f *fixture, http2 bool) {
@@ -45,7 +45,7 @@ func TestStalledClients(t *testing.T) {
 		}
 		resp.Body.Close()
 
-		// One that stalls before the answer begins gets to know it.
+		// A client that stalls before the response starts receives an error response.
 		a := send(t, f.newClient(t, http2), f.stream(t, decryptPath, openPipe(t), -1))
 		if a.StatusCode != http.StatusBadRequest || a.problem(t).Code != "malformed-request" {
 			t.Errorf("%s: %s", a.Status, a.body)
@@ -53,7 +53,7 @@ func TestStalledClients(t *testing.T) {
 	})
 }
 
-// TestSlowStreamCompletes lasts longer than every limit, but none of its pauses is as long as a stream may stand still.
+// TestSlowStreamCompletes checks that a stream may outlast every timeout if each pause is shorter than the idle limit.
 func TestSlowStreamCompletes(t *testing.T) {
 	t.Parallel()
 	bothProtocolsWithFakeTime(t, func(t *testing.T, f *fixture, http2 bool) {
@@ -77,12 +77,12 @@ func TestSlowStreamCompletes(t *testing.T) {
 	})
 }
 
-// TestSlowEndOfStream: when all is read, that nothing more comes is no stall.
+// TestSlowEndOfStream checks that the read idle timeout no longer applies once the whole body has been read.
 func TestSlowEndOfStream(t *testing.T) {
 	t.Parallel()
 	bothProtocolsWithFakeTime(t, func(t *testing.T, f *fixture, http2 bool) {
 		f.onRequest("slow", func() {
-			delay := api.DefaultLimits().StreamIdle * 9 / 8 // longer than for reading, shorter than for writing
+			delay := api.DefaultLimits().StreamIdle * 9 / 8 // between the read and write timeouts
 			time.Sleep(delay)
 			// a strict context then waits for the log again, which fails if the request was canceled
 			f.Clock.Advance(delay)
@@ -96,7 +96,7 @@ func TestSlowEndOfStream(t *testing.T) {
 	})
 }
 
-// TestStalledBody announces more than it sends.
+// TestStalledBody sends fewer bytes than the Content-Length declares.
 func TestStalledBody(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(t *testing.T, f *fixture) {
@@ -115,8 +115,8 @@ func TestStalledBody(t *testing.T) {
 	})
 }
 
-// TestBusyConnectionIsNotEvicted has a request take long in the engine, while a connection that is idle for less time
-// makes room.
+// TestBusyConnectionIsNotEvicted checks that an idle connection is evicted rather than an older one whose request is
+// still running in the engine.
 func TestBusyConnectionIsNotEvicted(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(t *testing.T, f *fixture) {
@@ -141,7 +141,7 @@ func TestBusyConnectionIsNotEvicted(t *testing.T) {
 		if err := probeLive(idle); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * time.Second) // longer than a client may stand still
+		time.Sleep(2 * time.Second) // longer than a client may stall
 		if err := probeLive(f.dial(t)); err != nil {
 			t.Error(err)
 		}

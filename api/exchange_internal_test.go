@@ -34,7 +34,7 @@ type testServer struct {
 	authorization string
 }
 
-// recordingHSM keeps the newest plaintext that it returned, so that a test can see what becomes of it.
+// recordingHSM retains the last plaintext it returned, so that tests can check that it is zeroized.
 type recordingHSM struct {
 	engine.Vault
 	plaintext []byte
@@ -119,7 +119,8 @@ func decoderBuffers(t *testing.T, x *exchange) map[string][]byte {
 	return buffers
 }
 
-// TestNothingSecretStaysInTheBuffers looks at the pooled memory after each kind of request (invariant 7).
+// TestNothingSecretStaysInTheBuffers checks that pooled buffers hold no plaintext after each kind of request (invariant
+// 7).
 func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 	const secretText = "correct horse battery staple"
 	encoded := base64.StdEncoding.EncodeToString([]byte(secretText))
@@ -186,7 +187,8 @@ func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 	}
 }
 
-// TestLargeBuffersAreNotKept has large requests leave none of their memory to the next one, which may be small, slow and counted for little.
+// TestLargeBuffersAreNotKept checks that large buffers are not pooled. A small, slow request could otherwise hold
+// memory that it is not charged for.
 func TestLargeBuffersAreNotKept(t *testing.T) {
 	s := newTestServer(t)
 	x := s.pinExchange()
@@ -207,7 +209,7 @@ func TestLargeBuffersAreNotKept(t *testing.T) {
 	}
 }
 
-// brokenWriter fails and keeps what it was given, as the HTTP/2 server does when a stream ends during a write.
+// brokenWriter fails but retains the buffer, as the HTTP/2 server does when a stream closes during a write.
 type brokenWriter struct {
 	http.ResponseWriter
 	held []byte

@@ -15,8 +15,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// TestBadBodies sends bodies that a lenient reader would take. None may reach the engine, each must be recorded, and no
-// answer may quote a value.
+// TestBadBodies sends bodies that a lenient parser would accept. Each must be rejected before the engine and audited,
+// and no response may quote a value.
 func TestBadBodies(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -109,7 +109,6 @@ func TestBadBodies(t *testing.T) {
 	})
 }
 
-// TestUnusualValidBodies sends what is unusual and right.
 func TestUnusualValidBodies(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -207,7 +206,7 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// TestUnauthenticatedResponsesAreIdentical compares whole bodies: nobody learns how near a guess was.
+// TestUnauthenticatedResponsesAreIdentical checks that the response does not reveal why authentication failed.
 func TestUnauthenticatedResponsesAreIdentical(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -317,7 +316,8 @@ func TestOddTargets(t *testing.T) {
 	}
 }
 
-// TestNoResponseWithoutAuditRecord: when a refusal cannot be recorded, that is what the caller learns (invariant 3).
+// TestNoResponseWithoutAuditRecord checks that a rejection that cannot be audited returns audit-unavailable instead
+// (invariant 3).
 func TestNoResponseWithoutAuditRecord(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -330,7 +330,7 @@ func TestNoResponseWithoutAuditRecord(t *testing.T) {
 	}
 }
 
-// TestOperationTimeout gives routes with a bound a use case that only ends with its context.
+// TestOperationTimeout checks that a write that blocks until its context is canceled times out with a retryable error.
 func TestOperationTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.ChangeTimeout = 10 * time.Millisecond })

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// RouteInfo is what the tests outside the package compare with the document.
+// RouteInfo describes a route so that external tests can compare it with the OpenAPI document.
 type RouteInfo struct {
 	Method, Path string
 	Action       rbac.Action
@@ -16,7 +16,7 @@ type RouteInfo struct {
 	BodyBytes    int64
 }
 
-// LingerFor sets how long refused streams are read on.
+// LingerFor sets how long the server keeps draining a rejected stream.
 func (l *Limits) LingerFor(d time.Duration) { l.linger = d }
 
 // RouteTable returns the route table with default limits.
@@ -28,7 +28,7 @@ func RouteTable() []RouteInfo {
 	return list
 }
 
-// ClosedRoutes returns the methods and paths of a closed node, in order.
+// ClosedRoutes returns the sorted methods and paths of the bootstrap API.
 func ClosedRoutes() []string {
 	var list []string
 	for _, r := range bootstrap.Routes() {

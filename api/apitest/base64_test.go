@@ -9,7 +9,8 @@ import (
 	"cryptoserve/api"
 )
 
-// TestBase64Text compares with the pattern that it stands for, on every text of up to eight of the characters that matter.
+// TestBase64Text compares base64Text with the regular expression it replaces, on all strings of up to eight letters,
+// padding characters and newlines.
 func TestBase64Text(t *testing.T) {
 	if !bytes.Contains(api.OpenAPI(), []byte("pattern: "+base64Pattern+"\n")) {
 		t.Error("the document has another pattern by now")

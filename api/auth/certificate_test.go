@@ -28,7 +28,8 @@ func newKey(t testing.TB) *ecdsa.PrivateKey {
 	return key
 }
 
-// newCertificate returns a certificate of a key, good for an hour around start unless edited.
+// newCertificate returns a self-signed certificate for key, by default valid from one hour before start to one hour
+// after.
 func newCertificate(t testing.TB, key crypto.Signer, edit func(*x509.Certificate)) *x509.Certificate {
 	t.Helper()
 	template := &x509.Certificate{
@@ -84,7 +85,7 @@ func TestCertificateAttacks(t *testing.T) {
 	key := newKey(t)
 	for name, c := range map[string]struct {
 		edit func(*x509.Certificate)
-		want error // nil is none
+		want error // nil if accepted
 	}{
 		"as it should be":     {nil, nil},
 		"expired":             {func(c *x509.Certificate) { c.NotAfter = start.Add(-time.Second) }, errExpired},
@@ -163,10 +164,11 @@ func TestCertificateAttacks(t *testing.T) {
 	})
 }
 
-// unknownUsage is a purpose that no standard names.
+// unknownUsage is a nonstandard extended key usage.
 var unknownUsage = []asn1.ObjectIdentifier{{1, 3, 6, 1, 4, 1, 99999, 1}}
 
-// TestStolenCertificate shows a certificate without its private key: the handshake does not come to an end.
+// TestStolenCertificate checks that the TLS handshake fails if the client presents a certificate without holding its
+// private key.
 func TestStolenCertificate(t *testing.T) {
 	serverKey := newKey(t)
 	now := func(c *x509.Certificate) {
@@ -189,7 +191,7 @@ func TestStolenCertificate(t *testing.T) {
 						return &tls.Certificate{Certificate: [][]byte{certificate.Raw}, PrivateKey: private}, nil
 					},
 				})
-				_ = client.Handshake() // the server's word counts
+				_ = client.Handshake() // only the server's result is checked
 				_, _ = client.Read(make([]byte, 1))
 				_ = b.Close()
 			}()

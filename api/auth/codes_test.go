@@ -51,7 +51,7 @@ func TestSession(t *testing.T) {
 	})
 }
 
-// TestCodes: what stands for a session, an invitation and a sign-in of a program is never taken for one of the others.
+// TestCodes checks that session tokens, invitation codes and device codes are not interchangeable.
 func TestCodes(t *testing.T) {
 	kinds := []struct {
 		prefix string

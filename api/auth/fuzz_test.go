@@ -7,7 +7,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// FuzzVerify looks for any text that is taken for a token without being one that the Issuer made.
+// FuzzVerify checks that only access tokens created by the Issuer are accepted.
 func FuzzVerify(f *testing.F) {
 	x := newFixture(f)
 	good := x.accessToken(f, shop)

@@ -25,7 +25,7 @@ import (
 // start is the time at which each test begins.
 var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// clock is a clock that moves only when told.
+// clock is a manually advanced clock.
 type clock struct{ at time.Time }
 
 func (c *clock) now() time.Time { return c.at }
@@ -39,11 +39,11 @@ type fakeDirectory struct {
 	families   map[string]directory.RefreshFamily
 	sessions   map[[32]byte]*rbac.Subject
 	refreshKey []byte
-	derived    int // how often the refresh key was derived
+	derived    int // number of refresh key derivations
 	signerErr  error
 	revoked    []iam.Revocation
 	revokeErr  error
-	learn      func() // what the node does not know yet
+	learn      func() // applies writes that the node has not seen yet
 }
 
 func newFakeDirectory(t testing.TB, now func() time.Time) *fakeDirectory {
@@ -92,7 +92,7 @@ func (r *fakeDirectory) Application(id string) *directory.Application {
 	return r.apps[id]
 }
 
-// RetryCredential has nothing to wait for, unless a test has records learn something.
+// RetryCredential returns the original error unless the test has set learn.
 func (r *fakeDirectory) RetryCredential(_ context.Context, _ *usecase.Call, refusal error) error {
 	if r.learn == nil {
 		return refusal
@@ -199,7 +199,7 @@ func (f *fixture) refreshToken(t testing.TB, id string) string {
 	return token
 }
 
-// forge signs a header and claims, given as text so that a test can write what no library would.
+// forge signs a header and claims. Both are raw strings so that tests can build malformed tokens.
 func forge(t testing.TB, head, body string, method jwt.SigningMethod, key any) string {
 	t.Helper()
 	text := base64.RawURLEncoding.EncodeToString([]byte(head)) + "." + base64.RawURLEncoding.EncodeToString([]byte(body))
@@ -210,7 +210,8 @@ func forge(t testing.TB, head, body string, method jwt.SigningMethod, key any) s
 	return text + "." + base64.RawURLEncoding.EncodeToString(signature)
 }
 
-// goodHeader and goodClaims are what a genuine access token of shop holds; edit changes claims, nil removes one.
+// goodHeader and goodClaims form a valid access token for shop. The edit argument of goodClaims overrides claims; a nil
+// value removes one.
 const goodHeader = `{"alg":"EdDSA","kid":"key-1","typ":"JWT"}`
 
 func goodClaims(t testing.TB, edit map[string]any) string {
@@ -237,7 +238,8 @@ func claimsText(t testing.TB, base, edit map[string]any) string {
 	return string(text)
 }
 
-// wantUnauthenticated fails unless err is fault.Unauthenticated for the reason, in the words that every refusal has.
+// wantUnauthenticated fails the test unless err is fault.Unauthenticated with the generic detail and, if reason is not
+// nil, that cause.
 func wantUnauthenticated(t testing.TB, err, reason error) {
 	t.Helper()
 	if !errors.Is(err, fault.Unauthenticated) {

@@ -176,7 +176,8 @@ func TestRefreshAttacks(t *testing.T) {
 		f.families[family] = directory.RefreshFamily{ID: family, ExpiresAt: start.Add(time.Hour).UnixMilli()}
 		token := sign(head, nil)
 		_, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, token)
-		// It passes every check of the token and fails in the ledger, where its hash is not the newest.
+		// The token passes validation but is rejected by the replicated state, because its hash is not the family's
+		// latest.
 		wantUnauthenticated(t, err, nil)
 		if !f.families[family].Revoked {
 			t.Error("the forged token was refused before the ledger saw it")

@@ -39,8 +39,8 @@ func TestIssue(t *testing.T) {
 	}
 }
 
-// TestNewTokensAreToldFromRevokedOnes: a token that is issued just after a revocation is of a later second, and is good when it
-// is handed out, even where the revocation reaches into the future for the sake of clocks that are ahead.
+// TestNewTokensAreToldFromRevokedOnes checks that a token issued just after a revocation has a later issue time and is
+// valid immediately, even if the revocation extends into the future to allow for clock skew.
 func TestNewTokensAreToldFromRevokedOnes(t *testing.T) {
 	f := newFixture(t)
 	until := start.Add(leeway - time.Second)
@@ -52,7 +52,7 @@ func TestNewTokensAreToldFromRevokedOnes(t *testing.T) {
 	if s.IssuedAt != until.Unix()+1 {
 		t.Errorf("issued %d s after the end of the revocation", s.IssuedAt-until.Unix())
 	}
-	// An hour later it plays no part any more.
+	// An hour later, the revocation no longer affects the issue time.
 	f.clock.at = start.Add(time.Hour)
 	if s, err := f.verifier.Verify(f.accessToken(t, shop)); err != nil || s.IssuedAt != f.clock.at.Unix() {
 		t.Errorf("an hour later: %+v, %v", s, err)
@@ -77,7 +77,7 @@ func TestRevoke(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := f.refreshToken(t, shop)
-	revoke(first) // used before, and still its holder's to give up
+	revoke(first) // a used token can still revoke its family
 	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, second.Refresh)
 	wantUnauthenticated(t, err, nil)
 	if _, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, other); err != nil {
@@ -99,7 +99,7 @@ func TestRevoke(t *testing.T) {
 		t.Errorf("an access token: %+v, want %+v", got, want)
 	}
 
-	// A disabled application may be enabled again some day.
+	// Revocation must work for a disabled application, because it may be enabled again.
 	third := f.refreshToken(t, blog)
 	f.change(blog, func(a *directory.Application) { a.Status = directory.Disabled })
 	revoke(third)
@@ -108,7 +108,7 @@ func TestRevoke(t *testing.T) {
 	wantUnauthenticated(t, err, nil)
 }
 
-// TestRevokeOnANodeThatIsBehind: the application has just got a new key on another node.
+// TestRevokeOnANodeThatIsBehind revokes a token signed with a new application key that this node has not yet replicated.
 func TestRevokeOnANodeThatIsBehind(t *testing.T) {
 	f := newFixture(t)
 	access := f.accessToken(t, shop)
@@ -122,7 +122,7 @@ func TestRevokeOnANodeThatIsBehind(t *testing.T) {
 	}
 }
 
-// TestRevokeOfNothing: what nobody knows ends nothing, is reported, and is answered like anything else.
+// TestRevokeOfNothing checks that an unknown token revokes nothing, is still recorded, and returns no error.
 func TestRevokeOfNothing(t *testing.T) {
 	f := newFixture(t)
 	good := f.refreshToken(t, shop)
@@ -152,7 +152,7 @@ func TestRevokeOfNothing(t *testing.T) {
 	}
 }
 
-// TestMoreHeaderAttacks completes those of RFC 8725: what a token of one tenant is worth in another, and sizes.
+// TestMoreHeaderAttacks extends the RFC 8725 cases with cross-tenant tokens, oversized tokens and invalid times.
 func TestMoreHeaderAttacks(t *testing.T) {
 	testenv.Slow(t)
 	f := newFixture(t)

@@ -36,7 +36,8 @@ func TestVerifyGoodToken(t *testing.T) {
 	}
 }
 
-// TestForgeryBaseline proves that the forged tokens below are refused for what is wrong with them and nothing else.
+// TestForgeryBaseline checks that forge can produce a valid token, so the forged tokens below are rejected only for
+// their intended defect.
 func TestForgeryBaseline(t *testing.T) {
 	f := newFixture(t)
 	token := forge(t, goodHeader, goodClaims(t, nil), jwt.SigningMethodEdDSA, f.keys[shop])
@@ -45,7 +46,7 @@ func TestForgeryBaseline(t *testing.T) {
 	}
 }
 
-// TestHeaderAttacks tries what RFC 8725 sections 2 and 3 warn of in the header.
+// TestHeaderAttacks covers the header attacks in RFC 8725, sections 2 and 3.
 func TestHeaderAttacks(t *testing.T) {
 	f := newFixture(t)
 	public := []byte(f.Application(shop).PublicKey)
@@ -109,7 +110,7 @@ func TestHeaderAttacks(t *testing.T) {
 	}
 }
 
-// TestAllowedForms writes a token in the other ways that RFC 7515, RFC 7519, RFC 9068 and RFC 9864 allow to whoever signs one.
+// TestAllowedForms checks the alternative token encodings permitted by RFC 7515, RFC 7519, RFC 9068 and RFC 9864.
 func TestAllowedForms(t *testing.T) {
 	type edit = map[string]any
 	at := float64(start.Unix())
@@ -140,7 +141,7 @@ func TestAllowedForms(t *testing.T) {
 	}
 }
 
-// TestClaimAttacks tries claims that a genuine key has signed and that must not be honoured all the same.
+// TestClaimAttacks checks that invalid claims are rejected even when signed with the correct key.
 func TestClaimAttacks(t *testing.T) {
 	hour := start.Add(time.Hour).Unix()
 	type edit = map[string]any
@@ -334,7 +335,7 @@ func TestCacheHit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The engine compares the record at each operation; a hit must not look at it again.
+	// The engine checks the application record on every operation, so a cache hit must not read it.
 	f.change(shop, func(a *directory.Application) { a.PublicKey = nil })
 	second, err := f.verifier.Verify(token)
 	if err != nil || second != first {
@@ -349,15 +350,15 @@ func TestCacheHit(t *testing.T) {
 	wantUnauthenticated(t, err, errExpired)
 	f.clock.at = start
 	_, err = f.verifier.Verify(token)
-	wantUnauthenticated(t, err, errUnknownApplication) // forgotten, so looked at in full
+	wantUnauthenticated(t, err, errUnknownApplication) // evicted, so fully verified again
 }
 
-// TestRecentTokenIsKnownByAllOfIt: a token that only ends like one that was good a moment ago proves nothing.
+// TestRecentTokenIsKnownByAllOfIt checks that the recent-token cache compares the whole token, not just its suffix.
 func TestRecentTokenIsKnownByAllOfIt(t *testing.T) {
 	testenv.Slow(t)
 	f := newFixture(t)
 	token := f.accessToken(t, shop)
-	for range 2 { // the second time it comes out of the cache, and is kept by its text
+	for range 2 { // the second call is a cache hit and adds the token to the recent-token cache
 		if _, err := f.verifier.Verify(token); err != nil {
 			t.Fatal(err)
 		}
@@ -466,7 +467,7 @@ func BenchmarkVerifyFull(b *testing.B) {
 	}
 }
 
-// BenchmarkEd25519 is what BenchmarkVerifyFull cannot do without.
+// BenchmarkEd25519 measures signature verification alone, the lower bound for BenchmarkVerifyFull.
 func BenchmarkEd25519(b *testing.B) {
 	f := newFixture(b)
 	token := f.accessToken(b, shop)

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// TestAuditFilesAreReturnedVerbatim asks for what is no JSON.
+// TestAuditFilesAreReturnedVerbatim covers the audit routes whose responses are not JSON.
 func TestAuditFilesAreReturnedVerbatim(t *testing.T) {
 	for _, tt := range []struct {
 		request, media string

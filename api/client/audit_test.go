@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// TestUsageOfHostileNames: whatever an application is called, a spreadsheet shows it and carries nothing out.
+// TestUsageOfHostileNames checks that names in the CSV output cannot inject spreadsheet formulas.
 func TestUsageOfHostileNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"shop":                       "shop",

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestProveKey: the proof is signed by the key and names tenant and application, whose name is cut where certificates cut it.
+// TestProveKey checks that the proof is signed by the key and names the tenant and application, truncated to the
+// 64-character common name limit.
 func TestProveKey(t *testing.T) {
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 
 const testToken = "eyJ0ZXN0.dG9rZW4.c2ln"
 
-// serve starts a TLS server and returns a Client that trusts it, with pauses too short to matter.
+// serve starts a TLS server and returns a Client that trusts it and uses a negligible retry backoff.
 func serve(t *testing.T, handler http.HandlerFunc) (*Client, *httptest.Server) {
 	t.Helper()
 	server := httptest.NewTLSServer(handler)
@@ -61,7 +61,7 @@ func writeProblem(t *testing.T, w http.ResponseWriter, status int, code string, 
 	})
 }
 
-// TestCalls checks for each method what goes over the wire and what comes back.
+// TestCalls checks the request and the decoded response of each method.
 func TestCalls(t *testing.T) {
 	const bearer = "Bearer " + testToken
 	tests := []struct {
@@ -152,7 +152,7 @@ func TestCalls(t *testing.T) {
 					t.Errorf("body is %q (%v), want %q", body, err, tt.body)
 				}
 				w.Header().Set("Content-Type", "application/json; charset=utf-8")
-				_, _ = io.WriteString(w, tt.answer) // a failure shows in the client
+				_, _ = io.WriteString(w, tt.answer) // the client reports any failure
 			})
 			got, err := tt.call(t.Context(), c)
 			if err != nil {
@@ -219,7 +219,7 @@ func TestProblem(t *testing.T) {
 	}
 }
 
-// TestBadAnswers sends what a proxy, another program or a broken server may send.
+// TestBadAnswers covers responses from a proxy, an unrelated service or a broken server.
 func TestBadAnswers(t *testing.T) {
 	tests := []struct {
 		name          string
@@ -276,7 +276,7 @@ func TestUntrustedServer(t *testing.T) {
 	_, server := serve(t, func(http.ResponseWriter, *http.Request) { calls.Add(1) })
 	server.Config.ErrorLog = discard()
 	var attempts atomic.Int32
-	c, err := New(Config{Server: server.URL, Token: StaticToken(testToken)}) // the system's roots do not know it
+	c, err := New(Config{Server: server.URL, Token: StaticToken(testToken)}) // not trusted by the system roots
 	if err != nil {
 		t.Fatal(err)
 	}

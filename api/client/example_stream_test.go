@@ -19,7 +19,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// connect returns a client of a server that answers like a node, so that the examples run by themselves.
+// connect returns a client for a fake node, so that the examples are self-contained.
 func connect(handler http.HandlerFunc) (*client.Client, func()) {
 	server := httptest.NewTLSServer(handler)
 	c, err := client.New(client.Config{
@@ -64,7 +64,8 @@ func ExampleClient_Sign() {
 	// valid: true
 }
 
-// A file of any size is encrypted in constant memory. What is written gets its name only when all of it is there.
+// This example encrypts a file of any size in constant memory. The output is renamed into place only when it is
+// complete.
 func ExampleClient_EncryptTo() {
 	c, stop := connect(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/octet-stream")
@@ -146,8 +147,9 @@ func ExampleClient_EncryptBatch() {
 	// row 2 failed: the plaintext is too large
 }
 
-// wrap stands for CKM_RSA_AES_KEY_WRAP of PKCS#11 v3.0, which the standard library has not: RSA-OAEP of a new AES-256 key,
-// then AES-KWP (RFC 5649) of the key under that one. The command 'cryptoserve key import' does all of this.
+// wrap is a placeholder for CKM_RSA_AES_KEY_WRAP (PKCS#11 v3.0), which the standard library lacks: RSA-OAEP wraps a new
+// AES-256 key, which wraps the imported key with AES-KWP (RFC 5649). The 'cryptoserve key import' command implements
+// this.
 func wrap(public *rsa.PublicKey, key []byte) []byte { return make([]byte, public.Size()+len(key)+8) }
 
 func ExampleClient_ImportKey() {
@@ -175,7 +177,7 @@ func ExampleClient_ImportKey() {
 	defer stop()
 
 	ctx := context.Background()
-	key := make([]byte, 32) // made elsewhere
+	key := make([]byte, 32) // generated elsewhere
 	begun, err := c.CreateImport(ctx, wire.CreateImportRequest{Protection: "hsm"})
 	if err != nil {
 		fmt.Println(err)

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// node answers like a node of the appliance, so that the example runs by itself.
+// node is a fake appliance node that makes the example self-contained.
 func node(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/api/v1/crypto/encrypt":
@@ -55,7 +55,7 @@ func Example() {
 	_, err = c.Decrypt(ctx, wire.DecryptRequest{
 		Ciphertext:     sealed.Ciphertext,
 		Context:        "user-pii",
-		AssociatedData: []byte("row 18"), // not the one it was sealed with
+		AssociatedData: []byte("row 18"), // differs from the value used to encrypt
 	})
 	var problem *client.Error
 	if errors.As(err, &problem) {

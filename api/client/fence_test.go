@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestFence: a change tells how long it took until no node honoured what it took away.
+// TestFence checks that WithFence reports how long a revocation took to reach all nodes.
 func TestFence(t *testing.T) {
 	header := ""
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -43,7 +43,8 @@ func TestFence(t *testing.T) {
 	}
 }
 
-// TestStaleReplicaIsRepeated: a node that has lost the others did nothing, so even a change may be tried again.
+// TestStaleReplicaIsRepeated checks that even a write is retried after stale-replica, because the node did not execute
+// it.
 func TestStaleReplicaIsRepeated(t *testing.T) {
 	attempts := 0
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {

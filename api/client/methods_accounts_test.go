@@ -11,7 +11,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// TestAccountRoutes is TestRoutes for users and signing in: also which of them take no token.
+// TestAccountRoutes is like TestRoutes for the user and sign-in methods. It also checks which of them send no bearer
+// token.
 func TestAccountRoutes(t *testing.T) {
 	type do = func(context.Context, *Client) error
 	tests := map[string]struct {
@@ -136,7 +137,7 @@ func TestAccountRoutes(t *testing.T) {
 	}
 }
 
-// TestAccountCallsRequireAName sends nothing for an empty id, whose path would be that of the list.
+// TestAccountCallsRequireAName checks that an empty ID, which would address the list route, sends no request.
 func TestAccountCallsRequireAName(t *testing.T) {
 	c, _ := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("something was asked for") })
 	if c.DeleteUser(t.Context(), "") == nil || c.EndUserSessions(t.Context(), "") == nil {

@@ -9,8 +9,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// TestAccessRoutes checks for each method of tenants and applications which route it asks for, with which body and token, and
-// whether it is asked again when the node could not serve.
+// TestAccessRoutes checks the route, body, bearer token and retry behavior of each tenant and application method.
 func TestAccessRoutes(t *testing.T) {
 	days := uint32(9)
 	tests := []struct {
@@ -109,7 +108,7 @@ func TestAccessRoutes(t *testing.T) {
 	}
 }
 
-// TestDeletionOrApproval tells the two answers of DeleteTenant apart.
+// TestDeletionOrApproval checks that DeleteTenant distinguishes a deletion from an approval request.
 func TestDeletionOrApproval(t *testing.T) {
 	status, text := 200, `{"id":"tenant_1","name":"acme","delete_at":"2031-01-01T00:00:00Z"}`
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {

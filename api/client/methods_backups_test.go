@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// backupRoutes are the methods of backups.go, for TestRoutes.
+// backupRoutes are the TestRoutes cases for the backup methods.
 var backupRoutes = []routeTest{
 	{"backups", func(ctx context.Context, c *Client) (any, error) { return c.Backups(ctx) },
 		`GET /api/v1/backups `, `{"backups":[{"id":"b"}]}`, true},
@@ -31,7 +31,7 @@ var backupRoutes = []routeTest{
 		`{"keep":2}`, false},
 }
 
-// TestDownloadBackup: a download is whole only when the server says so behind it.
+// TestDownloadBackup checks that a download succeeds only if the trailer confirms completion.
 func TestDownloadBackup(t *testing.T) {
 	for status, whole := range map[string]bool{"complete": true, "": false} {
 		c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {

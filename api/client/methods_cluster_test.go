@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// clusterRoutes are the methods of cluster.go, for TestRoutes.
+// clusterRoutes are the TestRoutes cases for the cluster methods.
 var clusterRoutes = []routeTest{
 	{"cluster", func(ctx context.Context, c *Client) (any, error) { return c.Cluster(ctx) },
 		`GET /api/v1/cluster `, `{"id":"c"}`, true},

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// lifecycleRoutes are the methods of lifecycle.go, for TestRoutes.
+// lifecycleRoutes are the TestRoutes cases for the key lifecycle methods.
 var lifecycleRoutes = []routeTest{
 	{"context versions", func(ctx context.Context, c *Client) (any, error) { return c.ContextVersions(ctx, "x/y") },
 		`GET /api/v1/contexts/x%2Fy/versions `, `{"versions":[{}]}`, true},
@@ -47,7 +47,7 @@ var lifecycleRoutes = []routeTest{
 		`PUT /api/v1/keys/k/rotation {"days":30}`, `{}`, true},
 }
 
-// TestDestroyAnswers tells the version from a request for approval.
+// TestDestroyAnswers checks that DestroyVersion distinguishes a result from an approval request.
 func TestDestroyAnswers(t *testing.T) {
 	status, body := 0, ""
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {

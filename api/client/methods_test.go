@@ -14,7 +14,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// routeTest is one method of the client.
+// routeTest is the test case for one client method.
 type routeTest struct {
 	name       string
 	call       func(context.Context, *Client) (any, error)
@@ -23,8 +23,8 @@ type routeTest struct {
 	repeatable bool
 }
 
-// TestRoutes checks for each method which route it asks for, with which body, and whether it is asked again when the node
-// could not serve. An operation that changes something must not be.
+// TestRoutes checks the route and body of each method, and whether it is retried when the node is unavailable.
+// Non-idempotent operations must not be retried.
 func TestRoutes(t *testing.T) {
 	tests := []routeTest{
 		{"rewrap", func(ctx context.Context, c *Client) (any, error) {
@@ -204,7 +204,7 @@ func TestBatchResults(t *testing.T) {
 	if err != nil || got.Failed != 1 || string(got.Results[0].Plaintext) != "\x00\x01\x02" || got.Results[1].Error.Code != "decrypt-failed" {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	// An answer that has not a result for each item would put results to the wrong items.
+	// A response without exactly one result per item is rejected, because results could be matched to the wrong items.
 	_, err = c.DecryptBatch(t.Context(), wire.BatchDecryptRequest{Context: "x", Items: items[:1]})
 	if !errors.Is(err, ErrAnswer) {
 		t.Errorf("decrypt: got %v", err)
@@ -219,7 +219,7 @@ func TestBatchResults(t *testing.T) {
 	}
 }
 
-// TestNamesAreNeeded checks what would otherwise ask for another route.
+// TestNamesAreNeeded checks that empty names and invalid arguments fail before a request is sent.
 func TestNamesAreNeeded(t *testing.T) {
 	c, _ := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
 	ctx := t.Context()

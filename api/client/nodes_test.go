@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// cluster returns a client of two nodes, of which the first is nearer. It counts the requests of each.
+// cluster returns a client for two nodes and counts the requests to each. The first node has the lower latency.
 func cluster(t *testing.T, first, second http.HandlerFunc) (_ *Client, asked *[2]atomic.Int32, servers [2]*httptest.Server) {
 	t.Helper()
 	asked = new([2]atomic.Int32)
@@ -34,7 +34,7 @@ func cluster(t *testing.T, first, second http.HandlerFunc) (_ *Client, asked *[2
 		t.Fatal(err)
 	}
 	t.Cleanup(c.CloseIdleConnections)
-	c.nodes.initialProbe.Do(func() {}) // as if all had been asked
+	c.nodes.initialProbe.Do(func() {}) // skip the initial probe
 	c.nodes.markReady()
 	c.nodes.lastProbe.Store(time.Now().UnixNano())
 	c.nodes.all[0].latency.Store(1)
@@ -42,7 +42,7 @@ func cluster(t *testing.T, first, second http.HandlerFunc) (_ *Client, asked *[2
 	return c, asked, servers
 }
 
-// refuseConnections has the client find nobody at the address of a server.
+// refuseConnections makes the client's connections to a server fail with ECONNREFUSED.
 func refuseConnections(c *Client, gone *httptest.Server) {
 	transport := c.http.Transport.(*http.Transport)
 	dial := transport.DialContext
@@ -54,13 +54,14 @@ func refuseConnections(c *Client, gone *httptest.Server) {
 	}
 }
 
-// TestNodeDiesInEachPhase: what does no harm twice goes on at the other node at once. What may have been done is not repeated there.
+// TestNodeDiesInEachPhase checks that idempotent calls fail over to the other node and that a write that may have been
+// executed does not.
 func TestNodeDiesInEachPhase(t *testing.T) {
 	hangsUp := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 	breaksOff := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Content-Length", "100")
-		_, _ = w.Write([]byte(`{"ciph`)) // the test sees what becomes of it
+		_, _ = w.Write([]byte(`{"ciph`)) // the client reports any failure
 		panic(http.ErrAbortHandler)
 	}
 	refuses := func(status int, code string) http.HandlerFunc {
@@ -69,7 +70,7 @@ func TestNodeDiesInEachPhase(t *testing.T) {
 	for name, phase := range map[string]struct {
 		node  http.HandlerFunc
 		gone  bool
-		again bool // also what changes something
+		again bool // whether writes are retried too
 	}{
 		"before the connection":         {node: hangsUp, gone: true, again: true},
 		"after the request":             {node: hangsUp},
@@ -100,7 +101,7 @@ func TestNodeDiesInEachPhase(t *testing.T) {
 	}
 }
 
-// TestLimitsHoldForAllNodes: a client that is over its limit does not turn to the next node.
+// TestLimitsHoldForAllNodes checks that a rate-limited client does not fail over to another node.
 func TestLimitsHoldForAllNodes(t *testing.T) {
 	c, asked, _ := cluster(t, func(w http.ResponseWriter, _ *http.Request) {
 		writeProblem(t, w, http.StatusTooManyRequests, "rate-limited", true)
@@ -110,7 +111,7 @@ func TestLimitsHoldForAllNodes(t *testing.T) {
 	}
 }
 
-// TestNearestNode: the first use asks all nodes whether they are well, and takes one that is.
+// TestNearestNode checks that the first call probes all nodes and selects a healthy one.
 func TestNearestNode(t *testing.T) {
 	well := func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(t, w, http.StatusOK, "application/json", struct{}{})
@@ -140,14 +141,15 @@ func TestInvalidServerLists(t *testing.T) {
 	}
 }
 
-// TestProblemWithoutKind: the answer of a proxy has none.
+// TestProblemWithoutKind checks that an error response from a proxy has no kind.
 func TestProblemWithoutKind(t *testing.T) {
 	if e := (&Error{Status: http.StatusBadGateway}); e.Kind() != nil || errors.Is(e, ErrForbidden) {
 		t.Error("the answer of a proxy has a kind")
 	}
 }
 
-// TestRejectedToken: a token that the server takes no longer is replaced once, and the call repeated, whatever it does.
+// TestRejectedToken checks that a rejected access token is refreshed once and the call is retried, even if it is a
+// write.
 func TestRejectedToken(t *testing.T) {
 	path, s := savedTokens(t), &issuer{shown: 1}
 	f := tokenFile(t, path, s)

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// recorder writes answers for an http.RoundTripper.
+// recorder builds responses for a fake http.RoundTripper.
 type recorder struct{ *httptest.ResponseRecorder }
 
 func newRecorder() recorder { return recorder{httptest.NewRecorder()} }
@@ -21,5 +21,5 @@ func (r recorder) problem(status int) {
 func (r recorder) write(status int, media string, body any) {
 	r.Header().Set("Content-Type", media)
 	r.WriteHeader(status)
-	_ = json.NewEncoder(r).Encode(body) // into memory, of a type that encodes
+	_ = json.NewEncoder(r).Encode(body) // cannot fail
 }

@@ -42,7 +42,7 @@ func refresh(ctx context.Context, c *Client) error {
 	return err
 }
 
-// TestRetryOfProblems has a server that refuses once and then answers.
+// TestRetryOfProblems uses a server that returns one error and then succeeds.
 func TestRetryOfProblems(t *testing.T) {
 	tests := []struct {
 		name      string
@@ -85,7 +85,7 @@ func TestRetryOfProblems(t *testing.T) {
 	}
 }
 
-// TestRetryOfBrokenConnections has a server that reads a request, hangs up without an answer and then serves.
+// TestRetryOfBrokenConnections uses a server that drops the first request without a response and then succeeds.
 func TestRetryOfBrokenConnections(t *testing.T) {
 	tests := []struct {
 		name      string
@@ -119,7 +119,7 @@ func TestRetryOfBrokenConnections(t *testing.T) {
 	}
 }
 
-// TestRetryOfFailedDial has a server that cannot be reached at first: nothing was sent, so everything may be repeated.
+// TestRetryOfFailedDial checks that every call is retried after a failed dial, because nothing was sent.
 func TestRetryOfFailedDial(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *Client) error{
 		"encrypt": encrypt, "decrypt": decrypt, "rotate": rotate, "refresh": refresh,
@@ -149,7 +149,7 @@ func TestRetryOfFailedDial(t *testing.T) {
 	}
 }
 
-// scriptedTransport is an http.RoundTripper that gives the same answer each time, for tests with a clock of their own.
+// scriptedTransport is an http.RoundTripper that always returns the same response, for tests that use fake time.
 type scriptedTransport struct {
 	status     int
 	retryAfter string
@@ -173,7 +173,7 @@ func TestRetryBackoff(t *testing.T) {
 		name       string
 		retry      Retry
 		retryAfter func(now time.Time) string
-		want       [][2]time.Duration // least and longest pause before each further try
+		want       [][2]time.Duration // minimum and maximum delay before each retry
 	}{
 		{
 			name:  "doubling up to the bound",
@@ -272,7 +272,7 @@ func TestCancellationEndsBackoff(t *testing.T) {
 	})
 }
 
-// hangingTransport is an http.RoundTripper that never answers.
+// hangingTransport is an http.RoundTripper that never responds.
 type hangingTransport struct{ attempts int }
 
 func (h *hangingTransport) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// echo answers a stream with its own input, as it comes.
+// echo streams the request body back as the response.
 func echo(w http.ResponseWriter, r *http.Request, finish func(http.Header)) {
 	h := w.Header()
 	h.Set("Content-Type", streamType)
@@ -47,7 +47,7 @@ func complete(h http.Header) {
 	h.Set("Audit-Receipt", "node-1/7/00ff")
 }
 
-// pipe hides everything of a reader but Read.
+// pipe hides all methods of a reader except Read.
 type pipe struct{ io.Reader }
 
 func TestStream(t *testing.T) {
@@ -55,7 +55,7 @@ func TestStream(t *testing.T) {
 	tests := []struct {
 		name   string
 		src    func() io.Reader
-		length string // of the request
+		length string // request Content-Length
 		want   []byte
 	}{
 		{"seeker", func() io.Reader { return bytes.NewReader(data) }, strconv.Itoa(len(data)), data},
@@ -108,7 +108,7 @@ func TestStream(t *testing.T) {
 	}
 }
 
-// TestCutStreams ends streams in every way that is not the right one. What was read until then must never end in io.EOF.
+// TestCutStreams checks that a truncated stream never ends with io.EOF.
 func TestCutStreams(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -141,7 +141,7 @@ func TestCutStreams(t *testing.T) {
 	}
 }
 
-// earlyEndTransport is an http.RoundTripper that reads only the beginning of a request and calls its answer complete.
+// earlyEndTransport is an http.RoundTripper that reads only the start of a request but marks its response complete.
 type earlyEndTransport struct{}
 
 func (earlyEndTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -180,9 +180,9 @@ func TestRange(t *testing.T) {
 		name        string
 		first, last int64
 		spec        string
-		header      string // Content-Range of the answer
+		header      string // response Content-Range
 		body        string
-		want        string // of the error
+		want        string // error substring
 	}{
 		{"inside", 2, 4, "bytes=2-4", "bytes 2-4/10", "234", ""},
 		{"to the end", 7, -1, "bytes=7-", "bytes 7-9/10", "789", ""},
@@ -224,8 +224,8 @@ func TestRange(t *testing.T) {
 	}
 }
 
-// TestRefusedStreams checks that a refusal comes as one, also while a source without an end is being sent, be it before or
-// after the server has begun to read.
+// TestRefusedStreams checks that an API error is returned while an endless source is being sent, whether or not the
+// server has started reading.
 func TestRefusedStreams(t *testing.T) {
 	for _, reads := range []int64{0, 100_000} {
 		c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -252,14 +252,13 @@ func TestRefusedStreams(t *testing.T) {
 	}
 }
 
-// TestStreamRetries has a server that reads the whole input, refuses and then serves, or that cannot be reached at first.
-// Only what can be sent again is.
+// TestStreamRetries checks that a stream is retried only if its source can be rewound or has not been read yet.
 func TestStreamRetries(t *testing.T) {
 	const text = "0123456789"
 	tests := []struct {
 		name      string
 		src       func() io.Reader
-		away      bool // at first
+		away      bool // the first dial fails
 		wantTries int32
 	}{
 		{"seeker", func() io.Reader { return strings.NewReader(text) }, false, 2},
@@ -314,7 +313,7 @@ func TestBadSource(t *testing.T) {
 				buf := make([]byte, 1024)
 				for {
 					if _, err := r.Body.Read(buf); err != nil {
-						panic(http.ErrAbortHandler) // as a node does when a body does not come to its end
+						panic(http.ErrAbortHandler) // as a node does for a truncated body
 					}
 				}
 			})
@@ -332,7 +331,7 @@ type wrongLengthReader struct{ io.Reader }
 
 func (wrongLengthReader) Len() int { return 10 }
 
-// TestCloseEndsTheStream checks that nothing is left running when a caller has seen enough.
+// TestCloseEndsTheStream checks that closing a stream early ends the request.
 func TestCloseEndsTheStream(t *testing.T) {
 	ended := make(chan struct{})
 	c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -369,7 +368,7 @@ func TestContextEndsTheStream(t *testing.T) {
 	}
 }
 
-// slowTransport is an http.RoundTripper whose answers come with pauses.
+// slowTransport is an http.RoundTripper that delays its response.
 type slowTransport struct{ first, each time.Duration }
 
 func (s slowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -411,7 +410,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// slowReader is a source, and slowWriter a destination, that take their time.
+// slowReader and slowWriter take one minute per call.
 type slowReader struct{ r io.Reader }
 
 func (l slowReader) Read(p []byte) (int, error) {
@@ -426,7 +425,7 @@ func (slowWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestSlowStreams lets streams take as long as they need while something moves, and ends them when the server does nothing.
+// TestSlowStreams checks that a stream has no deadline while it makes progress, and fails when the server stalls.
 func TestSlowStreams(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -463,7 +462,7 @@ func TestSlowStreams(t *testing.T) {
 	}
 }
 
-// FuzzContentRange: what is read holds together, whatever a server sends.
+// FuzzContentRange checks that every accepted Content-Range value is consistent.
 func FuzzContentRange(f *testing.F) {
 	for _, seed := range []string{"bytes 0-1/2", "bytes 5-4/9", "bytes 1-2/*", "bytes */10", "", "bytes 0-4611686018427387903/4611686018427387904"} {
 		f.Add(seed)

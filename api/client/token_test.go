@@ -16,14 +16,14 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// tokenServer is the refresh endpoint with rotation and reuse detection, as an http.RoundTripper so that it can live
-// under a test's own clock. A refresh takes effect at once, and its answer a second.
+// tokenServer is a fake refresh endpoint with rotation and reuse detection. It is an http.RoundTripper so that it works
+// with fake time. A refresh takes effect immediately, but its response takes one second.
 type tokenServer struct {
 	mu      sync.Mutex
-	newest  int // number of the refresh token that works
+	newest  int // number of the valid refresh token
 	calls   int
 	life    time.Duration
-	failing int // status to refuse with; 0 serves
+	failing int // error status to return; 0 means success
 }
 
 func (s *tokenServer) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -77,7 +77,7 @@ func (s *tokenServer) fail(status int) {
 	s.failing = status
 }
 
-// jwtUntil is a token that ends at the given time. Its signature is of no interest to a client.
+// jwtUntil returns a JWT that expires at end. The client does not verify its signature.
 func jwtUntil(end time.Time) string {
 	claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, end.Unix()))
 	return "e30." + claims + ".c2ln"
@@ -152,8 +152,8 @@ func TestRefresherIsSingleFlight(t *testing.T) {
 	})
 }
 
-// TestRefreshSurvivesItsCaller: the answer to a refresh holds the only refresh token that still works, so a caller that
-// gives up must not take it away.
+// TestRefreshSurvivesItsCaller checks that a refresh completes after its caller is canceled, because the response holds
+// the only valid refresh token.
 func TestRefreshSurvivesItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &tokenServer{life: time.Hour}
@@ -225,7 +225,7 @@ func TestTokenExpiry(t *testing.T) {
 	encode := base64.RawURLEncoding.EncodeToString
 	tests := []struct {
 		name, token string
-		want        int64 // seconds; 0: counts as ended
+		want        int64 // Unix seconds; 0 means treated as expired
 	}{
 		{"JWT", "e30." + encode([]byte(`{"exp":1700000000}`)) + ".c2ln", 1700000000},
 		{"with a fraction", "e30." + encode([]byte(`{"exp":1700000000.9}`)) + ".c2ln", 1700000000},

@@ -16,11 +16,11 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// issuer refreshes as the server does: a refresh token is good until its successor is shown.
+// issuer is a fake refresh endpoint. As on the server, a refresh token is valid until its successor is used.
 type issuer struct {
 	mu    sync.Mutex
-	shown int // number of the newest refresh token that was shown
-	made  int // number of the newest one
+	shown int // number of the latest refresh token used
+	made  int // number of the latest refresh token issued
 	calls int
 }
 
@@ -66,7 +66,7 @@ func tokenFile(t *testing.T, path string, s *issuer) *TokenFile {
 	return f
 }
 
-// savedTokens writes what `cryptoserve app create --save` does, with an access token that has ended.
+// savedTokens writes a token file like `cryptoserve app create --save`, with an expired access token.
 func savedTokens(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "app.json")
@@ -77,12 +77,13 @@ func savedTokens(t *testing.T) string {
 	return path
 }
 
-// TestTokenFileShared: of many programs that share a file one refreshes, and the others take what it has written.
+// TestTokenFileShared checks that only one of the processes sharing a token file refreshes it and the others read the
+// result.
 func TestTokenFileShared(t *testing.T) {
 	path, s := savedTokens(t), &issuer{shown: 1}
 	var wait sync.WaitGroup
 	for range 10 {
-		f := tokenFile(t, path, s) // as another process would
+		f := tokenFile(t, path, s) // simulates another process
 		wait.Go(func() {
 			for range 3 {
 				if token, err := f.Token(t.Context()); err != nil || !tokenExpiry(token).After(time.Now()) {
@@ -104,10 +105,11 @@ func TestTokenFileShared(t *testing.T) {
 	}
 }
 
-// TestTokenFileThatCannotBeWritten: the tokens are used all the same, and the next program starts from the old ones.
+// TestTokenFileThatCannotBeWritten simulates a lost write. The new tokens are still used, and the next process starts
+// from the old ones.
 func TestTokenFileThatCannotBeWritten(t *testing.T) {
 	path, s := savedTokens(t), &issuer{shown: 1}
-	// Through a link, which stays one.
+	// Access the file through a symlink, which must be preserved.
 	link := filepath.Join(t.TempDir(), "link.json")
 	if err := os.Symlink(path, link); err != nil {
 		t.Fatal(err)
@@ -121,7 +123,7 @@ func TestTokenFileThatCannotBeWritten(t *testing.T) {
 		if _, err := f.Token(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, before, 0o600); err != nil { // as if it had not been written
+		if err := os.WriteFile(path, before, 0o600); err != nil { // undo the write
 			t.Fatal(err)
 		}
 	}

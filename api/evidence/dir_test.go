@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestOnlyFilesAreRead: a pipe in a folder that came from elsewhere would keep the program waiting for good.
+// TestOnlyFilesAreRead checks that a FIFO in an untrusted export is rejected instead of blocking Verify forever.
 func TestOnlyFilesAreRead(t *testing.T) {
 	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 3})

@@ -36,7 +36,7 @@ func TestExportVerifies(t *testing.T) {
 	a.sign(t)
 	for name, test := range map[string]struct {
 		Export
-		first, last uint64 // of node-1, with one record beyond the time on each side
+		first, last uint64 // for node-1, including one record on each side of the period
 	}{
 		"all":             {Export{}, 1, 1500},
 		"an hour":         {Export{From: minute(60), To: minute(120)}, 60, 121},
@@ -57,7 +57,8 @@ func TestExportVerifies(t *testing.T) {
 	}
 }
 
-// TestInterruptedExportResumes ends an export at each of its calls, and leaves half a line behind. What it brings in the end is the same.
+// TestInterruptedExportResumes interrupts an export at successive API calls, leaving a partial line each time. The
+// result must match an uninterrupted export.
 func TestInterruptedExportResumes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -120,7 +121,7 @@ func filesOf(t *testing.T, dir string) []string {
 	return names
 }
 
-// TestExportOfOneTenant: the others' records are proven by their hashes alone.
+// TestExportOfOneTenant checks that other tenants' records are withheld and verified by hash only.
 func TestExportOfOneTenant(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -142,7 +143,8 @@ func TestExportOfOneTenant(t *testing.T) {
 	}
 }
 
-// TestExportAfterRetention: tiles cannot prove the first records when those before them are gone, and a proof of the first one does.
+// TestExportAfterRetention checks that an inclusion proof anchors the first record when retention has removed earlier
+// records of its tile.
 func TestExportAfterRetention(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -168,7 +170,7 @@ func TestExportAfterRetention(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if first%tileWidth != 1 { // what ends inside of the first tile has only the proof of its first line
+	if first%tileWidth != 1 { // an export that ends within the first tile has only the proof of its first line
 		short := a.export(t, Export{To: minute(int(first) + 1)})
 		if r := verified(t, short); !r.OK() || !strings.Contains(strings.Join(r.Unproven, " "), "only by the hash chain") {
 			t.Error(r)
@@ -194,7 +196,7 @@ func TestExportAfterRetention(t *testing.T) {
 	}
 }
 
-// TestExportWithoutANode brings the others, and the missing one the next time.
+// TestExportWithoutANode checks that an export skips an unreachable node and adds its log on the next run.
 func TestExportWithoutANode(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -213,7 +215,7 @@ func TestExportWithoutANode(t *testing.T) {
 	}
 }
 
-// TestForeignFilesAreReported: none goes unnoticed because of its name.
+// TestForeignFilesAreReported checks that an unexpected file is reported regardless of its name.
 func TestForeignFilesAreReported(t *testing.T) {
 	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 10})
@@ -235,7 +237,7 @@ func TestForeignFilesAreReported(t *testing.T) {
 	}
 }
 
-// TestExportUnsigned: a cluster that does not sign its logs yet can be exported, and the report says what that means.
+// TestExportUnsigned checks that unsigned logs can be exported and are reported as unsigned.
 func TestExportUnsigned(t *testing.T) {
 	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 500})
@@ -245,7 +247,7 @@ func TestExportUnsigned(t *testing.T) {
 	}
 }
 
-// TestVerifyWithOtherKeys: an export that somebody made anew, with keys of their own, does not satisfy the policy that an auditor has kept.
+// TestVerifyWithOtherKeys checks that an export signed with other keys does not satisfy the auditor's saved policy.
 func TestVerifyWithOtherKeys(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -25,7 +25,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// startTime is the time of the first record of each log. One follows each minute.
+// startTime is the time of the first record in each log. Records are one minute apart.
 var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func check(t testing.TB, err error) {
@@ -35,26 +35,26 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// fakeAppliance is some nodes with real logs that their notaries sign, without the network between.
+// fakeAppliance is a set of in-process nodes with real audit logs and notaries.
 type fakeAppliance struct {
 	nodes  map[string]*node
-	tenant string // who asks; empty sees all
-	away   string // a node that does not answer
+	tenant string // the caller's tenant; empty sees all tenants
+	away   string // name of an unreachable node
 	calls  int
-	failAt int // the call that fails; 0 is none
+	failAt int // number of the call that fails; 0 for none
 
-	keys sync.Map // of each signed log, by its origin
+	keys sync.Map // keys of each signed log, by origin
 }
 
 type node struct {
 	log    *audit.Log
-	size   int // that it shall have
+	size   int // target number of records
 	token  *ecdsa.PrivateKey
 	config notary.Config
 	notary *notary.Notary
 }
 
-// newFakeAppliance makes nodes whose logs have so many records each.
+// newFakeAppliance creates one node per entry of sizes, which maps node names to record counts.
 func newFakeAppliance(t testing.TB, sizes map[string]int) *fakeAppliance {
 	t.Helper()
 	a := &fakeAppliance{nodes: map[string]*node{}}
@@ -65,7 +65,7 @@ func newFakeAppliance(t testing.TB, sizes map[string]int) *fakeAppliance {
 		var err error
 		config := audit.Config{Dir: filepath.Join(dir, "audit"), Node: name, Durability: audit.Relaxed}
 		if size <= 100_000 {
-			config.SegmentBytes = 640 << 10 // so that a test has several
+			config.SegmentBytes = 640 << 10 // force multiple segments
 		}
 		n.log, err = audit.Open(config)
 		check(t, err)
@@ -91,7 +91,7 @@ func newFakeAppliance(t testing.TB, sizes map[string]int) *fakeAppliance {
 	return a
 }
 
-// witnesses are the other nodes.
+// witnesses returns all nodes other than n as witnesses.
 func (a *fakeAppliance) witnesses(t testing.TB, n *node) (list []notary.Witness) {
 	for name, other := range a.nodes {
 		if other != n {
@@ -115,7 +115,7 @@ func (n *node) append(t testing.TB, count int) {
 	}
 }
 
-// sign has the notaries sign all that is in the logs, and each other.
+// sign makes each notary sign its whole log and cosign the other logs.
 func (a *fakeAppliance) sign(t testing.TB) {
 	t.Helper()
 	for _, n := range a.nodes {
@@ -172,7 +172,7 @@ func (a *fakeAppliance) AuditLines(ctx context.Context, q wire.AuditLinesQuery) 
 	return lines, cmp.Or(a.asked(), err)
 }
 
-// answerOf returns an error as the API tells it.
+// answerOf converts a not-found error to its API form.
 func answerOf(file []byte, err error) ([]byte, error) {
 	if fault.Of(err) == fault.NotFound {
 		err = &client.Error{Status: http.StatusNotFound}
@@ -207,7 +207,7 @@ func (a *fakeAppliance) AuditPolicy(context.Context) ([]byte, error) {
 	return checkpoint.ClusterPolicy(nodes, nil)
 }
 
-// runRetention has a keeper do one round.
+// runRetention runs the retention worker briefly.
 func runRetention(t testing.TB, k *audit.RetentionWorker) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), 50*time.Millisecond)

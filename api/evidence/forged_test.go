@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// forge writes a log anew from a line on.
+// forge rewrites a log from the given line onward with a consistent hash chain.
 func forge(t *testing.T, dir, node string, from int) {
 	t.Helper()
 	parts, err := filepath.Glob(filepath.Join(dir, node, "*"+linesSuffix))
@@ -31,7 +31,8 @@ func forge(t *testing.T, dir, node string, from int) {
 	}
 }
 
-// TestForgeryWithRemovedProofsIsFound: whoever writes a log anew also removes what shows it, and makes the manifest again.
+// TestForgeryWithRemovedProofsIsFound simulates an attacker who rewrites a log, removes the proofs and regenerates the
+// manifest.
 func TestForgeryWithRemovedProofsIsFound(t *testing.T) {
 	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 200})

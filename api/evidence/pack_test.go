@@ -19,11 +19,11 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// tenant is what an appliance says of its people, programs and keys.
+// tenant adds fake users, applications, keys and approvals to a fakeAppliance.
 type tenant struct {
 	*fakeAppliance
-	forbidden bool // people are not for whoever asks
-	away      bool // the approvals do not come
+	forbidden bool // listing users is denied
+	away      bool // listing approvals fails
 }
 
 func listOf[T any](err error, items ...T) iter.Seq2[T, error] {
@@ -169,7 +169,7 @@ func TestPack(t *testing.T) {
 	}
 }
 
-// TestPackWithLimitedPermissions leaves out what they may not see, and says so.
+// TestPackWithLimitedPermissions checks that a pack omits data the caller may not read and notes the omission.
 func TestPackWithLimitedPermissions(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -188,7 +188,7 @@ func TestPackWithLimitedPermissions(t *testing.T) {
 	}
 }
 
-// TestNoPackOfLogsThatWereChanged: whoever asks for one is told, and the tables do not lend such logs a good look.
+// TestNoPackOfLogsThatWereChanged checks that Pack fails on tampered logs and writes no summary page.
 func TestNoPackOfLogsThatWereChanged(t *testing.T) {
 	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 10})
@@ -207,7 +207,7 @@ func TestNoPackOfLogsThatWereChanged(t *testing.T) {
 	}
 }
 
-// TestPackOfManyRows has tables of several files, which the page all names.
+// TestPackOfManyRows checks that large tables are split into several files and that the page links to all of them.
 func TestPackOfManyRows(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -225,7 +225,7 @@ func TestPackOfManyRows(t *testing.T) {
 	}
 }
 
-// TestEveryChangeHasATable: an auditor who counts changes has to find all.
+// TestEveryChangeHasATable checks that every mutating action appears in a table, so that an auditor sees all changes.
 func TestEveryChangeHasATable(t *testing.T) {
 	t.Parallel()
 	for act := range mutatingActions {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// TestProofOfAReceipt checks what an application kept: a receipt and its proof, and the record in an export.
+// TestProofOfAReceipt verifies a receipt against its inclusion proof and against an export.
 func TestProofOfAReceipt(t *testing.T) {
 	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 700, "node-2": 3})

@@ -24,7 +24,7 @@ var (
 	edits    = flag.Int("edits", 1000, "how many edits TestEachEditIsFound makes")
 )
 
-// exported is an export as it was made, and as somebody changed it.
+// exported holds the original files of an export and applies random edits to them.
 type exported struct {
 	t     *testing.T
 	dir   string
@@ -62,7 +62,7 @@ func sequence(t *testing.T, line string) uint64 {
 	return n
 }
 
-// rewriteLine returns a line with a change, another line before it, and its right hash.
+// rewriteLine optionally modifies a line and sets its previous hash to before, then recomputes its hash.
 func rewriteLine(line, before string, change bool) string {
 	if change {
 		line = strings.Replace(line, `"in":`, `"in":1`, 1)
@@ -76,14 +76,14 @@ func rewriteLine(line, before string, change bool) string {
 
 func hashOf(line string) string { return line[len(line)-len("\"}\n")-64:][:64] }
 
-// edit changes something, and says what. Edits that change nothing return the same files.
+// edit returns the files with one random edit, and its description. The edit may be a no-op.
 func (e *exported) edit() (what string, files map[string][]byte) {
 	files = map[string][]byte{}
 	for name, text := range e.files {
 		files[name] = text
 	}
 	name := e.names[e.rand.IntN(len(e.names))]
-	if e.rand.IntN(3) > 0 { // most of what there is are lines
+	if e.rand.IntN(3) > 0 { // favor log files, which make up most of an export
 		for path.Ext(name) != linesSuffix {
 			name = e.names[e.rand.IntN(len(e.names))]
 		}
@@ -131,7 +131,7 @@ func (e *exported) edit() (what string, files map[string][]byte) {
 		lines[i] = rewriteLine(lines[i], "", true)
 		text = []byte(strings.Join(lines, ""))
 		what = fmt.Sprintf("line %d of %s written anew", i+1, name)
-	default: // the whole log from a line on, in all parts
+	default: // rewrite the log from one line onward, across all parts
 		before := ""
 		for _, part := range e.names {
 			if path.Dir(part) != path.Dir(name) || path.Ext(part) != linesSuffix || part < name {
@@ -155,8 +155,8 @@ func (e *exported) edit() (what string, files map[string][]byte) {
 	return what, files
 }
 
-// TestEachEditIsFound changes an export in a thousand ways, also as somebody would who knows how the log is made. The first bad record is named each
-// time, and so is each other file.
+// TestEachEditIsFound applies random edits to an export, including edits that recompute the hash chain. Verify must
+// name the first bad record and every other changed file.
 func TestEachEditIsFound(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -219,7 +219,7 @@ func (e *exported) undo(files map[string][]byte) {
 	}
 }
 
-// expectFinding compares what Verify finds with what was changed.
+// expectFinding checks that the findings of Verify match the edit.
 func (e *exported) expectFinding(what string, files map[string][]byte) {
 	e.t.Helper()
 	r, err := Verify(e.dir, Check{})
