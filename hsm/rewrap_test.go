@@ -11,7 +11,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestRewrap takes the keys of a transfer from one RSA key to another, and from one hash to another.
+// TestRewrap rewraps the keys of a transfer under a different RSA key and OAEP hash.
 func TestRewrap(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

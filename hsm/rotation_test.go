@@ -74,7 +74,7 @@ func TestVendorKeyIsRequiredForEveryGeneration(t *testing.T) {
 	}
 }
 
-// as makes the HSM act for a cluster from now on.
+// as changes the cluster on whose behalf the HSM acts.
 func (r *fixture) as(cluster Cluster) { r.Token.cfg.Cluster = func() Cluster { return cluster } }
 
 func (r *fixture) mustMake(t *testing.T, generation uint32) KCVs {

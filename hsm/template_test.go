@@ -13,8 +13,8 @@ import (
 	"cryptoserve/softhsm/softhsmtest"
 )
 
-// provisionedTemplate is a token with the keys of a first run, made once: most tests begin with a copy of it. RSA pairs, which take the token a second or
-// more, open in each copy, so that each is made once too.
+// provisionedTemplate is a provisioned token that is created once and copied by most tests. RSA key pairs take a second
+// or more to generate and can be unwrapped in every copy, so they are cached too.
 var provisionedTemplate struct {
 	once     sync.Once
 	dir      string
@@ -26,7 +26,7 @@ var provisionedTemplate struct {
 }
 
 func provisionTemplate(r *fixture) error {
-	ctx := context.Background() // the first test that asks makes it for all
+	ctx := context.Background() // the template outlives the test that creates it
 	token, err := Open(ctx, r.cfg)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func provisionedFixture(tb testing.TB) *fixture {
 	return r
 }
 
-// fill gives a store the tokens of a template in place of its own.
+// fill replaces the tokens in store with those of a template.
 func fill(tb testing.TB, store *softhsm.Store, template string) {
 	tb.Helper()
 	if err := os.RemoveAll(store.Tokens()); err != nil {
@@ -75,7 +75,7 @@ func fill(tb testing.TB, store *softhsm.Store, template string) {
 	}
 }
 
-// load loads the keys of a copy.
+// load opens the token and loads its keys.
 func (r *fixture) load(tb testing.TB) *fixture {
 	tb.Helper()
 	if err := r.open(tb).Load(tb.Context()); err != nil {
@@ -84,13 +84,14 @@ func (r *fixture) load(tb testing.TB) *fixture {
 	return r
 }
 
-// newToken returns a token with the keys of a first run.
+// newToken returns a provisioned token with its keys loaded.
 func newToken(tb testing.TB) *fixture {
 	tb.Helper()
 	return provisionedFixture(tb).load(tb)
 }
 
-// newKey returns a key of the token. An RSA pair may have been made for another test, but for no other call of this one.
+// newKey returns an HSM-protected key. RSA key pairs may be shared with other tests, but each call on a fixture returns
+// a different one.
 func (r *fixture) newKey(tb testing.TB, name algs.Name) tokenKey {
 	tb.Helper()
 	shared := r.taken != nil && strings.HasPrefix(string(name), "RSA")
@@ -117,7 +118,7 @@ func (r *fixture) makeKey(tb testing.TB, name algs.Name) tokenKey {
 	return tokenKey{name, public, blob}
 }
 
-// newReceiver returns a pair that receives keys.
+// newReceiver returns an import key pair.
 func (r *fixture) newReceiver(tb testing.TB) receiver {
 	tb.Helper()
 	if r.taken == nil {

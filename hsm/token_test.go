@@ -134,7 +134,7 @@ func TestOpenRefuses(t *testing.T) {
 			}
 		})
 	}
-	r.open(t) // nothing above kept the module
+	r.open(t) // the failed calls must have released the module
 }
 
 func TestOpenRefusesTwoTokensWithOneLabel(t *testing.T) {
@@ -160,7 +160,7 @@ func TestClosedTokenRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	wrapped, node := r.WrappedSigner(pub, blob), r.NodeSigner()
-	for range 2 { // the second Close has nothing to do
+	for range 2 { // the second Close is a no-op
 		if err := r.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// tokenKey is a key of GenerateKey.
+// tokenKey is a key returned by GenerateKey.
 type tokenKey struct {
 	name         algs.Name
 	public, blob []byte
@@ -62,15 +62,15 @@ func (r *fixture) held() (handles []pkcs11.ObjectHandle) {
 	return handles
 }
 
-// useSmallImportKeys makes the pairs that receive keys small until the test ends. hsmtest makes real ones.
-// It changes a package variable, so the test cannot be parallel.
+// useSmallImportKeys reduces import key pairs to 2048 bits for the rest of the test; hsmtest covers the real size. It
+// changes a package variable, so the test cannot be parallel.
 func useSmallImportKeys(tb testing.TB) {
 	bits := importPairKind.bits
 	importPairKind.bits = 2048
 	tb.Cleanup(func() { importPairKind.bits = bits })
 }
 
-// receiver is a pair of ImportPair.
+// receiver is a key pair returned by ImportPair.
 type receiver struct {
 	pub  *rsa.PublicKey
 	blob []byte
@@ -96,7 +96,7 @@ func (p receiver) wrap(tb testing.TB, key []byte) []byte {
 	return wrapped
 }
 
-// inToken brings a known key into the token.
+// inToken imports a known key.
 func (r *fixture) inToken(tb testing.TB, p receiver, name algs.Name, key []byte) tokenKey {
 	tb.Helper()
 	public, blob, err := r.ImportWrapped(tb.Context(), "", p.blob, name, p.wrap(tb, key), nil)
@@ -106,7 +106,7 @@ func (r *fixture) inToken(tb testing.TB, p receiver, name algs.Name, key []byte)
 	return tokenKey{name, public, blob}
 }
 
-// Algorithms that no token wraps, and names that are none, are refused without a call.
+// Unsupported algorithms and invalid names must be rejected without calling the HSM.
 func TestUnsupportedAlgorithms(t *testing.T) {
 	t.Parallel()
 	r := newToken(t)
@@ -138,7 +138,8 @@ func TestUnsupportedAlgorithms(t *testing.T) {
 	}
 }
 
-// SoftHSM2 has RSA-OAEP with SHA-1 only, and ignores labels. Both are found out, once.
+// SoftHSM2 supports RSA-OAEP only with SHA-1 and ignores labels. A single trial must detect this, and its result must
+// be cached.
 func TestOAEPIsTriedOnce(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -169,7 +170,7 @@ func TestOAEPIsTriedOnce(t *testing.T) {
 	}
 }
 
-// A trial that an outage cut short says nothing about the token.
+// The result of a trial that was interrupted by an outage must not be cached.
 func TestOAEPTrialIsRepeatedAfterAnOutage(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -185,7 +186,7 @@ func TestOAEPTrialIsRepeatedAfterAnOutage(t *testing.T) {
 	}
 }
 
-// oaepSHA1 is a kind that SoftHSM2 can serve, for the code of the one that it cannot.
+// oaepSHA1 returns an RSA-OAEP key kind that uses SHA-1, so that the OAEP code can be tested on SoftHSM2.
 func oaepSHA1(labels bool) *keyKind {
 	k := oaepKind(algs.RSAOAEP2048, 2048)
 	k.oaep = &oaep{SHA1, crypto.SHA1, pkcs11.CKM_SHA_1, pkcs11.CKG_MGF1_SHA1, labels}
@@ -236,7 +237,7 @@ func TestDecryptOAEP(t *testing.T) {
 	if _, down := r.DownSince(); down {
 		t.Error("bad ciphertexts count as an outage")
 	}
-	// The token fails again and again: that is not the ciphertext's fault.
+	// A persistent HSM failure must not be reported as a bad ciphertext.
 	r.faults.Set("C_Decrypt", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
 	if _, err := r.decryptOAEP(t.Context(), "test", k, blob, good, nil); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("a token that fails: %v", err)
@@ -244,14 +245,14 @@ func TestDecryptOAEP(t *testing.T) {
 	if _, err := r.DecryptOAEP(t.Context(), algs.RSAPSS2048, blob, good, nil); !errors.Is(err, fault.AlgorithmDisallowed) {
 		t.Errorf("a key for signatures: %v", err)
 	}
-	// The name that is offered wants SHA-256, which this token refuses whatever the blob.
+	// The public algorithm uses SHA-256, which SoftHSM2 rejects for any key.
 	r.faults.Clear()
 	if _, err := r.DecryptOAEP(t.Context(), algs.RSAOAEP2048, blob, good, nil); err == nil {
 		t.Error("SHA-256 was accepted")
 	}
 }
 
-// The unwrapped objects are as restricted as the table says, read back from the token.
+// The attributes of unwrapped keys, as read back from the token, must match the restrictions in keyKindTable.
 func TestUnwrappedKeysAreRestricted(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -262,7 +263,7 @@ func TestUnwrappedKeysAreRestricted(t *testing.T) {
 		algs.ECDSAP256, algs.ECDHP256, algs.ECIESP384, algs.RSAPSS2048, algs.RSAPKCS12048,
 		algs.AES256GCM, algs.HMACSHA256, algs.HMACSHA512, algs.AES128CMAC,
 	} {
-		r.makeKey(t, name) // which leaves it unwrapped
+		r.makeKey(t, name) // leaves the key unwrapped
 		r.checkHeld(t, keyKindsByName[name])
 	}
 	if _, _, err := r.ImportWrapped(t.Context(), "", p.blob, algs.AES256GCM, p.wrap(t, make([]byte, 32)), nil); err != nil {
@@ -275,7 +276,7 @@ func TestUnwrappedKeysAreRestricted(t *testing.T) {
 	r.checkHeld(t, importPairKind)
 }
 
-// checkHeld reads the attributes of the one key that is unwrapped, and forgets it.
+// checkHeld checks the attributes of the only unwrapped key and then resets the keyring.
 func (r *fixture) checkHeld(t *testing.T, k *keyKind) {
 	t.Helper()
 	handles := r.held()
@@ -342,7 +343,7 @@ func TestSignDigestWithEveryHash(t *testing.T) {
 	}
 }
 
-// verifies is a check of its own, by the standard library alone.
+// verifies checks a signature independently, using only the standard library.
 func verifies(t *testing.T, k *keyKind, pub crypto.PublicKey, h crypto.Hash, digest, signature []byte) bool {
 	t.Helper()
 	switch pub := pub.(type) {
@@ -410,7 +411,7 @@ func TestSignDigestRefuses(t *testing.T) {
 	}
 }
 
-// A signature that was changed on its way out of the token does not leave.
+// A signature that the HSM returns corrupted must not reach the caller.
 func TestFaultySignatureStaysInside(t *testing.T) {
 	t.Parallel()
 	r := provisionedFixture(t)
@@ -431,7 +432,7 @@ func TestFaultySignatureStaysInside(t *testing.T) {
 	}
 }
 
-// signatureCorrupter changes what the token signs, if it is told to.
+// signatureCorrupter passes each signature to *f, if set, for modification.
 type signatureCorrupter struct {
 	p11.Module
 	f *func([]byte)
@@ -456,7 +457,7 @@ func TestAgree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Until one secret has begun with a zero, which must not be left out.
+		// Repeat until a shared secret starts with a zero byte, which must not be stripped.
 		for zero := false; !zero; {
 			peer, want := peerOf(t, curve.ecdh, ours, !zero)
 			zero = want[0] == 0
@@ -498,7 +499,7 @@ func TestAgree(t *testing.T) {
 	}
 }
 
-// peerOf returns a peer's public key and the secret shared with it, one that begins with a zero byte if asked to.
+// peerOf returns a peer's public key and the shared secret. If zero is set, the secret starts with a zero byte.
 func peerOf(t *testing.T, curve ecdh.Curve, ours *ecdh.PublicKey, zero bool) (peer, shared []byte) {
 	t.Helper()
 	for {
@@ -516,7 +517,7 @@ func peerOf(t *testing.T, curve ecdh.Curve, ours *ecdh.PublicKey, zero bool) (pe
 	}
 }
 
-// The derived object is gone after every outcome: nothing readable stays in the token.
+// The derived secret must be deleted from the token whether Agree succeeds or fails.
 func TestAgreeLeavesNothing(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -584,7 +585,7 @@ func TestGCM(t *testing.T) {
 				t.Fatalf("%d bytes, or a nonce again", len(sealed))
 			}
 			nonces[string(sealed[:12])] = true
-			// The standard library opens it, and seals what the token opens.
+			// Check interoperability with the standard library in both directions.
 			if got, err := gcm.Open(nil, sealed[:12], sealed[12:], aad); err != nil || !bytes.Equal(got, plaintext) {
 				t.Errorf("%d bytes do not open: %v", n, err)
 			}
@@ -639,7 +640,7 @@ func TestGCMRefuses(t *testing.T) {
 	if _, down := r.DownSince(); down {
 		t.Error("bad ciphertexts count as an outage")
 	}
-	// A token that fails is no bad tag.
+	// An HSM failure must not be reported as an authentication tag mismatch.
 	for _, code := range []pkcs11.Error{pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_DEVICE_ERROR} {
 		r.faults.Set("C_Decrypt", p11test.Fault{Err: code})
 		if _, err := r.DecryptGCM(t.Context(), k.blob, sealed, []byte("aad")); errors.Is(err, ErrTag) || !errors.Is(err, fault.HSMUnavailable) {
@@ -684,7 +685,7 @@ func TestMAC(t *testing.T) {
 	}
 }
 
-// A token without a mechanism refuses what needs it, by its name, and nothing else.
+// A missing mechanism disables only the operations that need it, and their errors name the mechanism.
 func TestMissingMechanism(t *testing.T) {
 	t.Parallel()
 	r := provisionedFixture(t)
@@ -718,7 +719,7 @@ func TestMissingMechanism(t *testing.T) {
 	}
 }
 
-// without hides mechanisms.
+// without is a module that omits some mechanisms from its mechanism list.
 type without struct {
 	p11.Module
 	hidden []uint

@@ -34,10 +34,11 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// childVariable makes this binary the program of a child process: the name of one of the functions in children.
+// childVariable is the environment variable that makes the test binary run one of the functions in children instead of
+// the tests.
 const childVariable = "CRYPTOSERVE_TEST_CHILD"
 
-// childRequest is what a child reads from its standard input.
+// childRequest is the input that a child process reads from stdin.
 type childRequest struct {
 	Module, Token, Label string
 	Env                  []string
@@ -88,7 +89,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// child runs one of children in a process of its own, and returns what it says when it fails.
+// child runs the named function of children in a separate process. On failure, the error includes the process's output.
 func child(ctx context.Context, name string, o childRequest) error {
 	line, err := json.Marshal(o)
 	if err != nil {
@@ -109,7 +110,8 @@ const (
 	joinerLabel = "joiner"
 )
 
-// template is a store with a provisioned token and one that PrepareJoin made ready, made once: pairs of RSA-4096 take seconds.
+// template is a store with a provisioned token and a token prepared by PrepareJoin. It is created once because
+// generating RSA-4096 keys takes seconds.
 type template struct {
 	once     sync.Once
 	dir      string
@@ -164,7 +166,7 @@ func (p *template) make(tb testing.TB, module string, store *softhsm.Store) {
 	}()
 }
 
-// hostJoinKey is a join key whose private half nobody has: its modulus is any number.
+// hostJoinKey returns a public join key with a random modulus and no known private key.
 var hostJoinKey = sync.OnceValue(func() []byte {
 	n := new(big.Int).Lsh(big.NewInt(1), joinKeyBits-1)
 	var low [64]byte
@@ -180,7 +182,8 @@ func spki(pub any) []byte {
 	return der
 }
 
-// newPair returns a token that has the keys of a cluster and one that waits for them, in a store of their own. Both are closed.
+// newPair returns two unopened tokens in a new store: one holds the cluster keys and the other is prepared to receive
+// them.
 func newPair(tb testing.TB) (giver, joiner *fixture) {
 	tb.Helper()
 	module, store := softhsmtest.New(tb)
@@ -192,7 +195,7 @@ func newPair(tb testing.TB) (giver, joiner *fixture) {
 	return durableFixture(tb, module, store, donorLabel), durableFixture(tb, module, store, joinerLabel)
 }
 
-// durableFixture is fixtureFor with the files of the token kept durable, as the appliance does it.
+// durableFixture is like fixtureFor but syncs the token files after each login, as the appliance does.
 func durableFixture(tb testing.TB, module string, store *softhsm.Store, label string) *fixture {
 	tb.Helper()
 	r := fixtureFor(tb, module, store, label)
@@ -200,7 +203,7 @@ func durableFixture(tb testing.TB, module string, store *softhsm.Store, label st
 	return r
 }
 
-// withOwnSession runs f with a session that is none of the Token's, which may all be in use.
+// withOwnSession runs f in a new session outside the Token's pool, whose sessions may all be in use.
 func (r *fixture) withOwnSession(tb testing.TB, f func(*session)) {
 	tb.Helper()
 	h, err := r.module.OpenSession(r.slot, sessionFlags)
@@ -225,7 +228,7 @@ func openDonor(tb testing.TB) *fixture {
 	return giver
 }
 
-// officer marks a join key by Trust in a child process.
+// officer returns a callback that marks the join key as trusted by running Trust in a child process.
 func (r *fixture) officer(join []byte) func(context.Context, string) error {
 	fingerprint := JoinFingerprint(join)
 	return func(ctx context.Context, label string) error {
@@ -272,7 +275,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 	giver.run(t)
 	want, kcvs := giver.mustExpand(t), giver.KeyCheckValues()
 
-	// The token works on while a transfer runs.
+	// The token must keep serving requests during the transfer.
 	stop, stopped := make(chan struct{}), make(chan error, 1)
 	go func() {
 		defer close(stopped)
@@ -350,7 +353,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 	}
 	joiner.closeNow(t)
 
-	// A new start finds a received token as it finds a provisioned one.
+	// After a restart, a token that received its keys must load like a provisioned one.
 	if provisioned, err := joiner.open(t).Provisioned(t.Context()); !provisioned || err != nil {
 		t.Errorf("Provisioned afterwards: %v, %v", provisioned, err)
 	}
@@ -360,7 +363,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 	if !bytes.Equal(joiner.mustExpand(t), want) {
 		t.Error("another key after a new start")
 	}
-	// It gives the keys on as the first one does.
+	// The joiner can in turn transfer the keys to another token.
 	again, err := joiner.TransferKeys(t.Context(), hostJoinKey(), SHA1, joiner.officer(hostJoinKey()))
 	if err != nil || len(again.Master) != joinKeyBits/8 {
 		t.Errorf("a transfer from the second token: %v", err)
@@ -375,7 +378,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 	}
 }
 
-// wrappedMAC makes a key for HMAC and returns it with the MAC of "m".
+// wrappedMAC generates an HMAC key and returns its blob and the MAC of "m".
 func wrappedMAC(tb testing.TB, r *fixture) (blob, mac []byte) {
 	tb.Helper()
 	_, blob, err := r.GenerateKey(tb.Context(), "", algs.HMACSHA256)
@@ -388,7 +391,7 @@ func wrappedMAC(tb testing.TB, r *fixture) (blob, mac []byte) {
 	return blob, mac
 }
 
-// Only the security officer makes a key trusted, and no other key gets the keys of a cluster out.
+// Only the security officer can mark a key as trusted, and only a trusted key can wrap the cluster keys.
 func TestOnlyATrustedKeyWraps(t *testing.T) {
 	t.Parallel()
 	r := openDonor(t)
@@ -417,7 +420,7 @@ func TestOnlyATrustedKeyWraps(t *testing.T) {
 			}
 		}
 	})
-	// What this left is taken for what a crash left.
+	// The leftover join key is cleaned up as it would be after a crash.
 	if err := r.DeleteJoinKeys(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -475,7 +478,7 @@ func TestTransferRefusesJoinKeys(t *testing.T) {
 	}
 }
 
-// The stronger hash is used where the token has it: SoftHSM2 has not.
+// The transfer must fall back to SHA-1 because SoftHSM2 does not support RSA-OAEP with SHA-256.
 func TestTransferTakesTheHashOfTheToken(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -487,7 +490,7 @@ func TestTransferTakesTheHashOfTheToken(t *testing.T) {
 	}
 }
 
-// Whatever fails, no key leaves the token and no join key stays in it.
+// A failed transfer must return no keys. It must also delete the join key, or report that the key may remain.
 func TestTransferFailsHalfWay(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -554,7 +557,7 @@ func TestTransferFailsHalfWay(t *testing.T) {
 	r.mustExpand(t)
 }
 
-// swapJoinKey puts another key in the place of the join key.
+// swapJoinKey replaces the join key with a different key under the same label.
 func swapJoinKey(tb testing.TB, r *fixture, label string) {
 	tb.Helper()
 	pub, err := parseJoinKey("test", transferTemplate.join.Join)

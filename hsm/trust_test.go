@@ -13,7 +13,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// importJoinKey makes the host's join key an object of the giver's token and closes the token.
+// importJoinKey stores hostJoinKey in the donor's token and closes the token.
 func importJoinKey(tb testing.TB, edit func(rows []attribute) []attribute) (r *fixture, label string, fingerprint [32]byte) {
 	tb.Helper()
 	r = openDonor(tb)
@@ -51,7 +51,7 @@ func TestTrust(t *testing.T) {
 	if got := r.faults.Calls("C_Logout"); got != 1 {
 		t.Errorf("%d logouts", got)
 	}
-	// Once more finds one that is trusted already, which nobody asked for.
+	// A second call fails because the key is unexpectedly already trusted.
 	if err := Trust(r.officerConfig(testSOPIN), label, fingerprint); !errors.Is(err, fault.Conflict) {
 		t.Errorf("again: %v", err)
 	}
@@ -70,7 +70,7 @@ func TestTrust(t *testing.T) {
 	})
 }
 
-// The officer's PIN is not even used when the object is not the key that was to be trusted.
+// Trust must not log in as the security officer if the object is not the expected join key.
 func TestTrustRefusesOtherObjects(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -152,13 +152,14 @@ func TestTrustTriesAWrongPINOnce(t *testing.T) {
 	if err := Trust(r.officerConfig(testSOPIN), label, fingerprint); err != nil {
 		t.Errorf("the right PIN: %v", err)
 	}
-	// A PIN that was refused as the officer's is still the user's, who has one of his own.
+	// A rejected security officer PIN must not block the user's login.
 	if err := r.open(t).Load(context.Background()); err != nil {
 		t.Error(err)
 	}
 }
 
-// Beside sessions of the user the officer cannot log in, in one process: that is why Trust has one of its own.
+// The security officer cannot log in while the user is logged in within the same process, which is why Trust runs in a
+// separate one.
 func TestOfficerNeedsAnotherProcess(t *testing.T) {
 	t.Parallel()
 	r := openDonor(t)

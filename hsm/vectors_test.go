@@ -11,7 +11,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// vectorToken brings each key of a vector file into the token once, and keeps its blob.
+// vectorToken imports each key of a test vector file once and caches its blob.
 type vectorToken struct {
 	*fixture
 	receiver
@@ -69,7 +69,7 @@ func TestVectorsTokenMAC(t *testing.T) {
 	v := newVectorToken(t)
 	for _, f := range []struct {
 		algorithm, file string
-		names           map[int]algs.Name // by the length of the key in bits
+		names           map[int]algs.Name // keyed by key length in bits
 	}{
 		{"AES-CMAC", "aes_cmac_test.json", map[int]algs.Name{128: algs.AES128CMAC, 256: algs.AES256CMAC}},
 		{"HMAC-SHA256", "hmac_sha256_test.json", map[int]algs.Name{256: algs.HMACSHA256}},
@@ -150,7 +150,7 @@ func TestVectorsTokenECDH(t *testing.T) {
 	}
 }
 
-// The DigestInfo that the token signs is that of RFC 8017 section 9.2 note 1.
+// The DigestInfo prefixes must match RFC 8017, section 9.2, note 1.
 func TestDigestInfo(t *testing.T) {
 	for name, prefix := range map[algs.Name]string{
 		algs.SHA256:     "3031300d060960864801650304020105000420",

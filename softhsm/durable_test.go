@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// tokenOf makes a store with the files of one token, as SoftHSM2 lays them out.
+// tokenOf creates a store with one fake token in SoftHSM2's file layout.
 func tokenOf(t *testing.T) (s *Store, object string) {
 	t.Helper()
 	s, err := Create(t.TempDir())
@@ -28,7 +28,8 @@ func tokenOf(t *testing.T) (s *Store, object string) {
 	return s, object
 }
 
-// TestInterruptedLoginIsRepaired leaves the file that a login rewrites empty, as a power cut does.
+// TestInterruptedLoginIsRepaired simulates a power failure during login, which leaves the token file empty. Open must
+// restore the file.
 func TestInterruptedLoginIsRepaired(t *testing.T) {
 	s, object := tokenOf(t)
 	if err := s.Sync(); err != nil {
@@ -37,7 +38,7 @@ func TestInterruptedLoginIsRepaired(t *testing.T) {
 	if err := os.Truncate(object, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Sync(); err != nil { // must not take the empty file for the newest
+	if err := s.Sync(); err != nil { // must not back up the empty file
 		t.Fatal(err)
 	}
 	again, err := Open(s.Dir())
@@ -93,7 +94,8 @@ func TestSyncReportsMissingTokens(t *testing.T) {
 	}
 }
 
-// TestCopyFails has no room for the copies: the tokens are durable all the same, and the error says so.
+// TestCopyFails checks that Sync returns ErrCopy only if the tokens were synced but the backup copies could not be
+// written.
 func TestCopyFails(t *testing.T) {
 	s, _ := tokenOf(t)
 	if err := os.WriteFile(filepath.Join(s.Dir(), copiesName), nil, 0o600); err != nil {
@@ -110,7 +112,7 @@ func TestCopyFails(t *testing.T) {
 	}
 }
 
-// TestSharedTokens finds the folder that SoftHSM2 uses when no Store is named.
+// TestSharedTokens checks the lookup of the token directory that SoftHSM2 uses when no Store is configured.
 func TestSharedTokens(t *testing.T) {
 	home, tokens := t.TempDir(), t.TempDir()
 	conf := filepath.Join(home, ".config", "softhsm2", "softhsm2.conf")
