@@ -37,14 +37,15 @@ func rehearse(r io.Reader) (state.Report, error) {
 	return b.Report(), nil
 }
 
-// newestCluster is a cluster that takes all commands.
+// newestCluster returns a CreateCluster command with the latest cluster protocol version.
 func newestCluster() command.CreateCluster {
 	c := statetest.NewCluster()
 	c.Cluster.CommandVersion = command.LatestVersion()
 	return c
 }
 
-// TestBackupOfANode backs up a node that goes on, with its log, after a snapshot that cut the log off, and after a start.
+// TestBackupOfANode backs up a node that keeps accepting writes: with its full log, after log compaction, and after a
+// restart.
 func TestBackupOfANode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -88,7 +89,7 @@ func TestBackupOfANode(t *testing.T) {
 	})
 }
 
-// TestBackupTermAfterLogTruncation: the snapshot says it.
+// TestBackupTermAfterLogTruncation checks that the term is read from the snapshot once the log entry is gone.
 func TestBackupTermAfterLogTruncation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mustOpen(t, testConfig(t, t.TempDir()))
@@ -112,7 +113,8 @@ func TestBackupTermAfterLogTruncation(t *testing.T) {
 	})
 }
 
-// TestRehearsalOfRandomState: whatever commands make fits together, in a backup as on the node.
+// TestRehearsalOfRandomState checks that a backup of the state produced by random commands is consistent and has the
+// same digest.
 func TestRehearsalOfRandomState(t *testing.T) {
 	testenv.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -142,7 +144,7 @@ func TestRehearsalOfRandomState(t *testing.T) {
 	})
 }
 
-// TestSealedBackup is the whole way: a node, sealed, opened under the key alone, and rehearsed.
+// TestSealedBackup tests a backup end to end: it is encrypted, decrypted with only the key, and checked for consistency.
 func TestSealedBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mustOpen(t, testConfig(t, t.TempDir()))
@@ -169,7 +171,7 @@ func TestSealedBackup(t *testing.T) {
 		if err != nil || !bytes.Equal(m.StateDigest, r.Digest[:]) || m.Records != r.Records || m.Index != r.Index || r.Found != 0 {
 			t.Fatalf("%+v, %+v, %v", m, r, err)
 		}
-		// Cut at the end, where all records were read already: it is refused all the same.
+		// A truncated backup must be rejected even if all of its records can be read.
 		_, body, err = backup.Open(bytes.NewReader(file.Bytes()[:file.Len()-1]), key)
 		if err == nil {
 			_, err = rehearse(body)

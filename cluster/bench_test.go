@@ -21,7 +21,7 @@ func benchNode(b *testing.B) *Node {
 	return n
 }
 
-// BenchmarkPropose measures one proposer: each proposal is durable on this disk.
+// BenchmarkPropose measures a single proposer. Each proposal is synced to disk.
 func BenchmarkPropose(b *testing.B) {
 	n := benchNode(b)
 	ctx := b.Context()
@@ -33,12 +33,12 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
-// BenchmarkProposeParallel measures 32 proposers for each processor, who share the writes to the disk.
+// BenchmarkProposeParallel measures 32 proposers per CPU, whose disk writes are batched.
 func BenchmarkProposeParallel(b *testing.B) {
 	n := benchNode(b)
 	ctx := b.Context()
 	b.SetParallelism(32)
-	b.ResetTimer() // opening a node counts otherwise, and may take longer than the run
+	b.ResetTimer() // exclude node startup, which can take longer than the run
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			if _, err := n.Propose(ctx, command.LeaseUsage{Key: statetest.KeyID("apple", 3), Count: 1}); err != nil {
@@ -74,7 +74,7 @@ var (
 	session1 = [32]byte(statetest.Fill(32, 1))
 )
 
-// BenchmarkSnapshot writes and reads the state of some thousand records.
+// BenchmarkSnapshot writes and reads a state of about 5000 records.
 func BenchmarkSnapshot(b *testing.B) {
 	f := testFSM(b)
 	statetest.Apply(b, f.db, state.Apply, statetest.Seed()...)
@@ -94,8 +94,8 @@ func BenchmarkSnapshot(b *testing.B) {
 	})
 }
 
-// BenchmarkMillionVersions measures a node with a million key versions: how long a write waits while a snapshot is taken, the first
-// and a later one, and how long the node takes to start again.
+// BenchmarkMillionVersions measures a node with a million key versions: the worst write latency during the first and
+// second snapshots, and the restart time.
 func BenchmarkMillionVersions(b *testing.B) {
 	const contexts, each, writers = 1000, 1000, 128
 	cfg := testConfig(b, b.TempDir())
@@ -125,7 +125,7 @@ func BenchmarkMillionVersions(b *testing.B) {
 	if b.Failed() {
 		return
 	}
-	// longest returns how long the slowest of the writes took that ran beside do, and how long do took.
+	// longest runs do alongside a stream of writes. It returns the worst write latency and the duration of do.
 	longest := func(do func()) (slowest, took time.Duration) {
 		stop, done := make(chan struct{}), make(chan struct{})
 		go func() {
@@ -155,7 +155,7 @@ func BenchmarkMillionVersions(b *testing.B) {
 	runtime.GC()
 	runtime.ReadMemStats(&stats)
 	calm, _ := longest(func() { time.Sleep(5 * time.Second) })
-	// The loop forgets what was reported before it.
+	// b.Loop discards metrics that are reported before it, so report them at the end.
 	measured := map[string]float64{"heap-MiB": float64(stats.HeapAlloc >> 20), "slowest-write-ms": float64(calm.Milliseconds())}
 	for _, which := range []string{"first", "next"} {
 		stop, took := longest(func() {
@@ -177,8 +177,8 @@ func BenchmarkMillionVersions(b *testing.B) {
 	}
 }
 
-// BenchmarkProposeOfThree measures 1, 16 and 64 writers on the leader and on a follower of three nodes, whose network is in memory and whose
-// logs share this disk.
+// BenchmarkProposeOfThree measures 1, 16 and 64 writers on the leader and on a follower of a three-node cluster. The
+// network is in memory and the logs share one disk.
 func BenchmarkProposeOfThree(b *testing.B) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // as in the daemon
 	g := newTestCluster(b, 3)

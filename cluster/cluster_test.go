@@ -21,7 +21,7 @@ type testCluster struct {
 	net   *clustertest.Network
 	dir   string
 	nodes map[string]*Node
-	adapt func(*Config) // of every node that starts
+	adapt func(*Config) // applied to each node's configuration at startup
 }
 
 func nodeID(i int) string { return fmt.Sprintf("node-%d", i) }
@@ -32,7 +32,7 @@ func member(id string) directory.Member {
 	return m
 }
 
-// newTestCluster returns a cluster of so many nodes, all with a vote, with the records of seed.
+// newTestCluster returns a cluster of size voters, populated with statetest.Seed.
 func newTestCluster(t testing.TB, size int) *testCluster {
 	return newTestClusterWith(t, size, func(*Config) {})
 }
@@ -59,14 +59,14 @@ func (g *testCluster) config(i int, join bool) Config {
 	} else {
 		cfg.Log = cfg.Log.With(slog.String("node", nodeID(i)))
 	}
-	for id := range g.nodes { // as a file that the appliance keeps
+	for id := range g.nodes { // the appliance persists these in a file
 		cfg.Seeds = append(cfg.Seeds, member(id))
 	}
 	g.adapt(&cfg)
 	return cfg
 }
 
-// start starts a node, also one that has been here before.
+// start starts or restarts node i.
 func (g *testCluster) start(i int, join bool) *Node {
 	g.t.Helper()
 	cfg := g.config(i, join)
@@ -80,7 +80,7 @@ func (g *testCluster) start(i int, join bool) *Node {
 	g.nodes[nodeID(i)] = n
 	g.t.Cleanup(func() {
 		port.Kill()
-		_ = n.raft.Shutdown().Error() // without the hand-over of Close, which finds nobody
+		_ = n.raft.Shutdown().Error() // skip the leadership transfer in Close; no peer is reachable
 		if err := n.Close(); err != nil {
 			g.t.Errorf("close %s: %v", nodeID(i), err)
 		}
@@ -88,7 +88,7 @@ func (g *testCluster) start(i int, join bool) *Node {
 	return n
 }
 
-// join adds a node as a completed join does.
+// join starts node i and adds it to the cluster.
 func (g *testCluster) join(i int) *Node {
 	g.t.Helper()
 	via := g.leader()
@@ -97,7 +97,7 @@ func (g *testCluster) join(i int) *Node {
 	return n
 }
 
-// completeJoin completes the join of a node.
+// completeJoin proposes the commands that invite, approve and add node i.
 func (g *testCluster) completeJoin(via *Node, i int) {
 	g.t.Helper()
 	c, j := statetest.NewJoinInvitation(i, 1, statetest.ExpiryTime), statetest.NewJoin(i, 2, statetest.ExpiryTime)
@@ -112,7 +112,7 @@ func (g *testCluster) awaitReady(n *Node) {
 	}
 }
 
-// leader waits until a node leads and the others know it.
+// leader waits until exactly one running node is the leader and returns it.
 func (g *testCluster) leader() *Node {
 	g.t.Helper()
 	var found *Node
@@ -131,7 +131,7 @@ func (g *testCluster) leader() *Node {
 	return found
 }
 
-// follower returns a node that does not lead.
+// follower returns a running node other than the leader.
 func (g *testCluster) follower() *Node {
 	g.t.Helper()
 	leader := g.leader()
@@ -144,7 +144,7 @@ func (g *testCluster) follower() *Node {
 	return nil
 }
 
-// awaitVoters waits until so many nodes have votes and every node holds a lease.
+// awaitVoters waits until the cluster has count voters and every running node holds a lease.
 func (g *testCluster) awaitVoters(count int) {
 	g.t.Helper()
 	eventually(g.t, fmt.Sprintf("%d nodes have votes and leases", count), func() bool {
@@ -206,7 +206,8 @@ func TestThreeNodes(t *testing.T) {
 	})
 }
 
-// TestInvariant04CutOffNode: a right is taken away while a follower is cut off. The answer comes after the follower's lease.
+// TestInvariant04CutOffNode revokes access while a follower is partitioned. The revocation must not return until the
+// follower's lease has expired.
 func TestInvariant04CutOffNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -229,7 +230,7 @@ func TestInvariant04CutOffNode(t *testing.T) {
 	})
 }
 
-// TestLeaderFailover: the leader ends in the middle of proposals from a follower. Each takes effect once.
+// TestLeaderFailover isolates the leader while a follower is proposing. Each proposal must be applied exactly once.
 func TestLeaderFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)

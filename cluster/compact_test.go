@@ -22,11 +22,10 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// rareSalt is not made by chance.
+// rareSalt is a recognizable salt that will not occur by accident.
 var rareSalt = []byte("salt of a version to be destroyed"[:keys.SaltBytes])
 
-// destroyed makes a context with rareSalt, rotates it away and destroys it.
-// TestCompactHonorsContext: somebody else may be writing a large snapshot.
+// TestCompactHonorsContext checks that Compact can be canceled while it waits for another snapshot to finish.
 func TestCompactHonorsContext(t *testing.T) {
 	n := mustOpen(t, testConfig(t, t.TempDir()))
 	release, err := n.lockSnapshots(testContext(t))
@@ -60,8 +59,7 @@ func shred(t *testing.T, n *Node) {
 	mustPropose(t, n, command.DestroyVersion{Tenant: "ten-a", Key: statetest.KeyID("doomed", 1), At: 6000})
 }
 
-// finds looks for a text in what the sealed parts of a node's directory hold: each blob of the database file that opens, used or
-// free, and each frame of each snapshot. It returns where it stands.
+// secretFinder searches the decrypted Raft log and snapshots of a node for a byte string.
 type secretFinder struct {
 	t    *testing.T
 	dir  string
@@ -77,7 +75,7 @@ func newSecretFinder(t *testing.T, cfg Config) secretFinder {
 	return secretFinder{t, cfg.Dir, keys}
 }
 
-// inLog reads every entry of an open node's log, as Raft does.
+// inLog returns the log entries of a running node that contain text.
 func (f secretFinder) inLog(n *Node, text []byte) (found []string) {
 	f.t.Helper()
 	first, err := n.storage.Logs().FirstIndex()
@@ -107,7 +105,7 @@ func (f secretFinder) inLog(n *Node, text []byte) (found []string) {
 	return found
 }
 
-// inSnapshots reads every snapshot, finished or not.
+// inSnapshots returns the snapshots, including incomplete ones, that contain text.
 func (f secretFinder) inSnapshots(text []byte) (found []string) {
 	f.t.Helper()
 	files, err := filepath.Glob(filepath.Join(f.dir, snapshotsDir, "*", "state.bin"))
@@ -133,7 +131,7 @@ func (f secretFinder) inSnapshots(text []byte) (found []string) {
 	return found
 }
 
-// blobs are the sealed commands of all entries that the log holds now.
+// blobs returns the encrypted form of the log entries that contain rareSalt.
 func (f secretFinder) blobs(n *Node) (list [][]byte) {
 	f.t.Helper()
 	last, err := n.storage.Logs().LastIndex()
@@ -151,8 +149,8 @@ func (f secretFinder) blobs(n *Node) (list [][]byte) {
 	return list
 }
 
-// TestCompactRemovesASalt reads all that the node's folder holds after a version was destroyed: the entries of the log, the
-// snapshots, and the sealed bytes of the entry that brought the salt, wherever they stand in the database file.
+// TestCompactRemovesASalt checks that compaction removes the salt of a destroyed key version from the log and the
+// snapshots, and that the encrypted entry that contained it is nowhere in the database file.
 func TestCompactRemovesASalt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -160,7 +158,7 @@ func TestCompactRemovesASalt(t *testing.T) {
 		f := newSecretFinder(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
 		prepareDestruction(t, n)
-		if err := n.Snapshot(); err != nil { // one that holds the salt
+		if err := n.Snapshot(); err != nil { // this snapshot contains the salt
 			t.Fatal(err)
 		}
 		shred(t, n)
@@ -198,7 +196,8 @@ func TestCompactRemovesASalt(t *testing.T) {
 	})
 }
 
-// TestCompactOnlyWhenKeysWereRemoved, and again after a crash between the destruction and the compaction.
+// TestCompactOnlyWhenKeysWereRemoved checks that Compact is a no-op unless key material was destroyed, and that a
+// pending compaction survives a restart.
 func TestCompactOnlyWhenKeysWereRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -217,7 +216,7 @@ func TestCompactOnlyWhenKeysWereRemoved(t *testing.T) {
 		if err := n.Compact(testContext(t)); err != nil || snapshots() != 0 {
 			t.Errorf("nothing was destroyed: %v, %d snapshots", err, snapshots())
 		}
-		// A refused command removed nothing.
+		// A rejected command must not trigger compaction.
 		if _, err := n.Propose(testContext(t), command.DestroyVersion{Tenant: "ten-a", Key: statetest.KeyID("doomed", 1), At: 5999}); err == nil {
 			t.Fatal("destroyed before its time")
 		}
@@ -225,7 +224,7 @@ func TestCompactOnlyWhenKeysWereRemoved(t *testing.T) {
 			t.Errorf("a destruction was refused: %v, %d snapshots", err, snapshots())
 		}
 		shred(t, n)
-		// An ordinary snapshot leaves entries behind it, which no start applies again.
+		// An ordinary snapshot keeps trailing log entries, which are not replayed on restart.
 		if err := n.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
@@ -255,7 +254,8 @@ func TestCompactOnlyWhenKeysWereRemoved(t *testing.T) {
 	})
 }
 
-// TestCompactAfterTenantDeletion: all its keys go, without having been destroyed one by one.
+// TestCompactAfterTenantDeletion checks that compaction removes a deleted tenant's keys, although they were not
+// destroyed individually.
 func TestCompactAfterTenantDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -274,7 +274,7 @@ func TestCompactAfterTenantDeletion(t *testing.T) {
 	})
 }
 
-// TestCompactDuringWrites: nothing that is acknowledged meanwhile is lost.
+// TestCompactDuringWrites checks that no write acknowledged during compaction is lost.
 func TestCompactDuringWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -296,7 +296,7 @@ func TestCompactDuringWrites(t *testing.T) {
 			})
 		}
 		for range 5 {
-			mustPropose(t, n, statetest.LeaseOne) // two snapshots of one entry have one name while the clock of the test stands still
+			mustPropose(t, n, statetest.LeaseOne) // with the fake clock stopped, snapshots at the same index would share a name
 			n.fsm.pendingPurges.Add(1)
 			if err := n.Compact(testContext(t)); err != nil {
 				t.Error(err)

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/cluster/storage"
 )
 
-// TestInvariant02NothingReadableAtRest looks for names in every byte of the directory, also in file names: while the node runs, and when it is
-// closed.
+// TestInvariant02NothingReadableAtRest searches the contents and names of all files in the data directory for
+// plaintext, both while the node runs and after it is closed.
 func TestInvariant02NothingReadableAtRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -34,7 +34,7 @@ func TestInvariant02NothingReadableAtRest(t *testing.T) {
 	})
 }
 
-// assertNoPlaintext looks for names in a directory and returns how many files it has.
+// assertNoPlaintext fails the test if any file in dir contains a record name. It returns the number of files.
 func assertNoPlaintext(t *testing.T, dir string) (files int) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -75,7 +75,8 @@ func flipFile(path string, at int) error {
 	return os.WriteFile(path, b, 0o600)
 }
 
-// TestDamagedSnapshotIsNamed: Raft reads the newest snapshot when it starts, and drops the reason when that fails.
+// TestDamagedSnapshotIsNamed checks that the startup error names a corrupt snapshot. Raft itself discards the cause
+// when it cannot load one.
 func TestDamagedSnapshotIsNamed(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	cfg.TrailingLogs = 1
@@ -119,7 +120,8 @@ func (n *Node) newestSnapshotID(t testing.TB) string {
 	return list[0].ID
 }
 
-// TestNoFallbackToOlderSnapshot: Raft would load the older snapshot when the newest is damaged.
+// TestNoFallbackToOlderSnapshot checks that startup fails if the newest snapshot is corrupt. Raft by default would load
+// an older one.
 func TestNoFallbackToOlderSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())

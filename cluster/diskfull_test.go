@@ -34,7 +34,7 @@ func onFullDisk(t *testing.T, test func(t *testing.T, dir string)) {
 	})
 }
 
-// smallDisk mounts a tmpfs of 4 MiB, of which the WAL takes one.
+// smallDisk mounts a 4 MiB tmpfs. The WAL takes 1 MiB of it.
 func smallDisk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -49,7 +49,7 @@ func smallDisk(t *testing.T) string {
 	return dir
 }
 
-// fillDisk writes until there is no space left and returns how to free it.
+// fillDisk fills the file system and returns a function that frees the space.
 func fillDisk(t *testing.T, dir string) (free func()) {
 	t.Helper()
 	path := filepath.Join(dir, "filler")
@@ -75,7 +75,7 @@ func fillDisk(t *testing.T, dir string) (free func()) {
 	}
 }
 
-// proposeUntil proposes tenants until one fails, and returns the error and how many were acknowledged.
+// proposeUntil creates tenants until a proposal fails. It returns the number of the failed tenant and the error.
 func proposeUntil(t *testing.T, n *Node, from int) (int, error) {
 	t.Helper()
 	for i := from; i < from+10000; i++ {
@@ -89,8 +89,8 @@ func proposeUntil(t *testing.T, n *Node, from int) (int, error) {
 	return 0, nil
 }
 
-// assertRecovers checks that a node whose disk is full again has space: it writes again by itself, without a restart, and
-// nothing that was acknowledged is gone, neither now nor after a restart.
+// assertRecovers checks that a node resumes writing without a restart once disk space is freed, and that no
+// acknowledged write is lost, even after a restart.
 func assertRecovers(t *testing.T, n *Node, acknowledged int) {
 	t.Helper()
 	eventually(t, "writes work again", func() bool {
@@ -122,7 +122,7 @@ func assertReadsWork(t *testing.T, n *Node) {
 	}
 }
 
-// TestDiskFull fills a real file system under the log.
+// TestDiskFull checks that a full disk fails writes but not reads, and that the node recovers.
 func TestDiskFull(t *testing.T) {
 	onFullDisk(t, func(t *testing.T, dir string) {
 		mounted := dir != ""
@@ -174,7 +174,7 @@ func noSpaceWhile(full *atomic.Bool) func(raft.LogStore, raft.StableStore) (raft
 	}
 }
 
-// TestNoWriteSucceeds is a disk so full that not even a term can be saved, on which Raft by itself ends the process.
+// TestNoWriteSucceeds simulates a disk too full to save even the term, which Raft by default treats as fatal.
 func TestNoWriteSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
@@ -202,7 +202,7 @@ func TestNoWriteSucceeds(t *testing.T) {
 	})
 }
 
-// TestCloseOnAFullDisk: a node that waits for space can be closed.
+// TestCloseOnAFullDisk checks that a node can be closed while it waits for disk space.
 func TestCloseOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
@@ -222,7 +222,7 @@ func TestCloseOnAFullDisk(t *testing.T) {
 	})
 }
 
-// TestOpenOnAFullDisk: an error, and no half-made log.
+// TestOpenOnAFullDisk checks that Open fails on a full disk without leaving a partially created log.
 func TestOpenOnAFullDisk(t *testing.T) {
 	onFullDisk(t, func(t *testing.T, dir string) {
 		mounted := dir != ""
@@ -230,7 +230,7 @@ func TestOpenOnAFullDisk(t *testing.T) {
 		if mounted {
 			free = fillDisk(t, dir)
 		} else {
-			// Without a file system that can be filled: a file of the new log that has no space.
+			// Simulate a full disk by linking one of the new log's files to /dev/full.
 			dir = t.TempDir()
 			path := filepath.Join(dir, "raft", markFile+".new")
 			if err := errors.Join(os.Mkdir(filepath.Dir(path), 0o700), os.Symlink("/dev/full", path)); err != nil {

@@ -45,7 +45,7 @@ func TestNoLeaseAtFirst(t *testing.T) {
 	}
 }
 
-// TestLeaseStartsAtRefresh: the time that the nonce was on its way comes off the lease.
+// TestLeaseStartsAtRefresh checks that a lease runs from when the nonce was created, not from when it was applied.
 func TestLeaseStartsAtRefresh(t *testing.T) {
 	f, c := newTestFence()
 	noted := c.read()
@@ -70,7 +70,7 @@ func TestLeaseStartsAtRefresh(t *testing.T) {
 	}
 }
 
-// TestLeaseAwaitsPublication: a lease must not be seen before the state that it vouches for.
+// TestLeaseAwaitsPublication checks that a lease is not visible until the state that it covers is published.
 func TestLeaseAwaitsPublication(t *testing.T) {
 	f, _ := newTestFence()
 	f.Applied(7, []Refresh{{"a", f.Refresh()}})
@@ -157,8 +157,8 @@ func TestNonces(t *testing.T) {
 	})
 }
 
-// TestOutstandingIsBounded: whoever refreshes too often keeps a bounded number of notes, and those that were on their way
-// still bring a lease.
+// TestOutstandingIsBounded checks that excessive refreshes keep a bounded number of nonces, and that the oldest and
+// newest can still grant a lease.
 func TestOutstandingIsBounded(t *testing.T) {
 	f, c := newTestFence()
 	first := f.Refresh()
@@ -188,7 +188,7 @@ func TestOutstandingIsBounded(t *testing.T) {
 	}
 }
 
-// TestRevoke: the lease ends, and what was applied is still known to be.
+// TestRevoke checks that Revoke ends the lease but keeps the applied index.
 func TestRevoke(t *testing.T) {
 	f, _ := newTestFence()
 	grantLease(f, 7)
@@ -214,7 +214,7 @@ func TestRestored(t *testing.T) {
 	f, c := newTestFence()
 	grantLease(f, 1)
 	lease, old := f.Lease(), f.Refresh()
-	f.Applied(2, []Refresh{{"a", old}, {"b", Nonce{1}}}) // not published when the snapshot comes
+	f.Applied(2, []Refresh{{"a", old}, {"b", Nonce{1}}}) // still unpublished when the snapshot arrives
 	underway := f.Refresh()
 	c.advance(time.Second)
 	f.Restored()
@@ -268,7 +268,7 @@ func TestAlone(t *testing.T) {
 	}
 }
 
-// TestClockForward is a suspended machine: the lease is over when it wakes.
+// TestClockForward simulates a suspended host. The lease must have expired when the host resumes.
 func TestClockForward(t *testing.T) {
 	f, c := newTestFence()
 	grantLease(f, 1)
@@ -283,7 +283,7 @@ func TestClockForward(t *testing.T) {
 	}
 }
 
-// TestClockBackward is a broken clock: it must not extend a lease, from whichever call it is noticed in.
+// TestClockBackward checks that a clock that steps backward never extends a lease, whichever call detects the step.
 func TestClockBackward(t *testing.T) {
 	for name, notice := range map[string]func(*Fence){
 		"expired": func(f *Fence) { f.Expired(f.Lease()) },
@@ -320,7 +320,7 @@ func TestClockBackward(t *testing.T) {
 	}
 }
 
-// TestSharedFence is for the race detector: uses beside the state machine.
+// TestSharedFence reads the lease concurrently with state machine updates, for the race detector.
 func TestSharedFence(t *testing.T) {
 	f := New(Config{Node: "a"})
 	var stop atomic.Bool
@@ -385,7 +385,7 @@ func TestCollector(t *testing.T) {
 	}
 }
 
-// TestBootClock: it runs as fast as the monotonic clock while nothing is suspended.
+// TestBootClock checks that BootClock advances at the rate of the monotonic clock while the host is not suspended.
 func TestBootClock(t *testing.T) {
 	begin, boot := time.Now(), BootClock()
 	time.Sleep(20 * time.Millisecond)

@@ -8,8 +8,9 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// history is what clients saw, and nothing else. A mutation becomes two operations over the same time, requested and
-// reported: between the two both answers are right, after the second only the new one.
+// history records the operations as observed by clients. Each mutation is recorded as two operations, request and
+// report, over the same interval. Between them a read may return the old or the new value; after the report, only the
+// new one.
 type history struct {
 	operations []porcupine.Operation
 }
@@ -29,14 +30,14 @@ type input struct {
 	key    int
 }
 
-// mutation is the place of a mutation's two operations.
+// mutation is the index of the first of a mutation's two operations.
 type mutation int
 
 func (h *history) add(in input, out bool, call, end int64) {
 	h.operations = append(h.operations, porcupine.Operation{ClientId: len(h.operations), Input: in, Call: call, Output: out, Return: end})
 }
 
-// requested notes a mutation whose outcome is not known, and may never be.
+// requested records a mutation whose outcome is not yet known and may never be.
 func (h *history) requested(key int, on bool, call int64) mutation {
 	request, report := requestRevoke, reportRevoke
 	if on {
@@ -56,7 +57,7 @@ func (h *history) used(key int, on bool, call, end int64) {
 	h.add(input{use, key}, on, call, end)
 }
 
-// check asks porcupine whether there is an order of the operations that the model allows.
+// check uses porcupine to test whether the history is linearizable.
 func (h *history) check() porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(revocable, h.operations, 10*time.Second)
 }
@@ -64,7 +65,7 @@ func (h *history) check() porcupine.CheckResult {
 // permission is the state of the model for one key.
 type permission struct {
 	on              bool
-	grants, revokes int // requested and not reported
+	grants, revokes int // requested but not yet reported
 }
 
 // revocable is the model: one permission per key.

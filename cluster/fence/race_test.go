@@ -2,5 +2,6 @@
 
 package fence
 
-// simSeeds is fewer under the race detector, which makes the simulation ten times as slow: each of its worlds is one goroutine.
+// simSeeds is lower under the race detector, which slows the simulation tenfold. Each simulated cluster runs in a
+// single goroutine.
 const simSeeds = 150

@@ -17,15 +17,15 @@ import (
 // simDuration is how long each cluster is simulated for.
 const simDuration = 12 * time.Second
 
-// simResults is what some simulations found.
+// simResults aggregates the results of several simulations.
 type simResults struct {
 	seeds, uses, stale, refused, waits, slow, installs, operations int
-	illegal                                                        []uint64 // seeds whose history porcupine refuses
+	illegal                                                        []uint64 // seeds whose history is not linearizable
 	unknown                                                        int
 	first                                                          uint64 // the first seed with a stale use
 }
 
-// simulate runs some seeds, on all processors, until one history is illegal.
+// simulate runs a range of seeds on all CPUs, stopping early if a history is not linearizable.
 func simulate(r rule, from, seeds uint64) simResults {
 	var (
 		sum  = simResults{first: math.MaxUint64}
@@ -77,9 +77,9 @@ func (t *simResults) add(w *world, seed uint64, result porcupine.CheckResult) {
 	}
 }
 
-// TestSimulation shows the rule of this package under faults: no use that begins after a mutation has returned answers by
-// the state before it. Every step of every node may be delayed; nodes stop, restart, lag, install snapshots, join and are
-// removed; lines are cut one way or both; the lead moves.
+// TestSimulation checks the package's guarantee under faults: a request that starts after a mutation has returned never
+// sees the earlier state. Any step on any node may be delayed. Nodes pause, restart, lag, install snapshots, join and
+// are removed, links fail in one or both directions, and leadership changes.
 func TestSimulation(t *testing.T) {
 	seeds := simSeeds
 	if testing.Short() {
@@ -97,8 +97,8 @@ func TestSimulation(t *testing.T) {
 		sum.seeds, simDuration, sum.uses, sum.refused, sum.waits, sum.slow, sum.installs, sum.operations)
 }
 
-// TestBrokenRules breaks each part of the rule in turn. The simulation must find a stale use, and porcupine must find it too
-// from what clients saw alone.
+// TestBrokenRules breaks each part of the protocol in turn. The simulation must detect a stale read, and porcupine must
+// also detect it from the client history alone.
 func TestBrokenRules(t *testing.T) {
 	testenv.Slow(t)
 	for _, r := range []rule{
@@ -131,7 +131,7 @@ func TestBrokenRules(t *testing.T) {
 	}
 }
 
-// TestSeedsRepeat keeps the simulation a function of its seed, so that what a run finds can be looked at again.
+// TestSeedsRepeat checks that the simulation is deterministic for a given seed, so that failures can be reproduced.
 func TestSeedsRepeat(t *testing.T) {
 	for seed := range uint64(20) {
 		a, b := newWorld(seed, rule{}), newWorld(seed, rule{})

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// simNode is one node: a real Fence, a state machine that lags, and programs whose every step may be delayed.
+// simNode is a simulated node with a real Fence, a lagging state machine, and tasks whose steps can each be delayed.
 type simNode struct {
 	w  *world
 	i  int
@@ -15,26 +15,26 @@ type simNode struct {
 	f  *Fence
 
 	rate   float64
-	offset int64 // what the clock showed at real time 0 of this boot
+	offset int64 // clock reading at boot
 	boot   int64
 
-	life        int   // counts starts and stops of the process; odd when it is down
-	pausedUntil int64 // the whole process, as by SIGSTOP
-	stuckUntil  int64 // the log: heartbeats arrive, entries do not
+	life        int   // incremented on each start and stop; odd while down
+	pausedUntil int64 // the process is paused, as by SIGSTOP
+	stuckUntil  int64 // heartbeats arrive but log entries do not
 
-	believes  int // the leader, as far as known
+	believes  int // the last known leader
 	committed uint64
-	contact   int64 // own clock at the last word from a leader
+	contact   int64 // local time of the last contact with a leader
 	applying  bool
 	state     state // published
 	disk      state // the newest snapshot
 	collector Collector
 	waiters   []waiter
-	notes     []outstandingNonce // for a broken rule, and so the next
+	notes     []outstandingNonce // notes and cached are used only by broken rules
 	cached    int64
 }
 
-// waiter goes on when this node's fence has reached an index.
+// waiter is a callback that runs when the node's fence reaches index.
 type waiter struct {
 	index uint64
 	then  func()
@@ -58,7 +58,7 @@ func (n *simNode) runs() bool { return n.life%2 == 0 && n.w.now >= n.pausedUntil
 
 func (n *simNode) stuck() bool { return n.w.now < n.stuckUntil }
 
-// do runs a step of a program after a delay, later if the process is paused, never if it has ended.
+// do schedules step after delay. The step is postponed while the process is paused and dropped if the process exits.
 func (n *simNode) do(delay int64, step func()) {
 	life := n.life
 	var run func()
@@ -74,7 +74,7 @@ func (n *simNode) do(delay int64, step func()) {
 	n.w.at(n.w.now+delay, run)
 }
 
-// start begins a process: from its snapshot, with a new fence.
+// start starts the process from its snapshot, with a new fence.
 func (n *simNode) start(sameBoot bool) {
 	n.f = New(Config{Node: n.id, Clock: n.clock})
 	if n.w.rule.forgetStart {
@@ -111,8 +111,8 @@ func (n *simNode) start(sameBoot bool) {
 	n.do(n.w.between(0, TickInterval), tick)
 }
 
-// restart ends the process and begins it again after a while, sometimes with the machine and its clock. A clean stop writes
-// a snapshot.
+// restart stops the process and starts it again after a delay, sometimes rebooting the host and resetting its clock. A
+// clean stop writes a snapshot.
 func (n *simNode) restart() {
 	if n.life%2 == 1 {
 		return
@@ -147,7 +147,7 @@ func (n *simNode) refresh(nonce Nonce) {
 	})
 }
 
-// tick is for who believes to lead.
+// tick proposes the collected refreshes if the node believes that it is the leader.
 func (n *simNode) tick() {
 	if n.believes != n.i {
 		return
@@ -157,7 +157,7 @@ func (n *simNode) tick() {
 	}
 }
 
-// learn is what a heartbeat does.
+// learn handles a heartbeat.
 func (n *simNode) learn(leader int, committed uint64) {
 	n.believes, n.contact = leader, n.clock()
 	if n.stuck() || committed <= n.committed {
@@ -170,7 +170,7 @@ func (n *simNode) learn(leader int, committed uint64) {
 	}
 }
 
-// apply is the loop of the state machine: some entries, or a snapshot, then what they lead to becomes visible.
+// apply is the state machine loop. It applies a few entries or installs a snapshot, then publishes the resulting state.
 func (n *simNode) apply() {
 	if n.state.index >= n.committed {
 		n.applying = false
@@ -203,7 +203,7 @@ func (n *simNode) apply() {
 		early := n.f.granted
 		n.advance(next.index)
 		if rule.reportEarly {
-			// Only the report is early: the lease is what it was until the state is published.
+			// Only the report is early. The lease stays unchanged until the state is published.
 			granted := n.f.granted
 			n.f.granted = early
 			n.f.publish()
@@ -236,7 +236,7 @@ func (n *simNode) advance(index uint64) {
 	}
 }
 
-// stateAt returns the state at an index, from an older one.
+// stateAt returns the state at index by replaying the log on the older state s.
 func (w *world) stateAt(index uint64, s state) state {
 	for s.index < index {
 		s.apply(s.index+1, w.log[s.index])
@@ -244,8 +244,9 @@ func (w *world) stateAt(index uint64, s state) state {
 	return s
 }
 
-// use is a request of a client: at the end of its work it reads lease, state and clock, and answers only under the lease. What
-// it answers must be true when it reads the state, which is more than a client can tell: for that, when the request began.
+// use simulates a client request. It reads the lease, the state and the clock, and responds only if the lease is valid.
+// The response must be current as of the state read, which is stricter than what a client can observe: currency as of
+// the start of the request.
 func (n *simNode) use(key int) {
 	if n.life%2 == 1 {
 		return
@@ -303,7 +304,8 @@ func (n *simNode) use(key int) {
 	})
 }
 
-// mutate is a request that grants or takes away. It answers when the entry is applied here and the fence has waited.
+// mutate simulates a grant or revocation. It returns to the client once the entry is applied locally and the fence wait
+// is over.
 func (n *simNode) mutate(key int, on bool) {
 	if n.life%2 == 1 || n.believes < 0 {
 		return
@@ -326,7 +328,7 @@ func (n *simNode) mutate(key int, on bool) {
 	})
 }
 
-// until goes on when this node's fence has reached an index.
+// until calls then once the node's fence has reached index.
 func (n *simNode) until(index uint64, then func()) {
 	if n.f.applied >= index {
 		then()
@@ -335,7 +337,7 @@ func (n *simNode) until(index uint64, then func()) {
 	n.waiters = append(n.waiters, waiter{index, then})
 }
 
-// fence does what Wait does, with the same bounds, as steps of this world.
+// fence simulates Wait with the same deadlines.
 func (n *simNode) fence(index uint64, then func()) {
 	w := n.w
 	if w.rule.noWait {
@@ -355,7 +357,7 @@ func (n *simNode) fence(index uint64, then func()) {
 	begin, over, life := w.now, false, n.life
 	settle := func() time.Duration {
 		if n.life != life {
-			return 0 // an answer to who asked before a restart
+			return 0 // a reply to a request from before the restart
 		}
 		sleep := n.f.dropExpired(left)
 		if len(left) == 0 && !over {
@@ -379,7 +381,7 @@ func (n *simNode) fence(index uint64, then func()) {
 	look()
 }
 
-// ask asks a node until it has reported or is not waited for any more.
+// ask polls other until it confirms index or is no longer being waited for.
 func (n *simNode) ask(other *simNode, index uint64, left map[string]peerDeadline, settle func() time.Duration) {
 	if _, asked := left[other.id]; !asked {
 		return
@@ -395,7 +397,7 @@ func (n *simNode) ask(other *simNode, index uint64, left map[string]peerDeadline
 	n.do(int64(retryDelay), func() { n.ask(other, index, left, settle) })
 }
 
-// returned is when a client has its answer. Clients at all nodes try at once what they may not any more.
+// returned records that a mutation has returned to its client, and immediately reads the key on every node.
 func (w *world) returned(m mutation, key int, index uint64) {
 	w.waits++
 	w.reported[key] = max(w.reported[key], index)

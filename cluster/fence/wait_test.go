@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// The tests of Wait run in bubbles of synctest, where time passes when everybody sleeps.
+// The Wait tests run in synctest bubbles, where time advances only when all goroutines are blocked.
 
-// bubbleClock reads the bubble's time, plus what a test has added.
+// bubbleClock is the synctest clock plus an offset that tests can change.
 type bubbleClock struct {
 	begin time.Time
 	added atomic.Int64
@@ -34,7 +34,7 @@ func hang(ctx context.Context, _ string, _ uint64) error {
 	return ctx.Err()
 }
 
-// fullLeaseWait is how long a node is waited for that was named just now.
+// fullLeaseWait is the longest wait for a node that has just appeared in a tick.
 const fullLeaseWait = time.Duration(float64(Lease)*(1+2*Drift)) + Slack
 
 func TestWait(t *testing.T) {
@@ -77,7 +77,8 @@ func TestWait(t *testing.T) {
 	}
 }
 
-// TestWaitForUnknownNode: what ticks there were before the start is not known, so all have a whole lease from there.
+// TestWaitForUnknownNode checks that every peer is assumed to hold a full lease as of startup or a snapshot restore,
+// because earlier ticks are unknown.
 func TestWaitForUnknownNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newBubbleFence()
@@ -94,7 +95,8 @@ func TestWaitForUnknownNode(t *testing.T) {
 	})
 }
 
-// TestWaitIsNotProlonged: ticks after the entry come with the entry, and do not make the wait longer.
+// TestWaitIsNotProlonged checks that ticks after the entry do not extend the wait. A node that applies them has also
+// applied the entry.
 func TestWaitIsNotProlonged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newBubbleFence()
@@ -120,13 +122,13 @@ func TestWaitIsNotProlonged(t *testing.T) {
 	})
 }
 
-// TestWaitAppliesFirst: what this node has not applied itself it cannot bound, so it waits for that, also when a snapshot
-// brings the entry.
+// TestWaitAppliesFirst checks that Wait first waits for the entry to be applied locally, even by a snapshot, because it
+// cannot bound the peers' leases before then.
 func TestWaitAppliesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newBubbleFence()
 		f.Advance(1)
-		time.Sleep(10 * time.Second) // nobody was named for long
+		time.Sleep(10 * time.Second) // all earlier leases expire
 		go func() {
 			time.Sleep(time.Second)
 			f.Restored()
@@ -139,7 +141,7 @@ func TestWaitAppliesFirst(t *testing.T) {
 	})
 }
 
-// TestRestoredDuringWait: the bounds were right when the wait began, and stay so.
+// TestRestoredDuringWait checks that restoring a snapshot does not change the deadlines of a wait in progress.
 func TestRestoredDuringWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newBubbleFence()
@@ -157,7 +159,7 @@ func TestRestoredDuringWait(t *testing.T) {
 	})
 }
 
-// TestWaitAsks: a node that fails to answer is asked again, one that reports late ends the wait then, and the slowest counts.
+// TestWaitAsks checks that Wait retries a peer that fails and returns as soon as the slowest peer confirms.
 func TestWaitAsks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newBubbleFence()
@@ -205,13 +207,13 @@ func TestWaitEndsWithContext(t *testing.T) {
 	})
 }
 
-// TestWaitAndTheClock: a suspended coordinator has waited when it wakes; one whose clock is set back waits a whole lease from
-// when that was noticed, and not until the clock is where it was.
+// TestWaitAndTheClock checks that time spent suspended counts toward the wait. If the clock steps backward, Wait waits
+// one full lease from when it detects the step, not until the clock catches up.
 func TestWaitAndTheClock(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		added time.Duration
-		want  time.Duration // from when it was added
+		want  time.Duration // measured from the clock change
 	}{
 		{"forward", time.Hour, 0},
 		{"backward", -time.Hour, fullLeaseWait},
@@ -237,7 +239,7 @@ func TestWaitAndTheClock(t *testing.T) {
 	}
 }
 
-// TestReached: the node that is asked answers when it has published the entry, not sooner.
+// TestReached checks that WaitApplied returns only after the entry is published.
 func TestReached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newBubbleFence()
