@@ -16,7 +16,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestUserManagementPermissions walks roles against roles: nobody touches somebody who has a role that he may not give.
+// TestUserManagementPermissions checks, for each pair of roles, that a caller cannot manage a user who has a role that
+// the caller cannot assign.
 func TestUserManagementPermissions(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -56,7 +57,7 @@ func TestUserManagementPermissions(t *testing.T) {
 				},
 				"delete": func() error { return w.engine.DeleteUser(t.Context(), callOf(c.Subject), target.ID) },
 			}
-			if want != fault.Unknown { // hashing takes long
+			if want != fault.Unknown { // password hashing is slow
 				acts["reset"] = func() error {
 					return w.engine.ResetPassword(t.Context(), callOf(c.Subject), target.ID, []byte(goodPassword))
 				}
@@ -75,7 +76,7 @@ func TestUserManagementPermissions(t *testing.T) {
 	}
 }
 
-// TestNoPrivilegeEscalation tries each way to a role that one does not have, and the removal of the last owner.
+// TestNoPrivilegeEscalation checks that callers cannot obtain a role they lack or remove the last owner.
 func TestNoPrivilegeEscalation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -195,7 +196,7 @@ func TestUsersAreListed(t *testing.T) {
 	}
 }
 
-// accept takes an invitation under a new name.
+// accept accepts an invitation as a new user with the given name.
 func (w *fixture) accept(hash [32]byte, name string) (iam.SessionInfo, error) {
 	return w.engine.AcceptInvitation(w.t.Context(), callFrom("192.0.2.7"), &iam.AcceptRequest{
 		Invitation: hash, Name: name, Password: []byte(goodPassword), Session: randomHash(),
@@ -245,7 +246,8 @@ func TestInvitation(t *testing.T) {
 	}
 }
 
-// TestInvitationEnds by time, by hand, and with the rights of whoever wrote it.
+// TestInvitationEnds checks that an invitation becomes invalid when it expires, is revoked, or its author loses
+// permission.
 func TestInvitationEnds(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -289,7 +291,7 @@ func TestInvitationEnds(t *testing.T) {
 	}
 }
 
-// TestAdminCannotDropOwnersInvitation: what he may not give he may not take away.
+// An admin cannot revoke an invitation for a role that admins cannot assign.
 func TestAdminCannotDropOwnersInvitation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -302,7 +304,7 @@ func TestAdminCannotDropOwnersInvitation(t *testing.T) {
 	}
 }
 
-// redeem asks how a sign-in stands.
+// redeem advances the clock by five seconds and polls a device login.
 func (w *fixture) redeem(hash [32]byte) (iam.SessionInfo, error) {
 	w.skipAhead(5 * time.Second)
 	return w.engine.RedeemDevice(w.t.Context(), callFrom("192.0.2.9"), hash, randomHash())
@@ -381,7 +383,7 @@ func TestDeviceRefused(t *testing.T) {
 			for range 2 {
 				_, _ = w.engine.RedeemDevice(t.Context(), callFrom("192.0.2.9"), d.Hash, randomHash())
 			}
-			w.skipAhead(-4 * time.Second) // takes back what redeem waits
+			w.skipAhead(-4 * time.Second) // offset most of the delay that redeem adds
 			return nil
 		}, iam.ErrDeviceSlowDown},
 	} {
@@ -421,7 +423,7 @@ func TestUserCodesCannotBeGuessed(t *testing.T) {
 	}
 }
 
-// TestAccountsNeedTheSession: without the session no use case of accounts gives anything.
+// Account operations fail without a session.
 func TestAccountsNeedTheSession(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

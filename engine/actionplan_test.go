@@ -26,8 +26,8 @@ func effects(p *impact.Plan) string {
 	return strings.Join(lines, "\n")
 }
 
-// TestActionPlans asks for the plan of every act. Each says something of its target, counted from what is there, and is the same when it is
-// asked again.
+// TestActionPlans checks that the plan for each action describes its target from the current state and is the same when
+// requested again.
 func TestActionPlans(t *testing.T) {
 	w := newFixture(t, func(c *engine.Config) {
 		withCluster(t, c)
@@ -104,7 +104,7 @@ func TestActionPlans(t *testing.T) {
 	}
 }
 
-// TestStalePlanIsRejected: more use changes no plan, another application does, and so does a rule that asks others.
+// A plan stays valid when usage grows, but becomes stale when an application is added or the approval rules change.
 func TestStalePlanIsRejected(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
@@ -144,7 +144,7 @@ func TestStalePlanIsRejected(t *testing.T) {
 	}
 }
 
-// TestPlansOfOwnApplications: developers may disable the applications that they made, and are told nothing of what others would do to theirs.
+// Developers can disable their own applications but cannot see plans for other users' applications.
 func TestPlansOfOwnApplications(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)

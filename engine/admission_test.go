@@ -19,7 +19,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// admitted counts how many of n calls are admitted, and checks how the others are refused.
+// admitted makes n calls, checks the errors of the rejected ones, and returns the number admitted.
 func (w *fixture) admitted(n int, call func(i int) *usecase.Call) int {
 	w.t.Helper()
 	passed := 0
@@ -36,10 +36,10 @@ func (w *fixture) admitted(n int, call func(i int) *usecase.Call) int {
 	return passed
 }
 
-// freezeClock stands the world's clock still, so that a test knows how much time goes by.
+// freezeClock stops the fixture's clock so that the test controls elapsed time.
 func (w *fixture) freezeClock() { w.frozen.Store(w.now().UnixNano()) }
 
-// advance moves a clock that stands still.
+// advance moves the frozen clock forward by d.
 func (w *fixture) advance(d time.Duration) { w.frozen.Add(int64(d)) }
 
 func TestLimitsOfAddressesAndSubjects(t *testing.T) {
@@ -88,7 +88,7 @@ func TestLimitsOfAddressesAndSubjects(t *testing.T) {
 	}
 }
 
-// TestLimitedCallsDoNotFillTheAuditLog: refusals of one limit are recorded once a second, with how many were not.
+// Rejections by a rate limit are audited once per second, with a count of the suppressed records.
 func TestLimitedCallsDoNotFillTheAuditLog(t *testing.T) {
 	w := newFixture(t)
 	w.setSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 1, Burst: 1} })
@@ -105,7 +105,7 @@ func TestLimitedCallsDoNotFillTheAuditLog(t *testing.T) {
 	}
 }
 
-// TestUnauthenticatedCallsDoNotFillTheAuditLog: whoever has no credential is refused as often as he likes, and recorded in bounds.
+// Unauthenticated requests are always rejected, but produce a bounded number of audit records.
 func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 	w := newFixture(t)
 	w.freezeClock()
@@ -113,7 +113,7 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 	before := w.audit.all.Load()
 	for range 10_000 {
 		c := &usecase.Call{Source: "192.0.2.7:1"}
-		// Whoever is refused is told why, whatever others do behind the same address.
+		// The caller gets the real error regardless of other traffic from the same address.
 		if err := w.engine.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 			t.Fatal(err)
 		}
@@ -127,7 +127,7 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 	}
 }
 
-// TestLimitOfAContext: every use of a key in a context counts, and items of batches one by one.
+// Every key operation counts toward the context's rate limit, and batch items count individually.
 func TestLimitOfAContext(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -159,7 +159,7 @@ func TestLimitOfAContext(t *testing.T) {
 	}
 }
 
-// TestDecryptBudget: whoever has stolen a token decrypts no more than the budget, by no route; and encrypts as before.
+// No operation lets a stolen token decrypt more than the budget allows. Encryption is unaffected.
 func TestDecryptBudget(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -196,7 +196,7 @@ func TestDecryptBudget(t *testing.T) {
 			t.Errorf("frame %d of a grant with a budget of two: %v", i, err)
 		}
 	}
-	// A long stream ends where its budget does.
+	// A long stream is aborted when the budget runs out.
 	streamed := w.encryptStream("user-pii", pattern(1<<20), "")
 	var out bytes.Buffer
 	w.advance(2 * time.Minute)
@@ -207,8 +207,8 @@ func TestDecryptBudget(t *testing.T) {
 	}
 }
 
-// TestRateLimitsDoNotBlockSettingsRepair has settings that an older program took: a burst without a rate let so much pass, and then
-// nothing ever.
+// TestRateLimitsDoNotBlockSettingsRepair uses settings that an older version accepted: a burst with no rate, which
+// blocks all requests once the burst is spent.
 func TestRateLimitsDoNotBlockSettingsRepair(t *testing.T) {
 	w := newFixture(t)
 	none := directory.Rate{Burst: 1}

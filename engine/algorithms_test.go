@@ -23,7 +23,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// contextName makes a context name of an algorithm's.
+// contextName derives a context name from an algorithm and format.
 func contextName(name algs.Name, format uint8) string {
 	s := strings.ToLower(strings.NewReplacer("+", "-", "/", "-").Replace(string(name)))
 	if format == 3 {
@@ -32,7 +32,7 @@ func contextName(name algs.Name, format uint8) string {
 	return s
 }
 
-// writable are the algorithms that contexts can have.
+// writable returns the algorithms that a context can encrypt with.
 func writable() []algs.Row {
 	return slices.DeleteFunc(slices.Clone(algs.Rows()), func(r algs.Row) bool {
 		return r.ReadOnly || r.Class != algs.ClassAEAD && r.Class != algs.ClassHybrid
@@ -49,7 +49,7 @@ func TestEveryContextAlgorithm(t *testing.T) {
 	for _, row := range writable() {
 		for _, format := range []uint8{3, 4} {
 			if format == 3 && (row.Class == algs.ClassHybrid || row.Name == algs.AES256GCMSIV) {
-				continue // no context can be so
+				continue // unsupported combination
 			}
 			name := contextName(row.Name, format)
 			w.newContext(w.tenant, engine.ContextSpec{Name: name, Algorithm: row.Name, Format: format})
@@ -94,7 +94,7 @@ func TestEveryContextAlgorithm(t *testing.T) {
 	}
 }
 
-// TestAlgorithmOfARequest: a request may name another algorithm as far as the context's policy goes.
+// A request can override the algorithm only if the context's policy allows it.
 func TestAlgorithmOfARequest(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -154,7 +154,7 @@ func TestAlgorithmOfARequest(t *testing.T) {
 			}
 		})
 	}
-	// The context's own usage hint is not allowed everywhere: the caller is told.
+	// The caller is informed when the usage hint is not allowed.
 	w.newContext(w.tenant, engine.ContextSpec{Name: "own-only"})
 	w.app = w.newApplication(w.tenant, "own", "own-only")
 	out, err := w.engine.Encrypt(t.Context(), w.call(), &engine.EncryptRequest{Context: "own-only", Plaintext: []byte("p"), Usage: "in_use"})
@@ -163,7 +163,7 @@ func TestAlgorithmOfARequest(t *testing.T) {
 	}
 }
 
-// TestTooLongForTheAlgorithm: CCM takes 64 KiB.
+// CCM limits the plaintext to 64 KiB.
 func TestTooLongForTheAlgorithm(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -197,7 +197,7 @@ func TestInvalidContextsAreRejected(t *testing.T) {
 	}
 }
 
-// owner returns a call of a user of the world's tenant who may manage keys.
+// owner returns a call by an owner of the fixture's tenant.
 func (w *fixture) owner() *usecase.Call { return w.userCall(w.tenant, directory.Owner) }
 
 func (w *fixture) userCall(tenant string, role directory.Role) *usecase.Call {
@@ -215,7 +215,7 @@ func (w *fixture) userCall(tenant string, role directory.Role) *usecase.Call {
 		if user, err = w.engine.CreateUser(w.t.Context(), w.appliance(tenant), iam.UserSpec{Name: name, Roles: []directory.Role{role}}); err != nil {
 			w.t.Fatal(err)
 		}
-		// Last used in the far future, it is never idle, whatever the clock of a test says.
+		// SeenAt is far in the future so that the session never hits the idle timeout.
 		session := directory.Session{Hash: hash, User: user.ID, Tenant: tenant, CreatedAt: 1, SeenAt: 1 << 59, ExpiresAt: 1 << 60}
 		if err := w.engine.StartSession(w.t.Context(), w.appliance(tenant), session); err != nil {
 			w.t.Fatal(err)
@@ -233,7 +233,7 @@ func hkdfSHA256(t *testing.T, ikm, salt []byte, info string, n int) []byte {
 	return key
 }
 
-// newP256 returns a private key as PKCS#8 and its public half as SubjectPublicKeyInfo.
+// newP256 returns a PKCS#8 private key and the matching SubjectPublicKeyInfo.
 func newP256(t *testing.T) (private, public []byte) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -24,7 +24,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// newUserSubject makes a user with roles in a tenant, with a session, and returns the subject that the session stands for.
+// newUserSubject creates a user with the given roles and returns the subject of a new session for that user.
 func (w *fixture) newUserSubject(tenant, name string, roles ...directory.Role) *rbac.Subject {
 	w.t.Helper()
 	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(tenant), iam.UserSpec{Name: name, Roles: roles})
@@ -44,7 +44,7 @@ func (w *fixture) newUserSubject(tenant, name string, roles ...directory.Role) *
 	return s
 }
 
-// records collects the audit records of what run does.
+// records returns the audit records written during run.
 func (w *fixture) records(run func()) []audit.Record {
 	var mu sync.Mutex
 	var list []audit.Record
@@ -58,7 +58,7 @@ func (w *fixture) records(run func()) []audit.Record {
 	return list
 }
 
-// appFixture is a fixture with people who make applications.
+// appFixture is a fixture with users in several roles for testing application management.
 type appFixture struct {
 	*fixture
 	owner, admin, developer, other, viewer *rbac.Subject
@@ -79,7 +79,7 @@ func newAppFixture(t *testing.T) *appFixture {
 	return a
 }
 
-// selfService makes a context that developers may grant.
+// selfService creates a context that developers can grant to their applications.
 func (w *fixture) selfService(name string) {
 	w.t.Helper()
 	w.newContext(w.tenant, engine.ContextSpec{Name: name})
@@ -107,7 +107,7 @@ func (a *appFixture) create(s *rbac.Subject, spec iam.ApplicationSpec) *director
 	return app
 }
 
-// TestApplicationPermissions tries each use case as each kind of subject, and looks at the audit records.
+// TestApplicationPermissions runs each operation as each kind of subject and checks the audit records.
 func TestApplicationPermissions(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
@@ -118,7 +118,7 @@ func TestApplicationPermissions(t *testing.T) {
 		action  rbac.Action
 		changes bool
 		run     func(*usecase.Call) error
-		// by the maker of the application, another developer, a viewer, the owner of another tenant
+		// Expected errors for the application's creator, another developer, a viewer, and another tenant's owner.
 		maker, developer, viewer, foreign fault.Kind
 	}{
 		{rbac.ListApplications, false, func(c *usecase.Call) error { _, err := listAll(a.engine.Applications)(ctx, c); return err }, ok, ok, ok, ok},
@@ -192,7 +192,7 @@ func TestApplicationPermissions(t *testing.T) {
 	}
 }
 
-// TestGrantPermissions makes and changes applications with grants of each kind.
+// TestGrantPermissions creates and updates applications with each kind of grant.
 func TestGrantPermissions(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
@@ -234,7 +234,7 @@ func TestGrantPermissions(t *testing.T) {
 			}
 		}
 	}
-	// A developer keeps what an administrator gave, may have less of it, and not more.
+	// A developer can keep or narrow a grant from an administrator, but cannot widen it.
 	given := []directory.Grant{{Context: "user-pii", Decrypt: true, Compromised: true, Budget: budget}}
 	change := func(s *rbac.Subject, grants, before []directory.Grant) error {
 		_, err := a.engine.ChangeApplication(t.Context(), callOf(s), a.mine.ID, iam.ApplicationChange{Grants: grants, Before: before})
@@ -318,8 +318,8 @@ func TestBadApplications(t *testing.T) {
 	}
 }
 
-// TestInvariant04TokensEnd takes the tokens of an application away in each way. The subject that an old token proves, whether
-// it was verified before or is now, has no right any more; a new one has.
+// TestInvariant04TokensEnd revokes an application's tokens by each available method. Old tokens must lose access
+// whether they were verified before or after the revocation, and new tokens must work.
 func TestInvariant04TokensEnd(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*appFixture) error{
@@ -391,7 +391,6 @@ func TestInvariant04TokensEnd(t *testing.T) {
 	}
 }
 
-// TestRevocationWorksWithoutHSM: it works when the HSM does not.
 func TestRevocationWorksWithoutHSM(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
@@ -496,7 +495,7 @@ func TestTooManyFamilies(t *testing.T) {
 	}
 }
 
-// TestKeyProofOfPossession: with several tenants nobody registers a key that is not theirs, and a proof is for one application of one tenant.
+// With multiple tenants, registering a key requires proof of possession, bound to one application and tenant.
 func TestKeyProofOfPossession(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)

@@ -15,14 +15,14 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// settings returns the present settings of the world's tenant, changed.
+// settings returns a copy of the tenant's current settings with change applied.
 func (w *fixture) settings(change func(*directory.Settings)) directory.Settings {
 	s := *w.store.Node.View().Tenant(w.tenant).Record().EffectiveSettings()
 	change(&s)
 	return s
 }
 
-// setSettings changes the settings of the world's tenant, which need no approval yet.
+// setSettings updates the tenant's settings. The update must not require approval.
 func (w *fixture) setSettings(change func(*directory.Settings)) {
 	w.t.Helper()
 	waiting, err := w.engine.ChangeSettings(w.t.Context(), w.owner(), w.settings(change), "")
@@ -40,7 +40,7 @@ func requireApprovers(act directory.ApprovalAction, approvers uint8) func(*direc
 	}
 }
 
-// TestApprovals: m of n others, each once, and only then the act.
+// An operation runs only after m of n other users approve it. Each approver counts once.
 func TestApprovals(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -90,7 +90,7 @@ func TestApprovals(t *testing.T) {
 	}
 }
 
-// TestClosedApprovalsHaveNoEffect: rejected, withdrawn and expired requests carry nothing out, nor does one whose requester lost his rights.
+// A request is never executed if it was rejected, withdrawn, or expired, or if the requester lost permission.
 func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -152,7 +152,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 	unchanged("the requester's roles had changed")
 }
 
-// TestApprovalsMustBePossible: settings cannot ask for more approvers than there are.
+// Settings cannot require more approvers than exist.
 func TestApprovalsMustBePossible(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -170,7 +170,7 @@ func TestApprovalsMustBePossible(t *testing.T) {
 	w.setSettings(requireApprovers(directory.ActionDestroyKey, 1))
 }
 
-// TestApproversAreOthers: no user whom the requester made up, or can be, approves.
+// Users that the requester created or can impersonate cannot approve the request.
 func TestApproversAreOthers(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -196,7 +196,7 @@ func TestApproversAreOthers(t *testing.T) {
 	}
 }
 
-// TestSettingsOfAnotherRevision: two owners who change the settings at once do not undo each other.
+// Concurrent settings updates by two owners do not overwrite each other.
 func TestSettingsOfAnotherRevision(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -225,8 +225,8 @@ func TestSettingsOfAnotherRevision(t *testing.T) {
 	}
 }
 
-// TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile: between the look at an administrator's rights and the entry of
-// his command in the log, each way of losing them refuses it.
+// A write is rejected if the administrator loses permission, by any means, after the authorization check but before the
+// command enters the Raft log.
 func TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

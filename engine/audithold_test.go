@@ -16,7 +16,7 @@ import (
 
 func november(day int) time.Time { return time.Date(2026, 11, day, 0, 0, 0, 0, time.UTC) }
 
-// holdOn returns the name of the hold that keeps a segment with records from one day to another; empty when none does.
+// holdOn returns the name of the legal hold covering a segment that spans the given days, or "" if there is none.
 func (w *fixture) holdOn(from, to int) string {
 	w.t.Helper()
 	h, err := w.engine.HoldOn(&audit.Span{From: november(from), To: november(to)})
@@ -62,7 +62,7 @@ func TestHoldCoversOnlyItsPeriod(t *testing.T) {
 	}
 }
 
-// TestNodeThatMayNotKnowHoldsRemovesNothing: a hold may have been set while the node was cut off.
+// A partitioned node must not delete segments, because it may have missed a new legal hold.
 func TestNodeThatMayNotKnowHoldsRemovesNothing(t *testing.T) {
 	t.Parallel()
 	l := &fencedStore{cut: never, caughtUp: never}
@@ -113,7 +113,7 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 		}
 	}
 	wantError(t, w.engine.ReleaseAuditHold(ctx, owner, held.ID), fault.NotFound, "hold not found")
-	wantError(t, w.engine.ReleaseAuditHold(ctx, auditor, held.Name), fault.NotFound, "hold not found") // which may be the name of another one
+	wantError(t, w.engine.ReleaseAuditHold(ctx, auditor, held.Name), fault.NotFound, "hold not found") // names are not unique
 	if err := w.engine.ReleaseAuditHold(ctx, operator, held.ID); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("an operator releases a hold: %v", err)
 	}

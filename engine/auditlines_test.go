@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TestReadingALogLeavesOneRecord: who reads a log in a thousand calls leaves one record, which names all that was read.
+// Reading a log in many requests produces a single audit record that covers everything read.
 func TestReadingALogLeavesOneRecord(t *testing.T) {
 	t.Parallel()
 	var w *fixture
@@ -83,7 +83,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 	}
 }
 
-// TestInvariant04LinesLongerThanALease: who loses the right to see the appliance while a log is read gets nothing of it.
+// A caller who loses permission while a log is being read receives none of it.
 func TestInvariant04LinesLongerThanALease(t *testing.T) {
 	t.Parallel()
 	var during func()

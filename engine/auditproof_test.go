@@ -22,7 +22,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// signedLogs answer with what they were asked for. Package notary has the real ones.
+// signedLogs is a stub that echoes its input. The real implementation is in package notary.
 type signedLogs struct{}
 
 func (signedLogs) Prove(_ context.Context, of audit.Receipt) ([]byte, error) {
@@ -33,7 +33,8 @@ func (signedLogs) File(_ context.Context, node, path string) ([]byte, error) {
 	return []byte(node + " " + path), nil
 }
 
-// TestAuditProofPermissions: everybody who has a receipt, programs first of all. How many records there are is for those who may search them.
+// Any caller with a receipt, including an application, can request a proof. The log size requires permission to search
+// the log.
 func TestAuditProofPermissions(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -62,7 +63,7 @@ func TestAuditProofPermissions(t *testing.T) {
 	}
 }
 
-// nodeKey is the key in the token of a node.
+// nodeKey returns a deterministic stand-in for a node's HSM key.
 func nodeKey(id string) *ecdsa.PrivateKey {
 	seed := sha256.Sum256([]byte(id))
 	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), seed[:])
@@ -72,7 +73,7 @@ func nodeKey(id string) *ecdsa.PrivateKey {
 	return key
 }
 
-// registerAuditLog tells the cluster of the audit log of a node, as its notary does, and returns it.
+// registerAuditLog registers a node's audit log with the cluster, as the notary does, and returns it.
 func (w *fixture) registerAuditLog(node, origin string, at int64) directory.AuditLog {
 	w.t.Helper()
 	l := directory.AuditLog{Node: node, Origin: checkpoint.Origin(w.store.View().Cluster().ID, node) + origin, Size: 1, Root: [32]byte{1}, At: at}
@@ -99,7 +100,8 @@ func (w *fixture) check(err error) {
 	}
 }
 
-// TestAuditPolicy: the newest log of each node counts, and each active node for the cosignatures. Logs that do not grow any more can still be checked.
+// The audit policy uses each node's newest log and counts every active node as a cosigner. Logs that no longer grow
+// remain verifiable.
 func TestAuditPolicy(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -107,7 +109,7 @@ func TestAuditPolicy(t *testing.T) {
 	c.addMember(3)
 	previousKeyID := c.registerAuditLog(member(1), "", 1)
 	now := c.registerAuditLog(member(1), "/100", 2)
-	// A policy that asks for the cosignatures of those alone that sign already would be too weak for good.
+	// A policy that required only the nodes that have already signed would stay too weak permanently.
 	logs := []directory.AuditLog{now, c.registerAuditLog(member(2), "", 1)}
 	if file, err := c.engine.AuditPolicy(t.Context(), c.call()); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("while a node has signed nothing: %v\n%s", err, file)
@@ -120,7 +122,7 @@ func TestAuditPolicy(t *testing.T) {
 		if _, err := checkpoint.ParsePolicy(file); err != nil {
 			t.Error(err)
 		}
-		want := []string{previousKeyID.Keys[0]} // that of the token stands for the newest log of its node
+		want := []string{previousKeyID.Keys[0]} // the HSM key identifies the node's newest log
 		for _, l := range logs {
 			want = append(want, l.Keys...)
 		}
@@ -139,7 +141,7 @@ func TestAuditPolicy(t *testing.T) {
 	look("group nodes 2 node-1 node-2\n")
 }
 
-// TestAuditPolicyOfASingleNode: nobody but the witnesses that are configured could contradict it.
+// On a single node, only the configured witnesses can detect a forked log.
 func TestAuditPolicyOfASingleNode(t *testing.T) {
 	t.Parallel()
 	const key = "outside.example/w+1907b39e+BMYgxzcS+PLjvWpPGBGekivcVVlf/DuJ94s6kmvu6QP3"

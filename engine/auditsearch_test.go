@@ -19,7 +19,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// fakeAuditLogs stands for the audit logs of the nodes: it runs whatever a test sets.
+// fakeAuditLogs fakes the nodes' audit logs with a search function that the test supplies.
 type fakeAuditLogs struct {
 	search func(context.Context, *audit.Query) []auditquery.NodeResult
 }
@@ -30,7 +30,7 @@ func (s *fakeAuditLogs) use(c *engine.Config) {
 	}
 }
 
-// TestInvariant04SearchLongerThanALease: a search of long logs outlives the lease it began with. It answers by the rights of its end.
+// A search that outlasts the read lease is authorized against the permissions in effect when it finishes.
 func TestInvariant04SearchLongerThanALease(t *testing.T) {
 	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
@@ -39,7 +39,7 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.cut, l.caughtUp = len(l.steps), len(l.steps) // the lease ends, and there is a new one
+		l.cut, l.caughtUp = len(l.steps), len(l.steps) // the lease expires and is renewed
 		return nil
 	}
 	if _, err := w.engine.SearchAudit(t.Context(), callOf(auditor.Subject), &auditquery.SearchRequest{}); err != nil {
@@ -60,8 +60,8 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 	}
 }
 
-// TestInvariant04PlanLongerThanALease: what a plan is counted from can take longer than the lease that it began with. It is told by the rights
-// of its end.
+// A plan that takes longer than the read lease to compute is authorized against the permissions in effect when it
+// finishes.
 func TestInvariant04PlanLongerThanALease(t *testing.T) {
 	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
@@ -75,7 +75,7 @@ func TestInvariant04PlanLongerThanALease(t *testing.T) {
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.cut, l.caughtUp = len(l.steps), len(l.steps) // the lease ends, and there is a new one
+		l.cut, l.caughtUp = len(l.steps), len(l.steps) // the lease expires and is renewed
 		return nil
 	}
 	if err := plan(); err != nil {
@@ -93,8 +93,8 @@ func TestInvariant04PlanLongerThanALease(t *testing.T) {
 	}
 }
 
-// TestSearchesAreBounded: a subject has one search at a time, and a node two. Who is not served learns why, and what to do. The plan of an act
-// leaves out what it would have to search for.
+// Concurrent searches are limited to one per subject and two per node. The error explains the limit, and action plans
+// omit data that would require a search.
 func TestSearchesAreBounded(t *testing.T) {
 	s := &fakeAuditLogs{}
 	w := newFixture(t, s.use)
@@ -125,7 +125,7 @@ func TestSearchesAreBounded(t *testing.T) {
 	}
 	refused := func(c *usecase.Call) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // somebody who does not wait for long
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // a caller with a short deadline
 		defer cancel()
 		if err := search(ctx, c); !errors.Is(err, fault.RateLimited) {
 			t.Errorf("got %v, want a refusal", err)
@@ -153,7 +153,7 @@ func TestSearchesAreBounded(t *testing.T) {
 	}
 }
 
-// TestReceiptOfAnotherRecord: a log that was written anew has a record under the number of a receipt. It is not that of the receipt.
+// A receipt must not match a different record that has the same sequence number in a rewritten log.
 func TestReceiptOfAnotherRecord(t *testing.T) {
 	t.Parallel()
 	s := &fakeAuditLogs{}
@@ -195,8 +195,8 @@ func TestReceiptOfAnotherRecord(t *testing.T) {
 	}
 }
 
-// TestChangesSinceLastSession: people see what others changed since the session began that they had before this one: not their own changes, no use of keys,
-// nothing from before, and nothing in their first session.
+// Users see the changes that others made since their previous session started. This excludes their own changes and key
+// usage, and is empty in the first session.
 func TestChangesSinceLastSession(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// user makes a user of the world's tenant with a session, and returns the subject that the session stands for.
+// user creates a user in the fixture's tenant and returns the subject of a new session for that user.
 func (w *fixture) user(role directory.Role) *rbac.Subject {
 	w.t.Helper()
 	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: string(role), Roles: []directory.Role{role}})
@@ -35,7 +35,7 @@ func (w *fixture) user(role directory.Role) *rbac.Subject {
 	return s
 }
 
-// family starts a family of refresh tokens for an application, the first with the given hash.
+// family returns a refresh token family for app whose first token has the given hash.
 func (w *fixture) family(app *directory.Application, id string, hash [32]byte) directory.RefreshFamily {
 	return directory.RefreshFamily{
 		ID: id, Tenant: app.Tenant, Application: app.ID, Hash: hash,
@@ -43,8 +43,8 @@ func (w *fixture) family(app *directory.Application, id string, hash [32]byte) d
 	}
 }
 
-// operations carries out use cases with subjects and buffers that stay the same, so that what the engine remembers of one
-// run is there in the next.
+// operations runs use cases with the same subjects and buffers each time, so that the engine's caches stay warm between
+// runs.
 type operations struct {
 	*fixture
 	application *rbac.Subject
@@ -72,7 +72,7 @@ func (o *operations) encryptOnce(t *testing.T) error {
 	return err
 }
 
-// decryptOnce also looks into the caller's buffer, in which no plaintext may stay behind.
+// decryptOnce decrypts and checks that no plaintext is left behind in the caller's buffer.
 func (o *operations) decryptOnce(t *testing.T) error {
 	clear(o.dst[:cap(o.dst)])
 	out, err := o.engine.Decrypt(t.Context(), callOf(o.application), &engine.DecryptRequest{Context: "user-pii", Ciphertext: o.frame, Dst: o.dst})
@@ -120,8 +120,8 @@ func (o *operations) signerOnce(t *testing.T) error {
 	return err
 }
 
-// TestInvariant04EveryRightLost takes each right away, before each use case looks at the records and between its early look
-// and the one after its work. A use case that the right is not for must still be allowed.
+// TestInvariant04EveryRightLost revokes each permission either before an operation starts or between its first and
+// final authorization checks. Operations that do not need the permission must still succeed.
 func TestInvariant04EveryRightLost(t *testing.T) {
 	t.Parallel()
 	w, l := newEditedFixture(t)
@@ -134,7 +134,7 @@ func TestInvariant04EveryRightLost(t *testing.T) {
 	}{
 		{"encrypt", o.encryptOnce, []editTrigger{early, late}},
 		{"decrypt", o.decryptOnce, []editTrigger{early, late}},
-		// The work of the others is done before or by what they look at, so there is one look.
+		// The remaining operations check authorization only once.
 		{"contexts of an application", o.contextsOf(o.application), []editTrigger{early}},
 		{"contexts of a user", o.contextsOf(o.owner), []editTrigger{early}},
 		{"rotate", o.rotateOnce, []editTrigger{early}},
@@ -145,7 +145,7 @@ func TestInvariant04EveryRightLost(t *testing.T) {
 	table := []struct {
 		name  string
 		edits edits
-		want  map[string]fault.Kind // by use case; what is absent stays allowed
+		want  map[string]fault.Kind // by operation; unlisted operations must succeed
 	}{
 		{
 			"tenant disabled",
@@ -237,7 +237,7 @@ func TestInvariant04EveryRightLost(t *testing.T) {
 	}
 }
 
-// TestInvariant05KeyStates puts the key version into each state, before an operation and during its work.
+// TestInvariant05KeyStates moves the key version to each state, both before and during an operation.
 func TestInvariant05KeyStates(t *testing.T) {
 	t.Parallel()
 	w, l := newEditedFixture(t)

@@ -32,12 +32,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// archive is a node's state, as the appliance gives it to the engine.
+// archive fakes the appliance's interface for backing up a node's state.
 type archive struct {
 	ledger *spyStore
-	// onTake, if set, runs before the state is taken.
+	// onTake, if set, runs before the state is captured.
 	onTake func() error
-	// problems are what the backups that are read have.
+	// problems are reported for every backup that is read.
 	problems []string
 	// otherKeys, if set, changes the master keys of the backups that are read.
 	otherKeys func(*directory.MasterKey)
@@ -67,7 +67,7 @@ func (a *archive) Read(r io.Reader) (fleet.LoadedState, error) {
 type backupState struct {
 	ledger *spyStore
 	state  *state.Backup
-	// problems are reported besides those that the state has.
+	// problems are reported in addition to those found in the state.
 	problems  []string
 	otherKeys func(*directory.MasterKey)
 }
@@ -110,7 +110,7 @@ type backupFixture struct {
 	*fixture
 	archive *archive
 	targets []fleet.BackupTarget
-	path    string // of the directory
+	path    string // backup directory
 }
 
 func newTargets(t *testing.T) ([]fleet.BackupTarget, string) {
@@ -161,7 +161,7 @@ func (k *backupFixture) restore(id string, in fleet.RestoreSpec) (*fleet.Restore
 	return k.engine.RestoreBackup(k.t.Context(), k.operatorCall(), id, in)
 }
 
-// wantDecrypts wants a ciphertext of "hello" to open with a new token of the application.
+// wantDecrypts checks that ciphertext decrypts to "hello" with a new application token.
 func (k *backupFixture) wantDecrypts(ciphertext []byte, aad string) {
 	k.t.Helper()
 	s := subject(k.app)
@@ -172,7 +172,7 @@ func (k *backupFixture) wantDecrypts(ciphertext []byte, aad string) {
 	}
 }
 
-// wantRejected wants a refusal of a kind that says something, and nothing changed.
+// wantRejected checks that err has the given kind and contains says, and that the state is unchanged.
 func (k *backupFixture) wantRejected(err error, kind fault.Kind, says string) {
 	k.t.Helper()
 	if !errors.Is(err, kind) || !strings.Contains(err.Error(), says) {
@@ -229,7 +229,7 @@ func TestBackupCreateListRehearse(t *testing.T) {
 	k.wantRejected(err, fault.Forbidden, "")
 }
 
-// TestBackupFailureIsRecorded: a backup that fails leaves nothing in the target and a run that tells why.
+// A failed backup leaves no file in the target and records the cause.
 func TestBackupFailureIsRecorded(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -249,7 +249,7 @@ func TestBackupFailureIsRecorded(t *testing.T) {
 	}
 }
 
-// TestRestoreSameCluster: what came after the backup is gone, which must be forced, and the state before is backed up.
+// A restore that discards newer writes must be forced, and backs up the current state first.
 func TestRestoreSameCluster(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -277,13 +277,13 @@ func TestRestoreSameCluster(t *testing.T) {
 	k.wantDecrypts(sealed.Ciphertext, "")
 	_, err = k.restore(run.Backup, fleet.RestoreSpec{})
 	k.wantRejected(err, fault.Conflict, "already restored")
-	// The state before can be had back.
+	// The pre-restore state can itself be restored.
 	if _, err = k.restore(done.Before, fleet.RestoreSpec{Force: true}); err != nil || k.store.View().TenantNamed("late") == nil {
 		t.Fatalf("the state before did not come back: %v", err)
 	}
 }
 
-// TestRestoreNewCluster: the data directory is lost, and a new cluster with the same master key reads what the old one wrote.
+// After the data directory is lost, a new cluster with the same master key can decrypt the old cluster's data.
 func TestRestoreNewCluster(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -310,7 +310,7 @@ func TestRestoreNewCluster(t *testing.T) {
 	next.wantRejected(err, fault.Conflict, "already restored")
 }
 
-// newEmptyCluster is a new cluster without tenants of its own.
+// newEmptyCluster returns a new cluster with no tenants of its own.
 func newEmptyCluster(t *testing.T, id string, key secret.Bytes, targets []fleet.BackupTarget) *backupFixture {
 	t.Helper()
 	w := &fixture{t: t, dir: t.TempDir(), hsm: &spyHSM{Token: sharedHSM}, store: &spyStore{}, audit: &spyAuditLog{}}
@@ -350,7 +350,8 @@ func newEmptyCluster(t *testing.T, id string, key secret.Bytes, targets []fleet.
 	return k
 }
 
-// TestRestoreRefusals: another master key, an edited, a cut and a foreign file, and commands that the cluster does not write yet.
+// Restore rejects a different master key, modified, truncated or foreign files, and commands that the cluster does not
+// support yet.
 func TestRestoreRefusals(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -425,7 +426,7 @@ func TestRestoreRefusals(t *testing.T) {
 	k.wantRejected(err, fault.Forbidden, "")
 }
 
-// TestRestoreInUse: a new cluster that is in use already is not overwritten without force.
+// Restoring over a new cluster that is already in use requires force.
 func TestRestoreInUse(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -442,7 +443,7 @@ func TestRestoreInUse(t *testing.T) {
 	next.wantRejected(err, fault.Conflict, "in use")
 }
 
-// TestSiteBackupWithProblems: a backup whose records do not fit together is taken for a new site only by who names it, and tells of them.
+// An inconsistent backup is restored to a new site only if it is named explicitly, and its problems are reported.
 func TestSiteBackupWithProblems(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -461,7 +462,7 @@ func TestSiteBackupWithProblems(t *testing.T) {
 	}
 }
 
-// TestScheduledBackups: backups are made, rehearsed and pruned by themselves; a failure is tried again, not at once.
+// Backups are created, test-restored, and pruned automatically. Failures are retried after a delay.
 func TestScheduledBackups(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -512,7 +513,7 @@ func TestScheduledBackups(t *testing.T) {
 	want(time.Hour, 2, 1, 0)
 	fails.Store(true)
 	want(time.Hour, 2, 2, 1)
-	want(time.Minute, 2, 2, 1) // it rests
+	want(time.Minute, 2, 2, 1) // still backing off
 	fails.Store(false)
 	want(backupRetryDelay, 3, 2, 1)
 	want(time.Hour, 4, 2, 1)
@@ -524,8 +525,8 @@ func TestScheduledBackups(t *testing.T) {
 
 const backupRetryDelay = 5 * time.Minute
 
-// TestAnotherNodeTakesOverScheduledBackup: a scheduled run that the leading node leaves undone is taken over by another one that has the target; when
-// nobody has it, it is a failed run and trouble that every node tells, until there is a good one.
+// If the leader misses a scheduled backup, another node with the target takes over. If no node has the target, the run
+// fails and every node reports the problem until a backup succeeds.
 func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -574,7 +575,7 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 		t.Fatalf("%+v, %+v", run, trouble)
 	}
 	schedule("local", 2)
-	round(time.Minute, false) // the pause after the failure
+	round(time.Minute, false) // backoff after the failure
 	if n := round(10*time.Minute, false); n != 1 {
 		t.Error("another node does not wait for the one that leads")
 	}
@@ -591,7 +592,7 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	}
 }
 
-// TestFailedBackupsBackOff: a target that is away for days does not push the good runs out of the list.
+// A target that is unavailable for days does not evict successful runs from the history.
 func TestFailedBackupsBackOff(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)

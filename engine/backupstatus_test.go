@@ -23,7 +23,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// runBackupDuties moves the clock and runs one round.
+// runBackupDuties advances the clock and runs the backup schedule once.
 func (k *backupFixture) runBackupDuties(after time.Duration) {
 	k.clock.Add(int64(after))
 	<-k.engine.RunBackupSchedule(k.now(), true)

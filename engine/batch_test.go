@@ -25,7 +25,7 @@ func items(list ...string) []engine.BatchItem {
 	return out
 }
 
-// TestBatchSharesAMessageKey: the messages of one request do, and those of different requests never.
+// Messages in one batch share a message key. Different batches never do.
 func TestBatchSharesAMessageKey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -55,7 +55,8 @@ func TestBatchSharesAMessageKey(t *testing.T) {
 	}
 }
 
-// TestBatch encrypts many, damages one, decrypts and rewraps: each item has its own result and its entry in one record.
+// TestBatch encrypts a batch, corrupts one item, then decrypts and rewraps it. Each item has its own result and its own
+// entry in a single audit record.
 func TestBatch(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -138,7 +139,7 @@ func TestBatchBounds(t *testing.T) {
 	}
 }
 
-// TestBatchItemFailsAlone: what is wrong with one item is that item's, what is wrong with the node is the batch's.
+// An item error fails only that item, while a node error fails the whole batch.
 func TestBatchItemFailsAlone(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -161,7 +162,7 @@ func TestBatchItemFailsAlone(t *testing.T) {
 		t.Fatalf("without a record: %v", err)
 	}
 	w.audit.fail.Store(false)
-	w.engine.Close() // nothing is cached
+	w.engine.Close() // clear the caches
 	t0 := time.Now().Add(-time.Hour)
 	w.hsm.down.Store(&t0)
 	if _, err := w.engine.DecryptBatch(t.Context(), w.call(), &engine.BatchRequest{Context: "ccm", Items: mixed[2:]}); !errors.Is(err, fault.HSMUnavailable) {

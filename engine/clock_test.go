@@ -62,7 +62,8 @@ func (g *clockFixture) operator() *usecase.Call { return g.userCall(g.tenant, di
 
 func (g *clockFixture) confirm() error { return g.engine.ConfirmClock(g.t.Context(), g.operator()) }
 
-// schedule schedules the deletion of a key version and a tenant, and returns a check of whether they are gone.
+// schedule schedules the deletion of a key version and a tenant. It returns a function that checks whether they were
+// deleted.
 func (g *clockFixture) schedule(days int) func(gone bool) {
 	g.t.Helper()
 	id, other := g.activeKey("user-pii"), g.newTenant("other")

@@ -44,7 +44,7 @@ func TestLayersSelectAlgorithm(t *testing.T) {
 			advice    int
 		}{
 			"classical":        {engine.ContextSpec{Layers: layersOf("payment-data")}, algs.AES256GCM, 30, 256, false, 0},
-			"hybrid":           {engine.ContextSpec{Layers: layersOf("user-pii")}, hybrid, 30, 0, true, 0}, // whose encapsulation has 192 bits
+			"hybrid":           {engine.ContextSpec{Layers: layersOf("user-pii")}, hybrid, 30, 0, true, 0}, // its KEM has 192-bit strength
 			"weaker":           {engine.ContextSpec{Layers: layersOf("general")}, algs.AES128GCM, 180, 128, false, 0},
 			"explicit":         {engine.ContextSpec{Layers: layersOf("user-pii"), Algorithm: algs.AES256GCM, RotationDays: days(0)}, algs.AES256GCM, 0, 256, true, 0},
 			"explicit, weaker": {engine.ContextSpec{Layers: layersOf("user-pii"), Algorithm: algs.AES128GCM, RotationDays: days(7)}, algs.AES128GCM, 7, 0, false, 2},
@@ -71,7 +71,7 @@ func TestLayersSelectAlgorithm(t *testing.T) {
 	}
 }
 
-// TestDefaultContexts: each can be made, and a call in it works.
+// Every default context can be created and used.
 func TestDefaultContexts(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -16,14 +16,15 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// deriveOnly is a token that wraps nothing.
+// deriveOnly simulates an HSM that cannot wrap keys.
 type deriveOnly struct{ fleet.KeyExporter }
 
 func (deriveOnly) TransferKeys(context.Context, []byte, algs.Name) (directory.KeyTransfer, error) {
 	return directory.KeyTransfer{}, fault.New(fault.AlgorithmDisallowed, "hsm.TransferKeys", "keys cannot go from token to token")
 }
 
-// TestSetCustodians: the keys are wrapped for the newest ceremony, only the appliance can ask for it, and a token that cannot says what to do.
+// Keys are wrapped for the latest ceremony, and only the appliance can request this. If the HSM cannot wrap keys, the
+// error explains what to do.
 func TestSetCustodians(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

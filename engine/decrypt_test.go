@@ -172,8 +172,8 @@ func TestInvariant03NoPlaintextStaysWithoutRecord(t *testing.T) {
 	}
 }
 
-// TestInvariant09DecoyDoesTheWork: a frame without a usable key costs the work of a wrong key. The work shows in what it
-// allocates, which does not depend on the machine's load.
+// Decrypting a frame with no usable key must do as much work as decrypting with the wrong key. The test compares
+// allocations because, unlike timings, they do not depend on host load.
 func TestInvariant09DecoyDoesTheWork(t *testing.T) {
 	w, l := newEditedFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", QuantumSafe: true})
@@ -221,7 +221,7 @@ func TestInvariant09DecoyDoesTheWork(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			l.applyEdits(&tt.edits, early)
 			defer l.restore()
-			// What differs by a few is how the records are looked up; the work of a wrong key is far more.
+			// Allow a few allocations of difference for record lookups. The decryption work is much larger.
 			if got := allocations(tt.context, tt.frame, tt.cause); got < tt.work-5 {
 				t.Errorf("refused with %.0f allocations, a wrong key takes %.0f", got, tt.work)
 			}

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// edits says how the records that the engine sees differ from the ledger's. What is nil stays as it is.
+// edits overrides the records that the engine reads from the store. A nil field leaves that record unchanged.
 type edits struct {
 	tenant      func(*directory.Tenant)
 	context     func(*directory.Context)
@@ -24,24 +24,24 @@ type edits struct {
 	joins       func([]*directory.Join) []*directory.Join
 }
 
-// editTrigger is when the edits come into force.
+// editTrigger selects when the edits take effect.
 type editTrigger string
 
 const (
-	early editTrigger = "early" // before an operation looks at any record
-	late  editTrigger = "late"  // after its early look and before the one that follows the work
+	early editTrigger = "early" // before the operation reads any record
+	late  editTrigger = "late"  // between the operation's first and final checks
 )
 
-// editedStore is the real ledger, but for edits that come into force at a moment, with another epoch. View is the only
-// place where the engine has rights and key states from.
+// editedStore wraps the real store and, at a chosen point, applies edits and advances the epoch. The engine reads
+// permissions and key states only through View.
 type editedStore struct {
 	usecase.Store
 	edits  atomic.Pointer[edits]
-	unseen atomic.Int64 // the edits are in force when it is negative; each look at the epoch takes one
+	unseen atomic.Int64 // decremented on each epoch read; edits apply when negative
 	moved  atomic.Uint64
 }
 
-// newEditedFixture returns a fixture whose engine sees an editedStore, without edits so far.
+// newEditedFixture returns a fixture backed by an editedStore with no edits.
 func newEditedFixture(t *testing.T) (*fixture, *editedStore) {
 	t.Helper()
 	l := &editedStore{}
@@ -52,7 +52,7 @@ func newEditedFixture(t *testing.T) (*fixture, *editedStore) {
 	return w, l
 }
 
-// applyEdits lets the edits come into force at a moment of the next operation.
+// applyEdits makes e take effect at the given point in the next operation.
 func (l *editedStore) applyEdits(e *edits, when editTrigger) {
 	if when == early {
 		l.unseen.Store(-1)
@@ -63,7 +63,7 @@ func (l *editedStore) applyEdits(e *edits, when editTrigger) {
 	l.edits.Store(e)
 }
 
-// restore takes the edits back.
+// restore removes the edits.
 func (l *editedStore) restore() {
 	l.edits.Store(nil)
 	l.moved.Add(1)

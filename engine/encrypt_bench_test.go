@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// BenchmarkEncrypt is an encryption of 1 KiB under a cached key, without the disk of the audit log: in a cluster of one, and with a
-// lease whose clock is read.
+// BenchmarkEncrypt encrypts 1 KiB with a cached key and no audit disk I/O, both on a single node and with a read lease
+// that requires a clock check.
 func BenchmarkEncrypt(b *testing.B) {
 	for _, c := range []struct {
 		name  string
@@ -34,7 +34,7 @@ func BenchmarkEncrypt(b *testing.B) {
 	}
 }
 
-// leasedStore has a lease, and reads the clock for it.
+// leasedStore holds a read lease and checks it against the clock.
 type leasedStore struct {
 	usecase.Store
 
@@ -44,7 +44,7 @@ type leasedStore struct {
 func (l leasedStore) Lease() int64             { return l.lease }
 func (l leasedStore) Expired(lease int64) bool { return time.Now().UnixNano() >= lease }
 
-// instantLog takes records at once and forgets them.
+// instantLog discards audit records.
 type instantLog struct{}
 
 func (instantLog) Append(*audit.Record) (audit.Receipt, error) {

@@ -112,7 +112,7 @@ func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
 	}
 }
 
-// TestInvariant05LostToken takes the token away and moves the clock past the grace.
+// TestInvariant05LostToken makes the HSM unavailable and advances the clock past the grace period.
 func TestInvariant05LostToken(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -155,7 +155,8 @@ func TestZeroGraceRejectsImmediately(t *testing.T) {
 	}
 }
 
-// encryptWhileRotating does what a client does that is told to try again: on a busy machine a context can rotate several times during a call.
+// encryptWhileRotating retries on fault.Unavailable, as a client would. On a loaded host, the context can rotate
+// several times during one call.
 func (w *fixture) encryptWhileRotating(plaintext string) (out engine.EncryptResult, err error) {
 	for {
 		if out, err = w.encrypt("user-pii", plaintext, ""); fault.Of(err) != fault.Unavailable {
@@ -211,7 +212,7 @@ func TestInvariant06RotationLosesNothing(t *testing.T) {
 // after a rotation was answered must use the new version.
 func TestInvariant04RotatedVersionNeverProtects(t *testing.T) {
 	w := newFixture(t)
-	var answered atomic.Uint32 // number of the version that the last answered rotation made
+	var answered atomic.Uint32 // version created by the last completed rotation
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	for range 4 {
@@ -245,7 +246,7 @@ func TestInvariant04RotatedVersionNeverProtects(t *testing.T) {
 func TestConcurrentRotationsConflict(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	// The first proposal waits until the second call has made its record from the same state.
+	// Block the first proposal until the second call has built its record from the same state.
 	entered := make(chan struct{}, 2)
 	release := make(chan struct{})
 	w.store.onPropose = func(c command.Command) error {
@@ -271,7 +272,7 @@ func TestConcurrentRotationsConflict(t *testing.T) {
 	}
 }
 
-// TestConcurrentUserRotations: users who rotate at the same time all get a version, on one node and while other nodes rotate as well.
+// Concurrent rotations each create a version, including when other nodes rotate too.
 func TestConcurrentUserRotations(t *testing.T) {
 	w := newFixture(t)
 	owner := w.owner()
@@ -280,7 +281,7 @@ func TestConcurrentUserRotations(t *testing.T) {
 		if _, ok := c.(command.Guarded); !ok || others.Add(1) > 3 {
 			return nil
 		}
-		_, err := w.engine.RotateContext(t.Context(), w.appliance(w.tenant), "user-pii") // by another node, which is quicker
+		_, err := w.engine.RotateContext(t.Context(), w.appliance(w.tenant), "user-pii") // another node wins the race
 		return err
 	}
 	const callers = 8

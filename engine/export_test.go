@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// CountDecoys counts the decapsulations with decoy keys from now on.
+// CountDecoys returns a counter of subsequent decapsulations with decoy keys.
 func (e *Engine) CountDecoys() *atomic.Int64 {
 	n := new(atomic.Int64)
 	for name, d := range e.decoys {
@@ -29,7 +29,7 @@ func (c countingDecoy) Decapsulate(ciphertext []byte) ([]byte, error) {
 	return c.decapsulator.Decapsulate(ciphertext)
 }
 
-// HotPlans returns how many plans stand in front of the caches.
+// HotPlans returns the number of entries in the hot plan cache.
 func (e *Engine) HotPlans() int {
 	n := 0
 	for i := range e.hotPlans.slots {
@@ -40,7 +40,7 @@ func (e *Engine) HotPlans() int {
 	return n
 }
 
-// MessageBudgets returns how many message budgets there are.
+// MessageBudgets returns the number of tracked message budgets.
 func (e *Engine) MessageBudgets() int {
 	n := 0
 	e.budgets.byKey.Range(func(any, any) bool {
@@ -50,8 +50,8 @@ func (e *Engine) MessageBudgets() int {
 	return n
 }
 
-// BudgetLeft returns what is left of this node's lease on a key version. Each call that waits for the next lease has made it
-// one smaller than zero.
+// BudgetLeft returns the number of messages left in this node's lease on a key version. It goes negative by one for
+// each call that is waiting for the next lease.
 func (e *Engine) BudgetLeft(keyID string) int64 {
 	if m, ok := e.budgets.byKey.Load(keyID); ok {
 		return m.(*messageBudget).remaining.Load()
@@ -59,7 +59,7 @@ func (e *Engine) BudgetLeft(keyID string) int64 {
 	return 0
 }
 
-// HoldSlow takes every turn of slow computations until release is called.
+// HoldSlow occupies every slot for slow computations until release is called.
 func (e *Engine) HoldSlow() (release func()) {
 	var ends []func()
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
@@ -76,7 +76,7 @@ func (e *Engine) HoldSlow() (release func()) {
 	}
 }
 
-// Cached counts the keys of a version that are in memory.
+// Cached returns the number of cached keys for a key version.
 func (e *Engine) Cached(keyID string) int {
 	return e.deks.count(keyID) + e.signingKeys.count(keyID) + e.decryptionKeys.count(keyID)
 }
@@ -88,7 +88,7 @@ func (c *keyCache[K]) count(id string) int {
 	return 0
 }
 
-// UsageCounters counts the key versions whose use is counted on this node.
+// UsageCounters returns the number of key versions with a usage counter on this node.
 func (e *Engine) UsageCounters() int {
 	n := 0
 	e.counters.byKey.Range(func(any, any) bool {
@@ -98,7 +98,7 @@ func (e *Engine) UsageCounters() int {
 	return n
 }
 
-// CountUse returns what counts one use of a version, as each request does.
+// CountUse returns a function that records one use of v, as a request does.
 func (e *Engine) CountUse(v *keys.Version) func() { return func() { e.countProcess(v) } }
 
 // CachedKeys returns how many keys are in memory.
@@ -114,11 +114,11 @@ func (c *keyCache[K]) all() int {
 	return n
 }
 
-// MayDo reports whether the user of a call may do an action now.
+// MayDo returns an error unless the calling user is currently authorized for the action.
 func MayDo(e *Engine, c *usecase.Call, a rbac.Action) error {
 	_, err := e.base.AuthorizeUser(c, a)
 	return err
 }
 
-// WaitBackground waits for the writes that nobody waits for.
+// WaitBackground waits for background writes to finish.
 func (e *Engine) WaitBackground() { e.base.WaitBackground() }

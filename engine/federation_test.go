@@ -24,7 +24,7 @@ func withRoles(roles ...directory.Role) func(*iam.Identity) {
 	return func(i *iam.Identity) { i.Roles = roles }
 }
 
-// managed is a provider whose mapping gives these roles.
+// managed simulates an identity provider whose role mapping assigns the given roles.
 func managed(roles ...directory.Role) func(*iam.Identity) {
 	return func(i *iam.Identity) { i.Roles, i.Rules.ManagesRoles = roles, true }
 }
@@ -133,8 +133,8 @@ func TestMappedRoles(t *testing.T) {
 	}
 }
 
-// TestRoleMappingKeepsLastOwner: with fewer roles the last owner or operator keeps that one, since nobody else could put things right. Whom the
-// provider gives no role at all does not get in, whoever they are.
+// Role mapping never demotes the last owner or operator, since no other user could undo that. A user who is mapped to
+// no role at all is always denied.
 func TestRoleMappingKeepsLastOwner(t *testing.T) {
 	t.Parallel()
 	for _, role := range []directory.Role{directory.Owner, directory.Operator} {

@@ -23,25 +23,25 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// fencedStore is the real ledger as a node of several sees it: with leases that run out, and a state that may be behind the
-// others'. It writes down what the engine asks.
+// fencedStore wraps the real store to simulate a node in a multi-node cluster, with expiring leases and possibly stale
+// state. It records the engine's calls.
 type fencedStore struct {
 	usecase.Store
 
 	mu    sync.Mutex
-	steps []string // what was asked, in order
-	// cut is how many questions the node's lease lasts for, caughtUp how many until it knows what the others did meanwhile and has
-	// another lease; a negative number is never. From the moment of the cut on the others have taken away what edits say.
+	steps []string // calls received, in order
+	// cut is the number of calls before the lease expires, and caughtUp is the number before the node catches up and
+	// gets a new lease. Negative means never. At the cut, the rest of the cluster applies edits.
 	cut, caughtUp int
 	edits         *edits
-	// down lets no lease be had and no barrier succeed; runsOut is the first check of the clock that finds it past the lease.
+	// down makes all leases and barriers fail. runsOut is the first clock check that finds the lease expired.
 	down    bool
-	alone   bool // without a lease, but the log answers
-	atLog   bool // the node catches up when it asks the log
+	alone   bool // no lease, but barriers succeed
+	atLog   bool // the node catches up on a barrier
 	runsOut int
 	checks  int
 	fenced  time.Duration
-	atLease func(n int) // if set, runs at each question for the lease, the first of which is 1
+	atLease func(n int) // if set, runs on each lease request, counting from 1
 	leases  int
 }
 
@@ -58,7 +58,7 @@ func newFencedFixture(t *testing.T) (*fixture, *fencedStore) {
 	return w, l
 }
 
-// reset forgets what was asked and lets everything be well.
+// reset clears the recorded calls and injected failures.
 func (l *fencedStore) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -148,8 +148,8 @@ func (l *fencedStore) Propose(ctx context.Context, c command.Command) (command.O
 	return out, err
 }
 
-// TestInvariant04NoAnswerWhenTheLeaseRunsOut lets the lease of a node run out at each check of its clock: the one before the work, and
-// those after it. A use case that checks only once would answer by what it knew before its work.
+// TestInvariant04NoAnswerWhenTheLeaseRunsOut expires the lease at each clock check, before and after the work. An
+// operation that checked only once would respond from stale state.
 func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -174,7 +174,7 @@ func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
 					t.Errorf("at check %d of %d: %v, %v", n, checks, out, err)
 				}
 				if method == "EncryptStream" && n == checks {
-					continue // of the last segment, which leaves behind the record of its end
+					continue // the check for the last segment, after the end record is written
 				}
 				if r := w.audit.last.Load(); r.Code != "stale-replica" || r.Result.String() != "failed" {
 					t.Errorf("at check %d the record says %s, %s", n, r.Result, r.Code)
@@ -184,9 +184,9 @@ func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
 	}
 }
 
-// TestInvariant04LeaseComesBeforeTheRecords lets a node lose the others at each step of each use case, lets these take its rights away,
-// and lets it come back with the new state and a new lease at each step after that. It must not answer by what it read before:
-// who reads the lease after the records would.
+// TestInvariant04LeaseComesBeforeTheRecords partitions the node at each step of each operation, revokes the caller's
+// permissions, and reconnects the node at each later step. The operation must not respond from stale records, as it
+// would if it read the lease after the records.
 func TestInvariant04LeaseComesBeforeTheRecords(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -197,7 +197,7 @@ func TestInvariant04LeaseComesBeforeTheRecords(t *testing.T) {
 		joins:  func([]*directory.Join) []*directory.Join { return nil },
 	}
 	answers := w.localUseCases(t)
-	delete(answers, "HashPassword") // a second each time, and its way is that of Hash: Engine.compute
+	delete(answers, "HashPassword") // slow, and shares Engine.compute with Hash
 	for method, run := range answers {
 		t.Run(method, func(t *testing.T) {
 			defer l.reset()
@@ -211,7 +211,7 @@ func TestInvariant04LeaseComesBeforeTheRecords(t *testing.T) {
 					l.reset()
 					l.cut, l.caughtUp, l.edits = cut, back, gone
 					_, err := run()
-					// Who loses the others after the last check of the clock has answered before.
+					// A partition after the last clock check does not affect the response.
 					if steps := l.asked(); err == nil && cut < lastIndex(steps, "expired")+1 {
 						t.Errorf("cut off at step %d, back at step %d of %v: it answers", cut, back, steps)
 					}
@@ -233,18 +233,18 @@ func lastIndex(list []string, what string) int {
 	return -1
 }
 
-// unfencedMethods are the methods that use no right of a caller and tell nothing of what the node knows, or that carry on as far as
-// anybody may.
+// unfencedMethods need no lease, because they neither authorize a caller nor reveal the node's state, or because anyone
+// can call them.
 var unfencedMethods = []string{
-	"Admit",           // limits of this node
-	"Reject",          // refuses
-	"CheckPlan",       // refuses, and leaves the right to the use case
-	"CatchUp",         // waits, and leaves the refusal to the use case
-	"RetryCredential", // waits, or refuses by what it is given
+	"Admit",           // node-local limits
+	"Reject",          // only rejects
+	"CheckPlan",       // only rejects; the operation authorizes
+	"CatchUp",         // only waits; the operation rejects
+	"RetryCredential", // waits, or rejects based on its arguments
 	"RecordOutcome",   // records what the API did
-	"AdmitAnonymous",  // limits of this node
-	"CreateDevice",    // anybody may, and the log has the code or not
-	"RevokeToken",     // whoever has the token may, and the log has it or not
+	"AdmitAnonymous",  // node-local limits
+	"CreateDevice",    // open to anyone; decided by the Raft log
+	"RevokeToken",     // open to the token holder; decided by the Raft log
 }
 
 // applianceOnly are those that only the appliance itself calls, whose commands name what they found.
@@ -317,8 +317,8 @@ func takesCall(m reflect.Method) bool {
 	return false
 }
 
-// TestEveryUseCaseIsFenced: a method that answers by what the node knows must be among those whose lease the tests let run out. The
-// others change something, and have their place in the log.
+// Every method that responds from local state must be covered by the lease expiry tests. The remaining methods are
+// writes, which the Raft log orders.
 func TestEveryUseCaseIsFenced(t *testing.T) {
 	testenv.Slow(t)
 	w, _ := newFencedFixture(t)
@@ -335,13 +335,13 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"RequestJoin", "CompleteJoin", "AnnounceMember", "CreateBackup", "RehearseBackup", "RestoreBackup", "SetBackupSchedule", "SetCustodians",
 		"RotateMasterKey", "CancelRotation", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
 		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
-		"Preauthorize",                                                           // the use case decides again, after the body
-		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans ask the log
+		"Preauthorize",                                                           // the operation authorizes again after reading the body
+		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans go through the Raft log
 		"UpgradeNode", "ShutdownCluster",
 		"ConfirmClock", "CancelLegacyDestruction",
 		"SyncClock", // reads no records
-		"Seal",      // ends nodes, and says only which
-		"Approval",  // reads as Policy does: there is none without settings that ask for it
+		"Seal",      // stops nodes and returns only which ones
+		"Approval",  // reads like Policy; needs settings that require approval
 	}
 	known := slices.Concat(changes, unfencedMethods, applianceOnly)
 	of := reflect.TypeFor[*engine.Engine]()
@@ -353,7 +353,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 	}
 }
 
-// TestChangesNeedNoLeaseAtTheirEnd: a change may wait for the fence for longer than a lease lasts. It was made all the same.
+// A committed write succeeds even if it waits for the fence longer than a lease lasts.
 func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
@@ -378,7 +378,7 @@ func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 	}
 }
 
-// TestUnknownCredentialOnPartitionedNode: a node that has lost the others cannot tell a wrong credential from a new one.
+// A partitioned node cannot distinguish an invalid credential from a newly issued one.
 func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
@@ -396,7 +396,7 @@ func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
 	}
 }
 
-// TestRevokingASessionOfAnotherNode: a session that began on another node a moment ago ends all the same.
+// A session that was just created on another node can be revoked.
 func TestRevokingASessionOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
@@ -414,7 +414,7 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 	if w.store.View().Session(session) != nil {
 		t.Error("the session lives")
 	}
-	// The first answer may not have come. The second one comes by the log and its wait, too.
+	// The first response may have been lost, so a retry must also go through the Raft log and wait.
 	l.reset()
 	lagging.behind = true
 	if err := e.RevokeToken(t.Context(), callOf(nil), iam.Revocation{Session: session}); err != nil {
@@ -425,7 +425,7 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 	}
 }
 
-// TestRevokingAFamilyAgain: the second answer comes by the log and its wait, as the first one.
+// A repeated revocation goes through the Raft log and waits, like the first.
 func TestRevokingAFamilyAgain(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
@@ -449,7 +449,7 @@ func TestRevokingAFamilyAgain(t *testing.T) {
 	}
 }
 
-// laggingStore does not know any session until it waited for the log.
+// laggingStore returns no sessions until it has caught up with the Raft log.
 type laggingStore struct {
 	*fencedStore
 
@@ -473,7 +473,7 @@ type withoutSessions struct{ usecase.View }
 
 func (withoutSessions) Session([32]byte) *directory.Session { return nil }
 
-// TestOneNodeReadsNoClock: a cluster of one has a lease without end and never reads its clock.
+// A single-node cluster has a lease that never expires, so it never checks the clock.
 func TestOneNodeReadsNoClock(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

@@ -24,7 +24,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// localUseCases are the use cases that answer by what a node knows, by the method of the engine.
+// localUseCases returns the operations that respond from local state, keyed by Engine method name.
 func (w *fixture) localUseCases(t *testing.T) map[string]func() (any, error) {
 	t.Helper()
 	app := subject(w.app)
@@ -70,7 +70,7 @@ func (w *fixture) localUseCases(t *testing.T) map[string]func() (any, error) {
 	return all
 }
 
-// withCluster gives a node others to ask, what wraps keys, and a place for backups, as one with a cluster port has.
+// withCluster configures peers, key wrapping, and a backup target, as on a node with a cluster port.
 func withCluster(t *testing.T, c *engine.Config) {
 	t.Helper()
 	known := &fakeNodes{digests: []directory.NodeDigest{{ID: member(1), Applied: 1, Digest: [32]byte{1}}}}
@@ -83,7 +83,7 @@ func withCluster(t *testing.T, c *engine.Config) {
 	c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, []fleet.BackupTarget{{Name: "local", Storage: legacyContextKey}}, "1.0.0"
 }
 
-// addClusterReadUseCases adds what operators and joining nodes read, and what a joining node asks for again.
+// addClusterReadUseCases adds the reads by operators and joining nodes, and the requests that a joining node retries.
 func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (any, error)) {
 	t.Helper()
 	ctx, e := t.Context(), w.engine
@@ -131,7 +131,7 @@ func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (an
 		w.registerAuditLog(m.ID, "", 1)
 	}
 	calls := 0
-	// Each try comes from another network, and a second after the one before: their number is bounded.
+	// Avoid the rate limit by using a new network and advancing the clock one second per attempt.
 	guest := func() *usecase.Call {
 		calls++
 		w.clock.Add(int64(time.Second))
@@ -157,7 +157,7 @@ func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (an
 	})
 }
 
-// addReadUseCases adds what people read.
+// addReadUseCases adds the read operations available to users.
 func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, error)) {
 	t.Helper()
 	ctx, e := t.Context(), w.engine
@@ -172,7 +172,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 		}
 	}
 	layers := engine.DefaultContexts()[0].Layers
-	const key = "host-ed25519" // of useCases
+	const key = "host-ed25519" // created by useCases
 	_, err := e.CreateInvitation(ctx, call(), iam.InvitationSpec{
 		Email: "x@example.org", Roles: []directory.Role{directory.Developer}, Hash: [32]byte{9},
 	})
@@ -221,7 +221,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	record("BeginPasskeyLogin", func() (any, error) {
 		asked++
 		c := call()
-		c.Source = fmt.Sprintf("[2001:db8:1:%x::1]:1", asked) // each from another network: their number is bounded
+		c.Source = fmt.Sprintf("[2001:db8:1:%x::1]:1", asked) // a new network each time avoids the rate limit
 		return e.BeginPasskeyLogin(ctx, c)
 	})
 	record("BeginPasskey", func() (any, error) {
@@ -323,8 +323,8 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	begun := 0
 	record("Device", func() (any, error) {
 		begun++
-		w.clock.Add(int64(2 * time.Second)) // a user tries so often
-		// As on another node: these questions do not count.
+		w.clock.Add(int64(2 * time.Second)) // avoid the per-user rate limit
+		// Create the device as another node would, so that these store calls are not counted.
 		device := directory.Device{
 			Hash: [32]byte{7, byte(begun), byte(begun >> 8)}, UserCode: "DVCS-" + consonants(begun), State: directory.DevicePending,
 			CreatedAt: w.now().UnixMilli(), ExpiresAt: w.now().Add(time.Minute).UnixMilli(),
@@ -335,12 +335,12 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 		return e.Device(ctx, call(), device.UserCode)
 	})
 	record("RegisterApplication", func() (any, error) {
-		w.clock.Add(int64(time.Minute)) // a user registers so often
+		w.clock.Add(int64(time.Minute)) // avoid the registration rate limit
 		return e.RegisterApplication(ctx, call(), iam.RegisterSpec{Name: "mine", Contexts: []string{"user-pii"}})
 	})
 }
 
-// consonants writes a number as the half of a user code.
+// consonants encodes n as half of a user code.
 func consonants(n int) string {
 	const letters = "BCDFGHJKLMNPQRSTVWXZ"
 	text := ""

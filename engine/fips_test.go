@@ -16,8 +16,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestInvariant05FIPSGatesEveryUseCase walks use cases x algorithms in mode enabled. Keys and contexts of algorithms that are
-// not approved were made before, in mode disabled.
+// TestInvariant05FIPSGatesEveryUseCase runs every operation with every algorithm in FIPS mode "enabled". Keys and
+// contexts with unapproved algorithms are created first, with FIPS disabled.
 func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -108,7 +108,7 @@ func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 			}
 		case algs.ClassSignature, algs.ClassMAC, algs.ClassKEM, algs.ClassAgreement, algs.ClassPublicEncryption:
 			if slowToGenerate(row.Name) && row.Approval == algs.Approved {
-				continue // their approval is that of the ones that are quick
+				continue // same approval status as the faster variants
 			}
 			_, err = strict.CreateKey(ctx, w.owner(), engine.KeySpec{Name: "strict-" + keyName(row.Name, keys.Host), Context: "user-pii", Algorithm: string(row.Name)})
 			expect(row, "create a key", err)
@@ -152,7 +152,7 @@ func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// derivation returns lawful and approved parameters of small cost.
+// derivation returns valid, FIPS-approved KDF parameters with a low cost.
 func derivation(row algs.Row) *kdf.Params {
 	p := &kdf.Params{Secret: make([]byte, 32), OutputBytes: 32}
 	switch {
@@ -172,7 +172,7 @@ func derivation(row algs.Row) *kdf.Params {
 	return p
 }
 
-// TestPreferredWarnsAndChooses: mode preferred refuses nothing, takes approved algorithms where it chooses, and says so.
+// FIPS mode "preferred" rejects nothing, defaults to approved algorithms, and returns warnings.
 func TestPreferredWarnsAndChooses(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Preferred })
@@ -233,7 +233,7 @@ func TestAlgorithmsAndFIPSStatus(t *testing.T) {
 	}
 }
 
-// TestKeylessOperations: what uses no key of the appliance is for every application, and only for them.
+// Operations that use no stored key are available to all applications, and only to applications.
 func TestKeylessOperations(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()

@@ -9,11 +9,11 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// TestInvariant05WarmKey: the key in front of the caches ends with the grace, too.
+// A key in the hot plan cache also expires with the HSM grace period.
 func TestInvariant05WarmKey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	call := w.call() // one subject for all calls, as a credential has: the plan is found again
+	call := w.call() // reuse one subject so that the cached plan is hit
 	encrypt := func() error {
 		_, err := w.engine.Encrypt(t.Context(), call, &engine.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello")})
 		return err
@@ -32,7 +32,7 @@ func TestInvariant05WarmKey(t *testing.T) {
 	}
 }
 
-// TestHotPlansAreReleased: they would keep old records alive, and hide from the caches which keys are in use.
+// Hot plans must be released, or they would pin old records and hide key usage from the caches.
 func TestHotPlansAreReleased(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

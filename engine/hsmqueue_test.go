@@ -28,7 +28,7 @@ func (v *slowHSM) Random(ctx context.Context, _ int) ([]byte, error) {
 	return nil, nil
 }
 
-// TestHSMQueueIsFair: whoever comes after an application with many calls does not wait for all of them.
+// A caller does not wait behind all the queued calls of a busy application.
 func TestHSMQueueIsFair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		token := &slowHSM{}

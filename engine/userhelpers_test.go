@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// now is the world's clock.
+// now returns the fixture's current time.
 func (w *fixture) now() time.Time {
 	if at := w.frozen.Load(); at != 0 {
 		return time.Unix(0, at)
@@ -19,7 +19,7 @@ func (w *fixture) now() time.Time {
 	return time.Now().Add(time.Duration(w.clock.Load()))
 }
 
-// userNamed makes a user of the world's tenant with a session, and returns a call of his.
+// userNamed creates a user with a session in the fixture's tenant and returns a call by that user.
 func (w *fixture) userNamed(name string, roles ...directory.Role) *usecase.Call {
 	w.t.Helper()
 	user, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: name, Roles: roles})
@@ -34,7 +34,7 @@ func (w *fixture) userNamed(name string, roles ...directory.Role) *usecase.Call 
 	return callOf(&rbac.Subject{Kind: rbac.KindUser, ID: user.ID, Tenant: w.tenant, Session: hash})
 }
 
-// beforeNext runs act before the next command of the engine enters the log.
+// beforeNext runs act just before the engine proposes its next command.
 func (w *fixture) beforeNext(act func()) {
 	w.store.onPropose = func(command.Command) error {
 		w.store.onPropose = nil
