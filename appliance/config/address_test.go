@@ -32,7 +32,7 @@ func TestBoundAddress(t *testing.T) {
 		}
 		for _, a := range addresses {
 			probe, err := net.Listen("tcp", net.JoinHostPort(a, port))
-			if err == nil { // the address is of this machine, and nobody listened there
+			if err == nil { // the address is local and had no listener
 				t.Errorf("%s: nobody listens on %s", listen, net.JoinHostPort(a, port))
 				_ = probe.Close()
 			}

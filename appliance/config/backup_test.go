@@ -31,7 +31,7 @@ func TestBackupConfig(t *testing.T) {
 	if err != nil || len(targets) != 2 || len(good.fileProblems()) > 0 {
 		t.Fatalf("%v, %v", targets, err)
 	}
-	// A share that is not mounted does not keep the node from serving.
+	// An unmounted share must not prevent the node from starting.
 	away := BackupConfig{Targets: []BackupTargetConfig{{Name: "share", Directory: filepath.Join(dir, "away")}}}
 	if targets, err := away.Open(filepath.Join(dir, "data"), slog.New(slog.DiscardHandler)); err != nil || len(targets) != 1 {
 		t.Errorf("%v, %v", targets, err)

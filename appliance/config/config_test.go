@@ -62,7 +62,7 @@ func TestLoadRejects(t *testing.T) {
 	}
 }
 
-// TestValidateReportsInOneOrder has many wrong values, and wants all of them in the order of the fields, every time.
+// TestValidateReportsInOneOrder checks that all validation errors are reported, always in field order.
 func TestValidateReportsInOneOrder(t *testing.T) {
 	text := "version: 3\nlisten: x\nhsm: {sessions: -1, wait: -1s, probe_interval: -1s, grace: -1s}\n" +
 		"audit: {durability: none}\nkeys: {cached: -1, idle: -1s}\nlog: {level: loud}\nshutdown_timeout: -1s\n"
@@ -101,7 +101,7 @@ func TestCheck(t *testing.T) {
 	cases := []struct {
 		name  string
 		hsm   string
-		wants []string // none: the config is good
+		wants []string // empty if the configuration is valid
 	}{
 		{"good", "module: " + module + ", pin_file: " + pin, nil},
 		{"good, with a directory of tokens", "module: " + module + ", pin_file: " + pin + ", softhsm_dir: " + dir, nil},
@@ -134,7 +134,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestAccessConfig: who may come with a certificate, and how long what destroys keys waits at least.
+// TestAccessConfig checks the settings for client certificates and the minimum waiting period before key destruction.
 func TestAccessConfig(t *testing.T) {
 	for _, value := range []string{"", "off", "request"} {
 		c := Default()

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/iam"
 )
 
-// provider returns a config with one identity provider, with something put in the place of something else.
+// provider returns a configuration with one identity provider, in which old is replaced by instead.
 func provider(t *testing.T, old, instead string) string {
 	t.Helper()
 	text := `version: 1

@@ -47,7 +47,7 @@ func TestSinkConfig(t *testing.T) {
 	}
 }
 
-// TestSinkFiles has the check of a configuration read what a sink names.
+// TestSinkFiles checks that the configuration check reads the files that an audit sink refers to.
 func TestSinkFiles(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string, mode os.FileMode) string {

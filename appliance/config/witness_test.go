@@ -33,7 +33,7 @@ func TestWitnessConfig(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	// The log is signed all the same, and 'config check' tells.
+	// A missing CA file does not stop the audit log from being signed; 'config check' reports it.
 	away := WitnessConfig{Key: key, URL: url, CAFile: filepath.Join(t.TempDir(), "ca.pem")}
 	if _, _, err := away.Open().Post(t.Context(), nil); err == nil || !strings.Contains(err.Error(), away.CAFile) {
 		t.Errorf("a CA that is not there: %v", err)

@@ -28,7 +28,7 @@ func read(t *testing.T, name string) string {
 	return string(raw)
 }
 
-// TestNamesAreExported looks for every metric that rules, dashboard and documents name.
+// TestNamesAreExported checks that every metric named in the rules, the dashboard or the manual is exported.
 func TestNamesAreExported(t *testing.T) {
 	exported := map[string]bool{}
 	for _, m := range table {
@@ -50,7 +50,7 @@ func TestNamesAreExported(t *testing.T) {
 	}
 }
 
-// TestAlerts holds the alerts to what nodes find and to the page that says what to do.
+// TestAlerts checks that the alerts match the findings that nodes report and the alert runbook.
 func TestAlerts(t *testing.T) {
 	var rules struct {
 		Groups []struct {
@@ -106,7 +106,7 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// TestRules has Prometheus's own tool check and try the rules.
+// TestRules validates and tests the rules with promtool.
 func TestRules(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

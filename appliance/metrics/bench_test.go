@@ -11,7 +11,7 @@ import (
 	"cryptoserve/hsm"
 )
 
-// BenchmarkScrape measures what an answer takes of a processor: 0.1 % of one, at a scrape each 15 s, is 15 ms.
+// BenchmarkScrape measures the CPU time of one scrape. At a 15 s scrape interval, 15 ms is 0.1% of a core.
 func BenchmarkScrape(b *testing.B) {
 	r := &Snapshot{}
 	for i := range 150 {

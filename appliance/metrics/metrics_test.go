@@ -9,7 +9,7 @@ import (
 
 var update = flag.Bool("update", false, "write the table of docs/reference/metrics.md anew")
 
-// TestPage holds the table of docs/reference/metrics.md to the one here.
+// TestPage checks that the table in docs/reference/metrics.md matches the metric definitions.
 func TestPage(t *testing.T) {
 	const page = "../docs/reference/metrics.md"
 	raw, err := os.ReadFile(page)
@@ -34,7 +34,7 @@ func TestPage(t *testing.T) {
 	t.Errorf("the table differs from the one in table.go; run with -update if that is right. Want:\n%s", markdownTable())
 }
 
-// markdownTable returns the table in Markdown.
+// markdownTable formats the metric definitions as a Markdown table.
 func markdownTable() string {
 	var b strings.Builder
 	b.WriteString("| metric | kind | labels | description |\n|---|---|---|---|\n")

@@ -26,7 +26,7 @@ func TestCountRecords(t *testing.T) {
 	}
 }
 
-// TestRecordsAreCached counts once a minute, and less often when it takes long.
+// TestRecordsAreCached checks that records are counted once a minute, or less often if counting is slow.
 func TestRecordsAreCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c RecordsCache

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// newPapers holds a ceremony, and returns its folder and what stands on each paper.
+// newPapers runs a key ceremony and returns its directory and the text of each share sheet.
 func newPapers(t *testing.T, needed, shares int) (dir string, text []string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "ceremony")
@@ -35,7 +35,7 @@ func newPapers(t *testing.T, needed, shares int) (dir string, text []string) {
 	return dir, text
 }
 
-// TestShareEntryMistakes has people make their mistakes.
+// TestShareEntryMistakes checks the handling of mistakes that custodians make when entering shares.
 func TestShareEntryMistakes(t *testing.T) {
 	testenv.Slow(t)
 	dir, text := newPapers(t, 3, 4)

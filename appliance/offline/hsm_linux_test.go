@@ -10,7 +10,7 @@ import (
 	"cryptoserve/appliance/config"
 )
 
-// Whatever holds the PIN leaves no core file, also when it fails later.
+// Commands that hold the PIN must disable core dumps, even if they fail later.
 func TestTokenCommandsLeaveNoCoreFile(t *testing.T) {
 	cfg := config.Config{DataDir: t.TempDir()}
 	for name, run := range map[string]func() error{

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/cmd/cmdutil"
 )
 
-// child names the environment variable that makes this test the program that is ended.
+// child is the environment variable that makes the test binary run as the child process under test.
 const child = "ENDING_CHILD"
 
 func TestMain(m *testing.M) {
@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	ctx, stop := cmdutil.SignalContext()
 	defer stop()
 	_, _ = os.Stdout.WriteString("ready\n")
-	_, _ = io.Copy(io.Discard, os.Stdin) // until the test has closed the pipe of standard output
+	_, _ = io.Copy(io.Discard, os.Stdin) // wait until the test has closed the stdout pipe
 	if _, err := os.Stdout.WriteString("nobody reads this\n"); err == nil {
 		os.Exit(3)
 	}
@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestSignalsEndAProgramInOrder(t *testing.T) {
-	// Under nohup the programs that the test starts would ignore it too.
+	// Under nohup, child processes would otherwise inherit the ignored SIGHUP.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {
 		c := exec.CommandContext(t.Context(), os.Args[0])

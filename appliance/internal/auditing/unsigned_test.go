@@ -9,7 +9,7 @@ import (
 )
 
 func TestUnsignedLogs(t *testing.T) {
-	type minute = progress // how a log is in each minute
+	type minute = progress // the state of a log in one minute
 	grows := func(signed func(i uint64) uint64) (list []minute) {
 		for i := range uint64(100) {
 			list = append(list, minute{100 + 10*i, signed(i)})
@@ -19,7 +19,7 @@ func TestUnsignedLogs(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		log  []minute
-		want int // the minute of the first finding; -1 is none
+		want int // the minute of the first finding, or -1
 	}{
 		{"signed a little late", grows(func(i uint64) uint64 { return 95 + 10*i }), -1},
 		{"idle", slices.Repeat([]minute{{100, 100}}, 100), -1},
@@ -33,7 +33,7 @@ func TestUnsignedLogs(t *testing.T) {
 			seen, found := stallTracker{}, -1
 			for i, l := range tt.log {
 				now := time.Unix(0, 0).Add(time.Duration(i) * time.Minute)
-				seen.observe(now, nil) // nobody answered
+				seen.observe(now, nil) // no node responded
 				if nodes := seen.observe(now, map[string]progress{"node_1": l}); len(nodes) > 0 && found < 0 {
 					found = i
 				}

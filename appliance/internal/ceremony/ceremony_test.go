@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestCustodiansOfBackups reads what backups have for custodians, or say that they have nothing.
+// TestCustodiansOfBackups reads the custodian data from backups, including backups that have none.
 func TestCustodiansOfBackups(t *testing.T) {
 	testenv.Slow(t)
 	c, _, err := custodian.New(2, 2, time.Now())

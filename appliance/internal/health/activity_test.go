@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// TestActivity keeps what was done in the minute in which it was done, for an hour, whatever the clock does.
+// TestActivity checks that activity is recorded per minute and kept for an hour, even if the clock jumps.
 func TestActivity(t *testing.T) {
 	total := fleet.MinuteActivity{Answered: 100}
 	a := Activity{totals: func() fleet.MinuteActivity { return total }, sampled: total}

@@ -28,7 +28,8 @@ func TestEvaluate(t *testing.T) {
 		audit  audit.Status
 		ledger cluster.Status
 		state  string
-		// reasons has one string a reason: its code, then texts that its detail and next step contain, between bars.
+		// reasons has one entry per expected reason: the code, then substrings of its detail and next step, separated
+		// by "|".
 		reasons []string
 	}{
 		{"all is well", up, grace, room, leads, wire.StateOperational, nil},
@@ -83,7 +84,8 @@ func TestEvaluate(t *testing.T) {
 	}
 }
 
-// TestStaleReplicaIsFailed: a node that lost the others is failed, whatever else there is, and does not blame its disk alone.
+// TestStaleReplicaIsFailed checks that a node that has lost contact with its peers reports the failed state regardless
+// of other conditions, and does not blame only its disk.
 func TestStaleReplicaIsFailed(t *testing.T) {
 	well := hsm.Status{}
 	full := audit.Status{BytesLeft: 1 << 30}
@@ -99,7 +101,8 @@ func TestStaleReplicaIsFailed(t *testing.T) {
 	}
 }
 
-// TestNoticesDoNotDegrade: a node whose upgrade or people wait for somebody is well, and says what is left to do.
+// TestNoticesDoNotDegrade checks that a node with pending operator tasks, such as an unfinished upgrade, stays
+// operational and reports the next step.
 func TestNoticesDoNotDegrade(t *testing.T) {
 	left := &fleet.Upgrade{Version: 3, Detail: "not finished", NextStep: "cryptoserve cluster finalise 3"}
 	alone := fleet.Notice{Code: "one-operator", Detail: "one", NextStep: "cryptoserve invitation create", Names: []string{"ann"}}
@@ -111,7 +114,7 @@ func TestNoticesDoNotDegrade(t *testing.T) {
 	}
 }
 
-// TestFindingDegrades: a node whose backups fail serves, and says what a person has to do.
+// TestFindingDegrades checks that a node with failing backups keeps serving and reports the required operator action.
 func TestFindingDegrades(t *testing.T) {
 	failed := &fleet.Problem{Code: "backup-failed", Detail: "it failed", NextStep: "look", Reason: "/secret/path"}
 	o := Conditions{Current: true, Backups: failed}

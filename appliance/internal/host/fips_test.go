@@ -9,7 +9,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// TestFIPSNeedsAFrozenModule: the test program has the module of the toolchain's source, in its FIPS mode or not.
+// TestFIPSNeedsAFrozenModule relies on the test binary using the toolchain's in-tree FIPS module, with FIPS mode on or
+// off.
 func TestFIPSNeedsAFrozenModule(t *testing.T) {
 	const variable = "CRYPTOSERVE_TEST_FIPS"
 	if os.Getenv(variable) != "" {

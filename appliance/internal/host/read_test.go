@@ -26,7 +26,8 @@ func TestReadPIN(t *testing.T) {
 	}
 }
 
-// TestCredentials: the check of a configuration takes what systemd gives the service, whose mode it did not choose, also outside of the service.
+// TestCredentials checks that the configuration check accepts systemd credential files, whose mode systemd sets, even
+// when it runs outside the service.
 func TestCredentials(t *testing.T) {
 	t.Setenv("CREDENTIALS_DIRECTORY", "")
 	for path, want := range map[string]bool{

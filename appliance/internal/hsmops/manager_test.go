@@ -10,7 +10,8 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// TestAfterLoginSyncsSoftHSM has the files of a token stay in memory: whoever made keys or changed the PIN hears of it. Only a copy may fail.
+// TestAfterLoginSyncsSoftHSM checks that a failure to sync the SoftHSM2 token files is returned to the caller that
+// created keys or changed the PIN. Only a failure to copy the token is tolerated.
 func TestAfterLoginSyncsSoftHSM(t *testing.T) {
 	m := New(Config{Log: slog.New(slog.DiscardHandler)})
 	store, err := softhsm.Create(filepath.Join(t.TempDir(), "token"))
@@ -20,7 +21,7 @@ func TestAfterLoginSyncsSoftHSM(t *testing.T) {
 	own := m.afterLogin("libsofthsm2.so", store)
 	object := filepath.Join(store.Tokens(), "1", "token.object")
 	if err := errors.Join(os.Mkdir(filepath.Dir(object), 0o700), os.WriteFile(object, []byte("token"), 0o600),
-		os.WriteFile(filepath.Join(store.Dir(), "copies"), nil, 0o600)); err != nil { // where the folder of the copies should be
+		os.WriteFile(filepath.Join(store.Dir(), "copies"), nil, 0o600)); err != nil { // a file blocks the copies directory
 		t.Fatal(err)
 	}
 	if err := own(); err != nil {

@@ -21,7 +21,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// The token of a node wraps its keys for another one, for which the security officer logs in beside the sessions of the user.
+// To wrap a node's keys for another HSM, the security officer must log in while user sessions are open.
 func TestTrustKeyBesideAnOpenToken(t *testing.T) {
 	testenv.Slow(t)
 	const soPIN = "87654321"
@@ -73,13 +73,13 @@ func TestTrustKeyBesideAnOpenToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, blob := range map[string][]byte{"master": got.Master, "wrap-private": got.WrapPrivate, "wrap-secret": got.WrapSecret} {
-		// Here the other token is this test, so that it can look at what was sent.
+		// The test acts as the receiving HSM so that it can inspect the wrapped key.
 		opened, err := rsa.DecryptOAEP(sha1.New(), rand.Reader, key, blob, nil)
 		if err != nil || len(opened) != 32 {
 			t.Errorf("%s: %d bytes, %v", name, len(opened), err)
 		}
 	}
-	// An object that is not the join key is refused, and the error says so.
+	// An object other than the join key is rejected with a descriptive error.
 	_, err = token.TransferKeys(t.Context(), join, hsm.SHA1, func(_ context.Context, label string) error {
 		return TrustKey(c, label, sha256.Sum256([]byte("another")))
 	})

@@ -17,7 +17,8 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 )
 
-// TestJoinKeepsRecordsWithoutAnIdentity: a data directory with records may be the only copy that somebody has.
+// TestJoinKeepsRecordsWithoutAnIdentity checks that a join preserves existing records in the data directory, which may
+// be the only copy.
 func TestJoinKeepsRecordsWithoutAnIdentity(t *testing.T) {
 	j := &attempt{Config: testConfig(t)}
 	if err := os.MkdirAll(filepath.Join(j.Node.Dir().RaftDir(), "snapshots"), 0o700); err != nil {
@@ -37,7 +38,8 @@ func TestJoinKeepsRecordsWithoutAnIdentity(t *testing.T) {
 	}
 }
 
-// TestJoinWithAWrongClock: a node whose clock is an hour off is told so before anybody approves it, and the same command goes on when it is set.
+// TestJoinWithAWrongClock checks that a clock skew of one hour is reported before the join is approved, and that the
+// same command resumes once the clock is corrected.
 func TestJoinWithAWrongClock(t *testing.T) {
 	off := time.Duration(0)
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

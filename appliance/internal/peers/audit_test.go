@@ -24,7 +24,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestSearchResultFitsIntoAMessage: a node whose log has many long records answers the search of another node all the same.
+// TestSearchResultFitsIntoAMessage checks that a node can respond to a peer's audit search even if its log has many
+// large records.
 func TestSearchResultFitsIntoAMessage(t *testing.T) {
 	testenv.Slow(t)
 	log, err := audit.Open(audit.Config{Dir: t.TempDir(), Node: "node-1", Durability: audit.Relaxed})

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// A node that does not answer, or cannot read its directory, is named: it may have backups that count.
+// A node that is unreachable or cannot read its backup directory must be reported, because it may hold relevant backups.
 func TestUnreadableRemoteBackupsAreReported(t *testing.T) {
 	path := t.TempDir()
 	place, err := backup.NewDirectory(path)

@@ -18,7 +18,7 @@ func memberAt(id, address string, key byte) Member {
 	return Member{ID: id, Address: address, Key: bytes.Repeat([]byte{key}, 32)}
 }
 
-// TestMemberListOutlivesTheProcess: a node that starts finds the others before it has replayed its log.
+// TestMemberListOutlivesTheProcess checks that a restarted node knows its peers before it has replayed the Raft log.
 func TestMemberListOutlivesTheProcess(t *testing.T) {
 	dir := t.TempDir()
 	l, err := OpenMemberList(datadir.Dir(dir))
@@ -44,7 +44,7 @@ func TestMemberListOutlivesTheProcess(t *testing.T) {
 	}
 }
 
-// TestRemovedMembersStayRemoved: what an old member says cannot bring back one that was removed.
+// TestRemovedMembersStayRemoved checks that a stale member list from a peer cannot reinstate a removed member.
 func TestRemovedMembersStayRemoved(t *testing.T) {
 	l, err := OpenMemberList(datadir.Dir(t.TempDir()))
 	if err != nil {
@@ -62,8 +62,8 @@ func TestRemovedMembersStayRemoved(t *testing.T) {
 	}
 }
 
-// TestInvariant04StrangersOfABadMember: a member tells of a node that the cluster never let in, and is removed. The node is no
-// member for anyone whose state is the newest.
+// TestInvariant04StrangersOfABadMember covers a member that advertises an unapproved node and is then removed. Nodes
+// with up-to-date state must not treat the unapproved node as a member.
 func TestInvariant04StrangersOfABadMember(t *testing.T) {
 	l, err := OpenMemberList(datadir.Dir(t.TempDir()))
 	if err != nil {

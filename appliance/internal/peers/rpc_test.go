@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster"
 )
 
-// The names and encodings are what released nodes send and expect.
+// Method names and encodings must stay compatible with released versions.
 func TestWireFormat(t *testing.T) {
 	s := New(Config{Cluster: func() *cluster.Node { return nil }})
 	s.Members().Learn([]Member{{ID: "node_b", Address: "b:8444", Key: []byte{1}}})
@@ -51,7 +51,7 @@ func TestWireFormat(t *testing.T) {
 	}
 }
 
-// recordingNetwork keeps the handler that it is given.
+// recordingNetwork records the handler that is registered with it.
 type recordingNetwork struct {
 	cluster.Network
 	handle func(ctx context.Context, from, method string, request []byte) ([]byte, error)

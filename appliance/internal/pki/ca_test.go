@@ -16,7 +16,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// shiftClock moves the clock of the appliance until the test ends.
+// shiftClock offsets the appliance clock for the rest of the test.
 func shiftClock(t *testing.T, by time.Duration) {
 	t.Helper()
 	before := host.Now
@@ -24,7 +24,7 @@ func shiftClock(t *testing.T, by time.Duration) {
 	t.Cleanup(func() { host.Now = before })
 }
 
-// peerCertificateFor returns what a node shows on its cluster port.
+// peerCertificateFor returns a source for the certificate that a node presents on its cluster port.
 func peerCertificateFor(t *testing.T, ca *issuer, id string, key crypto.Signer, at time.Time) func() (*tls.Certificate, error) {
 	t.Helper()
 	der, err := transport.NodeCertificate(ca.certificate, ca.signer, "cluster_1", id, key.Public(), at)
@@ -45,8 +45,9 @@ func checkChain(t *testing.T, ca, leaf *x509.Certificate, at time.Time) {
 	}
 }
 
-// TestAuthorityRenewsItself: eight years on the CA has a new certificate without a restart. What was issued under either is good under the
-// other, so that nodes and programs with the former one go on until it ends; everybody is told when that is.
+// TestAuthorityRenewsItself checks that the CA certificate is renewed after eight years without a restart. Certificates
+// issued under either CA certificate verify against the other, so nodes and clients can use the previous one until its
+// expiry, which is reported.
 func TestAuthorityRenewsItself(t *testing.T) {
 	m := newTestManager(t)
 	first := m.clusterCA.Load().certificate
@@ -91,7 +92,7 @@ func TestAuthorityRenewsItself(t *testing.T) {
 	}
 }
 
-// TestExpiredAuthorityIsRenewed: a site that was off when its CA ended comes back.
+// TestExpiredAuthorityIsRenewed checks that a site recovers if its CA certificate expired while it was shut down.
 func TestExpiredAuthorityIsRenewed(t *testing.T) {
 	testenv.Slow(t)
 	m := newTestManager(t)
@@ -104,8 +105,9 @@ func TestExpiredAuthorityIsRenewed(t *testing.T) {
 	}
 }
 
-// TestAuthorityOfAFastClock: a cluster was made by a clock that was a year ahead. When the clock has been set, its nodes go on, whether they are
-// started again or not. A clock that is far behind for a moment, as that of a machine without a battery, costs nothing.
+// TestAuthorityOfAFastClock covers a cluster created while the clock was a year ahead. Its nodes must keep working
+// after the clock is corrected, with or without a restart. A clock that is briefly far behind, as on a host without an
+// RTC battery, must do no harm.
 func TestAuthorityOfAFastClock(t *testing.T) {
 	testenv.Slow(t)
 	for name, renew := range map[string]func(*Manager) error{
@@ -130,8 +132,8 @@ func TestAuthorityOfAFastClock(t *testing.T) {
 	}
 }
 
-// TestRenewedByAllNodes: nodes that start in the same second after the end of their CA agree on one certificate, and go on telling of the one
-// that programs have.
+// TestRenewedByAllNodes checks that nodes starting in the same second after the CA certificate expired agree on one new
+// certificate, and keep reporting the one that clients still have.
 func TestRenewedByAllNodes(t *testing.T) {
 	testenv.Slow(t)
 	m := newTestManager(t)
@@ -157,8 +159,8 @@ func TestRenewedByAllNodes(t *testing.T) {
 	}
 }
 
-// TestAuthorityRenewedByAFastClock: the other nodes can use at once what a node made whose clock is ahead, and compare theirs with it for a
-// day. They take none that is not valid yet.
+// TestAuthorityRenewedByAFastClock checks that peers can immediately use a CA certificate renewed by a node whose clock
+// is ahead, and that they compare their own against it for a day. They never adopt a certificate that is not yet valid.
 func TestAuthorityRenewedByAFastClock(t *testing.T) {
 	signer, at := newSigner(t), time.Now().Truncate(time.Second)
 	certificate := func(made time.Time) *x509.Certificate {
@@ -194,8 +196,8 @@ func TestAuthorityRenewedByAFastClock(t *testing.T) {
 	}
 }
 
-// TestNodesTrustBothAuthorities: a node with the renewed certificate and one that does not know of it yet, such as one with the released
-// program, talk to each other in both directions.
+// TestNodesTrustBothAuthorities checks that a node with the renewed CA certificate and a node without it, such as one
+// on the released version, can connect in both directions.
 func TestNodesTrustBothAuthorities(t *testing.T) {
 	signer := newSigner(t)
 	at := time.Now()
@@ -246,8 +248,8 @@ func TestNodesTrustBothAuthorities(t *testing.T) {
 	}
 }
 
-// TestClientsOfAFastClock: what programs were given by a cluster that was made with the clock an hour ahead is good when the clock has been set,
-// and so is the certificate of a node that waits for its first run meanwhile.
+// TestClientsOfAFastClock covers a cluster created while the clock was an hour ahead. The CA certificate given to
+// clients must be valid after the clock is corrected, as must the certificate of a node awaiting initial setup.
 func TestClientsOfAFastClock(t *testing.T) {
 	testenv.Slow(t)
 	shiftClock(t, time.Hour)
@@ -258,7 +260,7 @@ func TestClientsOfAFastClock(t *testing.T) {
 		t.Fatal(err)
 	}
 	shiftClock(t, 0)
-	if err := m.Server().issue(host.Now()); err != nil { // as it does within seconds
+	if err := m.Server().issue(host.Now()); err != nil { // a running node does this within seconds
 		t.Fatal(err)
 	}
 	checkChain(t, ca, m.Server().node.Load().Leaf, host.Now())

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// issueExternal returns a certificate in PEM that a CA of the company has issued for a key.
+// issueExternal returns a PEM certificate for key, issued by an external CA.
 func issueExternal(t *testing.T, key crypto.PublicKey, life time.Duration, change func(*x509.Certificate)) []byte {
 	t.Helper()
 	ca, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -47,7 +47,7 @@ func writeText(t *testing.T, path string, text []byte) {
 	}
 }
 
-// hello is what a client says who means a name and takes P-256.
+// hello returns a ClientHello that requests the server name and supports P-256.
 func hello(name string) *tls.ClientHelloInfo {
 	return &tls.ClientHelloInfo{
 		ServerName: name, SupportedVersions: []uint16{tls.VersionTLS13}, SignatureSchemes: []tls.SignatureScheme{tls.ECDSAWithP256AndSHA256},
@@ -55,7 +55,8 @@ func hello(name string) *tls.ClientHelloInfo {
 	}
 }
 
-// TestExternalCertificateReload changes the files of a certificate under a node that runs: they are taken whole, or not at all.
+// TestExternalCertificateReload replaces the certificate files on a running node and checks that they are reloaded
+// atomically.
 func TestExternalCertificateReload(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {

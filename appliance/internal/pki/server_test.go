@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// flakySigner is a signer in software that can be told to fail.
+// flakySigner is a software signer that can be made to fail.
 type flakySigner struct {
 	crypto.Signer
 	broken atomic.Bool
@@ -42,7 +42,7 @@ func newSigner(t *testing.T) *flakySigner {
 	return &flakySigner{Signer: key}
 }
 
-// serverFixture has issued its first certificates. In a bubble of synctest, run renews them.
+// serverFixture holds server certificates after their initial issuance. Renewal runs inside a synctest bubble.
 type serverFixture struct {
 	*ServerCertificates
 	ca    *flakySigner
@@ -89,7 +89,7 @@ func (r *serverFixture) renew(t *testing.T) {
 	})
 }
 
-// advance lets time pass and everything that is due in it happen.
+// advance moves the fake clock forward by d and waits for the work that becomes due.
 func advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
@@ -163,7 +163,7 @@ func TestCertificatesAreRenewedAtHalfOfTheShorterLife(t *testing.T) {
 	})
 }
 
-// When another CA takes the place of the one before, its certificates are shown within a minute.
+// After the CA is replaced, the server presents certificates from the new CA within a minute.
 func TestCertificatesComeFromTheCAInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newCertificates(t)

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// median and worst report a list of times.
+// report reports the median and maximum of times.
 func report(b *testing.B, name string, times []time.Duration) {
 	b.Helper()
 	if len(times) == 0 {
@@ -38,8 +38,8 @@ func createGrants(b *testing.B, c *realCluster, n int) []string {
 	return names
 }
 
-// BenchmarkFailover kills the leader again and again: write is the time until a write succeeds on a survivor, pause the longest time
-// between two encrypts that succeeded on a survivor, and failed counts encrypts there that did not.
+// BenchmarkFailover repeatedly kills the leader. On the surviving nodes, it measures the time until a write succeeds
+// (write), the longest gap between successful encryptions (pause), and the number of failed encryptions (failed).
 func BenchmarkFailover(b *testing.B) {
 	c := startCluster(b, 3)
 	ctx := context.Background()
@@ -112,7 +112,7 @@ func BenchmarkFailover(b *testing.B) {
 	b.ReportMetric(float64(done), "encrypts")
 }
 
-// BenchmarkRevoke takes rights away while all is well, and while one node is paused.
+// BenchmarkRevoke measures revocation in a healthy cluster and with one node paused.
 func BenchmarkRevoke(b *testing.B) {
 	c := startCluster(b, 3)
 	ctx := context.Background()
@@ -152,7 +152,7 @@ func BenchmarkRevoke(b *testing.B) {
 	report(b, "paused", paused)
 }
 
-// BenchmarkWrites has many clients of all three nodes rotate keys, each its own.
+// BenchmarkWrites measures write throughput with many clients across three nodes, each rotating its own key.
 func BenchmarkWrites(b *testing.B) {
 	const clients, lasts = 96, 20 * time.Second
 	c := startCluster(b, 3)
@@ -184,7 +184,7 @@ func BenchmarkWrites(b *testing.B) {
 	b.ReportMetric(float64(others.Load()), "failed")
 }
 
-// BenchmarkFollowerCost encrypts on a follower and compares the processor time of the leader with that of the follower.
+// BenchmarkFollowerCost encrypts on a follower and compares the CPU time of the leader and the follower.
 func BenchmarkFollowerCost(b *testing.B) {
 	c := startCluster(b, 3)
 	ctx := context.Background()
@@ -217,7 +217,7 @@ func BenchmarkFollowerCost(b *testing.B) {
 	b.ReportMetric(100*float64(idle)/500, "leader-idle-%-of-a-processor")
 }
 
-// cpu returns the processor time of a node, in hundredths of a second: fields 14 and 15 of proc_pid_stat(5).
+// cpu returns a node's CPU time in hundredths of a second, from fields 14 and 15 of proc_pid_stat(5).
 func cpu(b *testing.B, n *Node) int64 {
 	b.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.Process.PID()))

@@ -11,7 +11,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestBudgetOverTheCluster spends the budget of an application on one node and then asks another one, which has heard of it soon.
+// TestBudgetOverTheCluster exhausts an application's decryption budget on one node and checks that another node soon
+// enforces it.
 func TestBudgetOverTheCluster(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -47,7 +48,8 @@ func TestBudgetOverTheCluster(t *testing.T) {
 	if n := spend(c.nodes[0], 0); n != budget {
 		t.Errorf("the first node let %d pass, want %d", n, budget)
 	}
-	// Told after a tenth of a second, or later on a busy machine: alone it would let the whole budget pass.
+	// Usage propagates after 100 ms, or later on a busy host. Without propagation, the second node would allow the full
+	// budget again.
 	n := spend(c.nodes[1], 250*time.Millisecond)
 	t.Logf("beyond the budget the second node let %d pass", n)
 	if n == budget {

@@ -16,17 +16,18 @@ import (
 	"time"
 )
 
-// Caller makes requests to one server and tells what is known of each afterwards. It never sends one twice: a repeated request has two
-// effects, or one outside of the recorded interval. Goroutines may share it.
+// Caller sends requests to one server and reports their outcomes. It never retries, because a retry could take effect
+// twice or outside the recorded interval. It is safe for concurrent use.
 type Caller struct {
-	kept  *http.Client // for POST and PUT, on connections that are kept
-	fresh *http.Client // for GET, each on its own connection: on a kept one net/http repeats it by itself
+	kept  *http.Client // for POST and PUT; reuses connections
+	fresh *http.Client // for GET; no keep-alive, so net/http never retries
 }
 
-// maxResponseBytes is more than any answer to a test has.
+// maxResponseBytes exceeds the size of any response in these tests.
 const maxResponseBytes = 16 << 20
 
-// NewCaller returns a Caller that trusts the given roots, and gives up a request after a time. Nil roots are for servers without TLS.
+// NewCaller returns a Caller that trusts roots and applies timeout to each request. Pass nil roots for a server without
+// TLS.
 func NewCaller(roots *x509.CertPool, timeout time.Duration) *Caller {
 	transport := func(keep bool) *http.Client {
 		return &http.Client{
@@ -41,11 +42,11 @@ func NewCaller(roots *x509.CertPool, timeout time.Duration) *Caller {
 	return &Caller{kept: transport(true), fresh: transport(false)}
 }
 
-// Close ends the connections that are kept.
+// Close closes idle connections.
 func (c *Caller) Close() { c.kept.CloseIdleConnections() }
 
-// Response is what became of a request. Status is 0 when there was no whole answer. Sent reports whether anything of the request may have
-// reached the server.
+// Response is the result of a request. Status is 0 if no complete response arrived. Sent reports whether any part of
+// the request may have reached the server.
 type Response struct {
 	Status int
 	Body   []byte
@@ -53,7 +54,7 @@ type Response struct {
 	Err    error
 }
 
-// Do sends a request. A body that is not nil goes out as JSON; token, if not empty, authenticates.
+// Do sends a request. A non-nil body is encoded as JSON, and a non-empty token is sent as a bearer token.
 func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Response {
 	var reply Response
 	var sent atomic.Bool
@@ -74,7 +75,7 @@ func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Re
 	if err != nil {
 		return Response{Err: err}
 	}
-	r.GetBody = nil // what cannot be read again is not sent again, should anything ever mark it as repeatable
+	r.GetBody = nil // prevents net/http from replaying the request
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -96,8 +97,8 @@ func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Re
 	return reply
 }
 
-// Result says what the client knows. A status of 4xx is a clear no, as is a request that found no connection. Everything else that is not
-// 2xx leaves it open whether the request took effect: a node may answer 503 after it has proposed a change.
+// Result classifies the response. A 4xx status or a failure to connect is a definite rejection. Any other non-2xx
+// result has an unknown outcome, because a node may return 503 after proposing a write.
 func (r Response) Result() Result {
 	switch {
 	case r.Status >= 200 && r.Status < 300:
@@ -109,7 +110,7 @@ func (r Response) Result() Result {
 	}
 }
 
-// detail is the status with the code of a problem document (RFC 9457), or the error, shortened to what tells them apart.
+// detail returns the status and the RFC 9457 problem code, or an abbreviated error.
 func (r Response) detail() string {
 	if r.Status == 0 {
 		switch text := fmt.Sprint(r.Err); {
@@ -130,7 +131,7 @@ func (r Response) detail() string {
 	return fmt.Sprint(r.Status)
 }
 
-// Read decodes the answer of a request that succeeded.
+// Read decodes the body of a successful response.
 func Read[T any](r Response) (out T, err error) {
 	if r.Status < 200 || r.Status >= 300 {
 		return out, fmt.Errorf("clustertest: answer %s: %w", r.detail(), errors.Join(r.Err, errors.New(string(r.Body))))

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Capture is everything that crosses the bridge of a network, from its beginning to its end.
+// Capture records all traffic that crosses the bridge of a Network.
 type Capture struct {
 	fd   int
 	done chan struct{}
@@ -19,26 +19,26 @@ type Capture struct {
 	once sync.Once
 
 	packets int
-	streams map[string]*stream // by addresses, ports and first sequence number: one direction of a TCP connection
-	others  []byte             // frames that are no TCP over IPv4
+	streams map[string]*stream // keyed by addresses, ports and initial sequence number
+	others  []byte             // frames other than TCP over IPv4
 	err     error
 }
 
-// stream is one direction of a TCP connection, put together from its segments however they came.
+// stream is one direction of a TCP connection, reassembled from segments that may arrive out of order.
 type stream struct {
 	first uint32 // sequence number of data[0]
 	data  []byte
 }
 
 const (
-	// captureBuffer is how many bytes of packets the kernel keeps while nobody reads.
+	// captureBuffer is the size in bytes of the kernel's buffer for unread packets.
 	captureBuffer = 64 << 20
-	// mostStream is far above what a join sends: a sequence number beyond it belongs to no stream that is known.
+	// mostStream is far larger than the traffic of a join. A segment beyond this offset belongs to no known stream.
 	mostStream = 256 << 20
 	etherHead  = 14
 )
 
-// NewCapture begins to capture. It ends with Close or with the test.
+// NewCapture starts a capture that runs until Close is called or the test ends.
 func NewCapture(tb testing.TB, n *Network) *Capture {
 	tb.Helper()
 	c := &Capture{fd: -1, done: make(chan struct{}), stop: make(chan struct{}), streams: map[string]*stream{}}
@@ -46,7 +46,7 @@ func NewCapture(tb testing.TB, n *Network) *Capture {
 		if err := n.hub.enter(); err != nil {
 			return err
 		}
-		// All interfaces of the hub. The protocol is in network byte order: packet(7).
+		// Capture on all interfaces of the hub. The protocol is in network byte order; see packet(7).
 		all := binary.NativeEndian.Uint16([]byte{0, unix.ETH_P_ALL})
 		c.fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, int(all))
 		return err
@@ -65,14 +65,14 @@ func NewCapture(tb testing.TB, n *Network) *Capture {
 	return c
 }
 
-// drain is how long packets are taken after the capture was stopped: what came before is in the buffer. Nodes that go on talking would
-// keep it from ever being empty.
+// drain is how long buffered packets are still read after the capture is stopped. A time limit is needed because
+// running nodes keep the buffer from becoming empty.
 const drain = 200 * time.Millisecond
 
-// read takes packets until the capture is stopped, and what came before that.
+// read reads packets until the capture is stopped and then drains the buffer.
 func (c *Capture) read() {
 	defer close(c.done)
-	frame := make([]byte, 256<<10) // above what one segment can have before it is cut for the wire
+	frame := make([]byte, 256<<10) // larger than any packet before segmentation
 	var until time.Time            // set once the capture is stopped
 	for {
 		select {
@@ -100,7 +100,7 @@ func (c *Capture) read() {
 	}
 }
 
-// add puts a frame where it belongs. The same packet comes once for each interface that it crosses.
+// add stores a frame in its stream. Each packet is seen once per interface that it crosses.
 func (c *Capture) add(frame []byte) {
 	if len(frame) < etherHead+20 || binary.BigEndian.Uint16(frame[12:]) != unix.ETH_P_IP || frame[etherHead+9] != unix.IPPROTO_TCP {
 		c.others = append(c.others, frame...)
@@ -144,7 +144,7 @@ func (c *Capture) add(frame []byte) {
 	copy(s.data[at:], payload)
 }
 
-// Close ends the capture. It is an error when the kernel dropped packets because they came too fast.
+// Close stops the capture. It returns an error if the kernel dropped packets.
 func (c *Capture) Close() error {
 	c.once.Do(func() {
 		close(c.stop)
@@ -158,8 +158,8 @@ func (c *Capture) Close() error {
 	return c.err
 }
 
-// unencryptedRecords returns what a stream of TLS 1.3 records shows before its keys are agreed: the hellos and early alerts (RFC 8446 section 5.1).
-// An error when it is none. The last record may be cut off.
+// unencryptedRecords returns the plaintext records of a TLS 1.3 stream: the hellos and early alerts (RFC 8446, section
+// 5.1). It returns an error if b is not a TLS stream. The last record may be truncated.
 func unencryptedRecords(b []byte) (shown []byte, sealed int, err error) {
 	const head, most = 5, 1<<14 + 256
 	for at := 0; at+head <= len(b); {

@@ -23,7 +23,7 @@ func runBriefChaos(t *testing.T, c Cluster, o Options) *Report {
 	return r
 }
 
-// TestChaosPasses takes a service that keeps its promises through every fault.
+// TestChaosPasses checks that a correct service passes the chaos run under every fault.
 func TestChaosPasses(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -50,7 +50,7 @@ func TestChaosPasses(t *testing.T) {
 	}
 }
 
-// TestChaosFindsBugs takes services that break one promise each.
+// TestChaosFindsBugs checks that the chaos run detects services that each violate one guarantee.
 func TestChaosFindsBugs(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -71,7 +71,7 @@ func TestChaosFindsBugs(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.bug, func(t *testing.T) {
 			t.Parallel()
-			// Whether a call meets the bug is a matter of chance, more so on a busy machine.
+			// A run may miss the bug, especially on a busy host, so try several seeds.
 			for seed := range uint64(10) {
 				r := runBriefChaos(t, startToys(t, tt.bug), Options{Seed: seed + 1, Duration: 2 * time.Second, Faults: tt.faults, LeastFaults: 4})
 				if tt.found(r) && r.Err() != nil {

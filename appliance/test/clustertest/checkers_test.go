@@ -14,8 +14,8 @@ import (
 
 const checkTimeout = 10 * time.Second
 
-// parseHistory reads a history in short: "revoke 10-20, encrypt 21-30". A "?" after the interval means that the outcome is unknown, "!" that it was
-// refused, "=3" that the value was 3.
+// parseHistory parses a compact history such as "revoke 10-20, encrypt 21-30". After an interval, "?" marks an unknown
+// outcome, "!" a rejection, and "=3" a value of 3.
 func parseHistory(t *testing.T, text string) []Operation {
 	t.Helper()
 	var ops []Operation
@@ -73,8 +73,8 @@ func TestCheckFence(t *testing.T) {
 		"taken twice, given back once":      {"revoke 10-20, re-grant 22-25, revoke 30-40, encrypt 41-50", 1},
 		"the second one not yet returned":   {"revoke 10-20, re-grant 22-25, revoke 30-60, encrypt 41-50", 0},
 		"a late return of the older revoke": {"revoke 1-20, re-grant 2-3, revoke 5-9, encrypt 10-12", 1},
-		// Leases from LastContact: the node that was cut off hears heartbeats again, and serves from a state machine that has
-		// not caught up; or serves on while it is cut off.
+		// These histories arise if leases are based on LastContact: a partitioned node keeps serving, or receives
+		// heartbeats again and serves before its state machine has caught up.
 		"a follower restarted, not replayed": {"revoke 100-120, encrypt 90-95!, decrypt 121-122, encrypt 123-124, encrypt 300-301!", 2},
 		"a follower cut off serves on":       {"encrypt 1-2, revoke 100-110, encrypt 105-106, encrypt 200-201, encrypt 5000-5001!", 1},
 	}
@@ -95,7 +95,7 @@ func TestCheckFence(t *testing.T) {
 	}
 }
 
-// TestCheckFenceByGrant holds the rights apart: what happens to one says nothing about another.
+// TestCheckFenceByGrant checks that operations on one grant do not affect the verdict for another.
 func TestCheckFenceByGrant(t *testing.T) {
 	ops := parseHistory(t, "revoke 10-20, encrypt 30-40")
 	ops[1].Object = "y"
@@ -107,7 +107,7 @@ func TestCheckFenceByGrant(t *testing.T) {
 	}
 }
 
-// TestFenceScanAgainstModel: scan and model agree about any history.
+// TestFenceScanAgainstModel checks that CheckFence and the porcupine model agree on random histories.
 func TestFenceScanAgainstModel(t *testing.T) {
 	testenv.Slow(t) // rapid runs only 20 cases under -short, too few to be sure of both verdicts
 	verdicts := map[bool]int{}
@@ -171,7 +171,7 @@ func TestCheckVersions(t *testing.T) {
 	}
 }
 
-// TestVersionScanAgainstModel: scan and model agree about any history.
+// TestVersionScanAgainstModel checks that the version scan and the porcupine model agree on random histories.
 func TestVersionScanAgainstModel(t *testing.T) {
 	testenv.Slow(t) // rapid runs only 20 cases under -short, too few to be sure of both verdicts
 	verdicts := map[bool]int{}
@@ -185,7 +185,7 @@ func TestVersionScanAgainstModel(t *testing.T) {
 				Kind:    rapid.SampledFrom([]Kind{Rotate, ReadVersion}).Draw(t, "kind"),
 				Outcome: rapid.SampledFrom([]Outcome{OK, OK, OK, Refused, Unknown}).Draw(t, "outcome"),
 			}
-			// Most histories are nearly right.
+			// Generate mostly valid histories.
 			if op.Kind == Rotate && op.Outcome == OK || op.Outcome == Unknown && rapid.Bool().Draw(t, "happened") && op.Kind == Rotate {
 				version++
 			}

@@ -9,77 +9,82 @@ import (
 	"time"
 )
 
-// Node is one node of a cluster with what can be broken about it. What is nil or empty cannot be broken.
+// Node is a cluster node with its fault injection points. A nil or empty field means that the corresponding faults are
+// unavailable.
 type Node struct {
 	Name     string
 	Process  *Process
 	Network  *Network
 	Host     *Host
-	Disk     *Disk      // that its files are made durable on
-	Small    *SmallDisk // that its files are on
-	TokenDir string     // of its SoftHSM2 token
-	DataDir  string     // that its records are in
+	Disk     *Disk      // intercepts the node's fsync calls
+	Small    *SmallDisk // the file system that holds the node's files
+	TokenDir string     // the SoftHSM2 token directory
+	DataDir  string     // the data directory
 }
 
-// URL is where the node's API answers, empty while it does not.
+// URL returns the node's API URL, or "" while the node is not serving.
 func (n *Node) URL() string { return n.Process.URL() }
 
-// Digest is the state of a node at an index of the log.
+// Digest is a node's state digest at a Raft log index.
 type Digest struct {
 	Node  string
 	Index uint64
 	Sum   string
 }
 
-// Cluster is what the chaos driver needs to know about one.
+// Cluster is the chaos driver's interface to a cluster.
 type Cluster interface {
 	Service
-	// Nodes are those that are broken and used, always in the same order.
+	// Nodes returns the nodes under test, always in the same order.
 	Nodes() []*Node
-	// Leader finds the one that most nodes follow.
+	// Leader returns the node that a majority follows.
 	Leader(ctx context.Context) (*Node, error)
 	// Settle waits until every node is ready.
 	Settle(ctx context.Context) error
-	// Digests asks each node for the digest of its state and the index that it belongs to.
+	// Digests returns each node's state digest and log index.
 	Digests(ctx context.Context) ([]Digest, error)
-	// VerifyAudit verifies the audit logs of all nodes, which may be stopped for it.
+	// VerifyAudit verifies the audit logs of all nodes. It may stop the nodes.
 	VerifyAudit(ctx context.Context) error
 }
 
-// Service is what clients do with a cluster, each through one node. Calls may overlap. The right and key names are the service's own:
-// a right is whatever can be taken away and given back, such as an application's.
+// Service provides the client operations, each sent to one node. Calls may be concurrent. The implementation chooses
+// the names of keys and rights. A right is anything that can be revoked and granted again, such as an application's
+// grant.
 type Service interface {
-	// NewKey makes a key that only Rotate rotates. It has version 1. Its name is also a right that nobody takes away.
+	// NewKey creates a key at version 1 that only Rotate rotates. The returned name also identifies a grant that is
+	// never revoked.
 	NewKey(ctx context.Context, n *Node) (string, error)
-	// Create makes a right of a name, given.
+	// Create creates an active grant with the given name.
 	Create(ctx context.Context, n *Node, name string) Result
-	// Missing returns which of the rights a node does not know.
+	// Missing returns the named grants that do not exist on the node.
 	Missing(ctx context.Context, n *Node, names []string) ([]string, error)
-	// Encrypt and Decrypt use a right. Decrypt answers WrongPlaintext when it brings something else than went in.
+	// Encrypt and Decrypt use a grant. Decrypt reports WrongPlaintext if the result differs from the original plaintext.
 	Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Result)
 	Decrypt(ctx context.Context, n *Node, right string, c Ciphertext) Result
-	// Unreadable returns which of the ciphertexts do not decrypt to what went in, whatever became of the rights that made them.
+	// Unreadable returns the ciphertexts that do not decrypt to their original plaintext, regardless of the current
+	// state of their grants.
 	Unreadable(ctx context.Context, n *Node, list []Ciphertext) ([]Ciphertext, error)
 	Revoke(ctx context.Context, n *Node, right string) Result
 	Grant(ctx context.Context, n *Node, right string) Result
-	// Rotate brings the number of the new version.
+	// Rotate returns the new version number.
 	Rotate(ctx context.Context, n *Node, key string) Result
-	// ReadGrant and ReadVersion bring what holds at some moment of the call. What cannot be read is answered with Refused.
+	// ReadGrant and ReadVersion return a value that was current at some point during the call. A failed read has the
+	// outcome Refused.
 	ReadGrant(ctx context.Context, n *Node, right string) Result
 	ReadVersion(ctx context.Context, n *Node, key string) Result
 }
 
-// Ciphertext is one that was acknowledged.
+// Ciphertext is the result of an acknowledged encryption.
 type Ciphertext struct {
 	Right     string
 	Plaintext []byte
 	Frame     []byte
 }
 
-// WrongPlaintext is the Detail of a decryption that succeeded with something else than went in.
+// WrongPlaintext is the Detail of a decryption that succeeded but returned the wrong plaintext.
 const WrongPlaintext = "wrong plaintext"
 
-// healAll undoes everything that can be done to nodes, and starts those that are down.
+// healAll clears all injected faults and starts any stopped nodes.
 func healAll(ctx context.Context, nodes []*Node) error {
 	var failed []error
 	for _, n := range nodes {
@@ -103,8 +108,8 @@ func healAll(ctx context.Context, nodes []*Node) error {
 	return errors.Join(failed...)
 }
 
-// awaitConvergence waits until all nodes are at one index with one digest. Different digests at one index end it at once: no time makes
-// them equal.
+// awaitConvergence waits until all nodes report the same index and digest. It fails immediately if digests differ at
+// the same index, because they cannot converge.
 func awaitConvergence(ctx context.Context, c Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
@@ -131,7 +136,7 @@ func awaitConvergence(ctx context.Context, c Cluster) error {
 	}
 }
 
-// CheckLost asks each node for every acknowledged ciphertext and every acknowledged right, and returns what is lost.
+// CheckLost checks every acknowledged ciphertext and grant on each node and returns those that were lost.
 func CheckLost(ctx context.Context, c Cluster, ciphertexts []Ciphertext, rights []string) ([]string, error) {
 	var lost []string
 	for _, n := range c.Nodes() {

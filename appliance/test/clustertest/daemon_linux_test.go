@@ -19,7 +19,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// daemonCluster is a cluster of one real node: nothing is replicated, and everything else is what it is in larger ones.
+// daemonCluster is a Cluster that consists of a single real node.
 type daemonCluster struct {
 	*REST
 	node   *Node
@@ -88,7 +88,7 @@ func (c *daemonCluster) Settle(ctx context.Context) error {
 	}
 }
 
-// Digests has nothing to compare on one node.
+// Digests returns a constant, because a single node has no peer to compare with.
 func (c *daemonCluster) Digests(context.Context) ([]Digest, error) {
 	return []Digest{{Node: "n1", Index: 1, Sum: "alone"}}, nil
 }
@@ -104,13 +104,13 @@ func (c *daemonCluster) VerifyAudit(ctx context.Context) error {
 	return errors.Join(err, c.node.Process.Start(ctx))
 }
 
-// How long and with which seed the tests TestChaosOn... run. `make chaos` sets both.
+// These flags set the duration and seed of the TestChaosOn... tests. `make chaos` sets both.
 var (
 	seed    = flag.Uint64("seed", 1, "decides which faults come when; 0 takes another one each time")
 	minutes = flag.Float64("minutes", 5.0/60, "how long faults are injected")
 )
 
-// TestChaosOnARealNode takes the daemon through the faults that a single node can have.
+// TestChaosOnARealNode runs the daemon under every fault that applies to a single node.
 func TestChaosOnARealNode(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

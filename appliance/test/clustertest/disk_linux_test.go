@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk makes what a process writes durable slowly, never, or not at all: it stands between the process, with all of its children, and the
-// calls fsync and fdatasync of the kernel (seccomp user notification, seccomp_unotify(2)). Go programs make system calls
-// themselves, so that no preloaded library would reach them. The zero value lets everything through. Goroutines may share it.
+// Disk delays, blocks or fails the fsync and fdatasync calls of a process and its children. It uses seccomp_unotify(2),
+// because Go programs make system calls directly and bypass preloaded libraries. The zero value injects no faults. Disk
+// is safe for concurrent use.
 type Disk struct {
 	mu      sync.Mutex
 	delay   time.Duration
@@ -26,19 +26,19 @@ type Disk struct {
 	syncs   uint64
 }
 
-// Slow delays each sync by a time, until another method is called.
+// Slow delays each sync until the next call to Slow, Hang, Fail or Heal.
 func (d *Disk) Slow(delay time.Duration) { d.set(delay, 0) }
 
-// Hang lets no sync return until another method is called.
+// Hang blocks all syncs until the next call to Slow, Fail or Heal.
 func (d *Disk) Hang() { d.set(1<<62, 0) }
 
-// Fail lets each sync fail with an error, such as syscall.EIO, without doing it.
+// Fail makes each sync return errno, such as syscall.EIO, without syncing.
 func (d *Disk) Fail(errno syscall.Errno) { d.set(0, errno) }
 
-// Heal lets everything through again.
+// Heal clears the injected fault.
 func (d *Disk) Heal() { d.set(0, 0) }
 
-// Syncs counts the syncs so far.
+// Syncs returns the number of syncs so far.
 func (d *Disk) Syncs() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -55,7 +55,7 @@ func (d *Disk) set(delay time.Duration, fail syscall.Errno) {
 	}
 }
 
-// wait holds one sync as long as the disk is set to, and returns the error it ends with, 0 for none.
+// wait blocks one sync for the configured delay and returns the error to inject, or 0.
 func (d *Disk) wait() syscall.Errno {
 	from := time.Now()
 	d.mu.Lock()
@@ -80,7 +80,7 @@ func (d *Disk) wait() syscall.Errno {
 	}
 }
 
-// Numbers and layouts of linux/seccomp.h.
+// Constants and struct layouts from linux/seccomp.h.
 const (
 	seccompSetModeFilter     = 1
 	seccompNewListener       = 1 << 3
@@ -111,8 +111,8 @@ type seccompResponse struct {
 	flags uint32
 }
 
-// filter puts the disk before the syncs of the calling thread and of what it starts, and returns the descriptor on which they are told.
-// It needs the right to administer the system.
+// filter intercepts the syncs of the calling thread and its descendants, and returns the notification descriptor. It
+// requires CAP_SYS_ADMIN.
 func (d *Disk) filter() (int, error) {
 	program := []unix.SockFilter{
 		{Code: bpfLoadWord, K: seccompDataOffsetOfNr},
@@ -123,7 +123,7 @@ func (d *Disk) filter() (int, error) {
 	}
 	fprog := unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]} // #nosec G115 -- five
 	var errno syscall.Errno
-	// Before Linux 5.19 a signal to the process makes the kernel tell a sync once more: it then takes longer.
+	// Before Linux 5.19, a signal to the process makes the kernel notify the sync again, which extends its delay.
 	for _, flags := range []uintptr{seccompNewListener | seccompWaitKillable, seccompNewListener} {
 		var fd uintptr
 		// #nosec G103 -- the kernel reads the program during the call
@@ -138,7 +138,7 @@ func (d *Disk) filter() (int, error) {
 	return -1, fmt.Errorf("clustertest: put a slow disk before a process: %w: it needs root and Linux 5.5 with seccomp filters", errno)
 }
 
-// serve answers what is told on the descriptor until nothing is left that could tell something, and closes it.
+// serve responds to notifications on fd until no filtered process remains, and then closes fd.
 func (d *Disk) serve(fd int, ended <-chan struct{}) {
 	defer func() { _ = unix.Close(fd) }() // nothing is written to it
 	var pending sync.WaitGroup
@@ -159,7 +159,7 @@ func (d *Disk) serve(fd int, ended <-chan struct{}) {
 		}
 		var told seccompNotif
 		if !seccompIoctl(fd, seccompIoctlRecv, unsafe.Pointer(&told)) { // #nosec G103 -- the kernel fills it during the call
-			continue // whoever asked was killed meanwhile
+			continue // the calling process was killed
 		}
 		pending.Go(func() {
 			answer := seccompResponse{id: told.id, flags: seccompContinue}
@@ -176,13 +176,13 @@ func seccompIoctl(fd int, request uintptr, data unsafe.Pointer) bool {
 	return errno == 0
 }
 
-// SmallDisk is a file system of a fixed size, in memory, that can be filled. What it holds is gone after the test.
+// SmallDisk is a fixed-size in-memory file system for simulating a full disk. Its contents are discarded after the test.
 type SmallDisk struct{ dir string }
 
-// smallDiskSource begins the name of the source of every small disk; the id of the process that mounted it follows.
+// smallDiskSource is the prefix of every SmallDisk's mount source. The PID of the mounting process follows it.
 const smallDiskSource = "cryptoserve-test-"
 
-// NewSmallDisk mounts a file system of so many bytes at a directory, which it makes. Remove takes it away.
+// NewSmallDisk creates dir and mounts a file system of the given size on it. Call Remove to unmount it.
 func NewSmallDisk(dir string, bytes int64) (*SmallDisk, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -206,14 +206,14 @@ func removeStaleDisks() {
 		fields := strings.Fields(line)
 		id, ours := strings.CutPrefix(fields[0], smallDiskSource)
 		if pid, err := strconv.Atoi(id); ours && err == nil && errors.Is(unix.Kill(pid, 0), unix.ESRCH) {
-			_ = unix.Unmount(fields[1], unix.MNT_DETACH) // another test may have been faster
+			_ = unix.Unmount(fields[1], unix.MNT_DETACH) // another test may have unmounted it
 		}
 	}
 }
 
 func (s *SmallDisk) filler() string { return filepath.Join(s.dir, "filler") }
 
-// Fill takes all the space that is left.
+// Fill consumes all free space.
 func (s *SmallDisk) Fill() error {
 	f, err := os.OpenFile(s.filler(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -230,7 +230,7 @@ func (s *SmallDisk) Fill() error {
 	return errors.Join(err, f.Close())
 }
 
-// Free gives the space back.
+// Free releases the space consumed by Fill.
 func (s *SmallDisk) Free() error {
 	err := os.Remove(s.filler())
 	if errors.Is(err, os.ErrNotExist) {
@@ -239,7 +239,7 @@ func (s *SmallDisk) Free() error {
 	return err
 }
 
-// Remove takes the file system away. A process that has files of it open keeps those.
+// Remove unmounts the file system. Files that are still open remain usable.
 func (s *SmallDisk) Remove() error {
 	notAtInterrupt(s.dir)
 	return unix.Unmount(s.dir, unix.MNT_DETACH)

@@ -13,7 +13,7 @@ import (
 // Fault is a kind of fault that the driver injects.
 type Fault string
 
-// The faults. A node that is killed is started again after a while; a paused one goes on; what is cut is joined; and so on.
+// Every fault is temporary: killed nodes are restarted, paused nodes are resumed, and partitions are healed.
 const (
 	KillLeader       Fault = "kill -9 the leader"
 	KillFollower     Fault = "kill -9 a follower"
@@ -36,20 +36,20 @@ const (
 	shortestFlapping       = 200 * time.Millisecond
 )
 
-// AllFaults are all of them, in the order of the report.
+// AllFaults lists every fault in report order.
 var AllFaults = []Fault{
 	KillLeader, KillFollower, KillAll, StopLeader, PauseLeader, PauseFollower, IsolateLeader, IsolateFollower, CutOneWay, CutPair, Flapping,
 	SlowDisk, HungDisk, FullDisk, LostToken, PutBack,
 }
 
-// Injected is a fault that was injected, with the times at which it began to work and was undone, on the clock of the history.
+// Injected records an injected fault with its start and end times on the history's clock.
 type Injected struct {
 	Fault    Fault
 	Nodes    string
 	From, To time.Duration
 }
 
-// Possible says why a fault cannot be injected into a cluster, nil if it can.
+// Possible returns nil if the fault can be injected into nodes, or an error with the reason.
 func (f Fault) Possible(nodes []*Node) error {
 	several := func() error {
 		if len(nodes) < 2 {
@@ -85,16 +85,16 @@ func (f Fault) Possible(nodes []*Node) error {
 	}
 }
 
-// injection is a fault with its place.
+// injection is a fault bound to its target nodes.
 type injection struct {
 	nodes  []*Node
 	inject func() error
 	undo   func(ctx context.Context) error
 }
 
-// place decides where a fault happens. The choice depends on nothing but the numbers drawn and on who leads.
+// place chooses the target nodes of a fault. The choice depends only on rng and the current leader.
 func (f Fault) place(rng *rand.Rand, nodes []*Node, leader *Node) injection {
-	// Always the same number of draws, so that a schedule stays the same whoever leads.
+	// Always draw the same number of values, so that the schedule does not depend on which node is the leader.
 	first, second := rng.IntN(len(nodes)), rng.IntN(max(1, len(nodes)-1))
 	amount := rng.Float64()
 	follower := nodes[first]
@@ -187,7 +187,7 @@ func isolate(n *Node) injection {
 	}
 }
 
-// disk is a fault of a disk. A node may end itself because of it; then its manager has started it again.
+// disk returns the injection for a disk fault. The fault may make the node exit, in which case it is restarted.
 func disk(n *Node, inject func() error) injection {
 	return injection{[]*Node{n}, inject, func(ctx context.Context) error {
 		n.Disk.Heal()
@@ -195,8 +195,8 @@ func disk(n *Node, inject func() error) injection {
 	}}
 }
 
-// rollBack puts a follower's records back to the copy that was made the last time, and has it start while the leader is gone: with a node
-// that is behind it could then elect a leader that lacks what both had confirmed.
+// rollBack restores a follower's Raft data from the previous copy and starts it while the leader is down. Together with
+// a lagging node, the follower could then elect a leader that lacks committed entries.
 func rollBack(follower, leader *Node) injection {
 	both := kill(follower, leader)
 	return injection{both.nodes, func() error {
@@ -209,8 +209,8 @@ func rollBack(follower, leader *Node) injection {
 	}}
 }
 
-// exchange puts the older copy of a node's records in the place of the present ones, which become the copy for the next time. The copies stand
-// beside the node's disk, which has no room for them.
+// exchange swaps a node's Raft data with the older copy, and keeps the current data as the copy for the next rollback.
+// Copies are stored outside the node's disk, which is too small for them.
 func exchange(dir string) error {
 	raft, older, next := filepath.Join(dir, "raft"), dir+".older", dir+".next"
 	if err := os.CopyFS(next, os.DirFS(raft)); err != nil {
@@ -218,7 +218,7 @@ func exchange(dir string) error {
 	}
 	if _, err := os.Stat(older); err == nil {
 		if err := errors.Join(os.RemoveAll(raft), os.CopyFS(raft, os.DirFS(older)), os.RemoveAll(filepath.Join(dir, "raft.mark")), os.RemoveAll(older)); err != nil {
-			return err // without the mark it is as when a whole disk is put back
+			return err // removing the marker simulates restoring the whole disk
 		}
 	}
 	return os.Rename(next, older)
@@ -226,7 +226,7 @@ func exchange(dir string) error {
 
 const away = ".away"
 
-// removeHSM and restoreHSM are the pulling of a token: its files are there under another name.
+// removeHSM and restoreHSM simulate unplugging and reconnecting an HSM by renaming its token directory.
 func removeHSM(dir string) error { return os.Rename(dir, dir+away) }
 
 func restoreHSM(dir string) error {

@@ -9,8 +9,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// StaleUse is a successful use of a right that began after a call had returned that took it away, when no call that gives it back had
-// begun before the use ended.
+// StaleUse is a successful use of a grant that started after a revocation had returned and finished before any re-grant
+// had started.
 type StaleUse struct {
 	Use, Revoke Operation
 }
@@ -19,8 +19,8 @@ func (s StaleUse) String() string {
 	return fmt.Sprintf("%v; it began %v after the return of: %v", s.Use, time.Duration(s.Use.Call-s.Revoke.Return), s.Revoke)
 }
 
-// CheckFence returns all stale uses of a history, in order of their call. Each right is given at the beginning. It agrees with FenceModel
-// about every history, however long.
+// CheckFence returns all stale uses in a history, ordered by call time. Every grant is initially active. The result
+// agrees with FenceModel for histories of any length.
 func CheckFence(ops []Operation) []StaleUse {
 	var found []StaleUse
 	for _, of := range byObject(ops, func(o Operation) bool {
@@ -45,8 +45,8 @@ func CheckFence(ops []Operation) []StaleUse {
 
 func staleUses(uses, revokes, grants []Operation) []StaleUse {
 	var found []StaleUse
-	// Both go forward with the uses: the newest revoke, by its call, of those that returned before the use began, and the newest
-	// return of the re-grants that began before the use ended.
+	// Track two values while scanning the uses: the latest-called revocation that returned before the use started, and
+	// the latest return of the re-grants that started before the use finished.
 	slices.SortFunc(uses, func(a, b Operation) int { return cmp.Compare(a.Call, b.Call) })
 	slices.SortFunc(revokes, func(a, b Operation) int { return cmp.Compare(a.Return, b.Return) })
 	newest, next := -1, 0
@@ -67,22 +67,23 @@ func staleUses(uses, revokes, grants []Operation) []StaleUse {
 	return found
 }
 
-// A mutation of a right is two operations with the same interval: from "requested" on both answers are legal, from "reported" on only
-// the new one. A register would be too strict: while a revoke waits for its fence, two nodes may answer differently.
+// grantStep is a step of FenceModel. Each change to a grant is modeled as two steps with the same interval: after
+// "requested" both the old and the new state are legal, and after "reported" only the new one is. A register would be
+// too strict, because nodes may disagree while a revocation waits for its fence.
 type grantStep struct {
 	kind     Kind
 	reported bool
-	denied   bool // of a use: a node said that there is no right
+	denied   bool // for a use: the node denied access
 }
 
-// grantState is a right with the mutations that were requested and are not reported yet.
+// grantState is the state of a grant, including changes that are requested but not yet reported.
 type grantState struct {
 	given           bool
 	revokes, grants int
 }
 
-// FenceModel is the model of rights for porcupine. A node that does not serve breaks no promise. One that says that there is no right,
-// when it was given and nobody takes it away, does.
+// FenceModel is the porcupine model of grants. An unavailable node does not violate the model. A node that denies an
+// active grant with no revocation in progress does.
 var FenceModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation { return partition(history) },
 	Init:      func() any { return grantState{given: true} },
@@ -125,7 +126,8 @@ var FenceModel = porcupine.Model{
 	},
 }
 
-// partition splits by the object, which is in the metadata: each right and each key is linearisable alone or not at all.
+// partition splits a history by the object in its metadata, because each grant and key can be checked for
+// linearizability independently.
 func partition(history []porcupine.Operation) [][]porcupine.Operation {
 	split := map[any][]porcupine.Operation{}
 	for _, op := range history {
@@ -138,18 +140,18 @@ func partition(history []porcupine.Operation) [][]porcupine.Operation {
 	return parts
 }
 
-// CheckFenceModel checks the same as CheckFence by the model: Ok, Illegal, or Unknown when the time was too short. Of uses it takes those
-// that succeeded.
+// CheckFenceModel checks the same property as CheckFence using FenceModel. It considers only successful uses, and
+// returns Ok, Illegal, or Unknown on timeout.
 func CheckFenceModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(FenceModel, fenceOperations(ops, false), timeout)
 }
 
-// CheckDenialModel checks by the model that no node denies a right that is given.
+// CheckDenialModel uses FenceModel to check that no node denies an active grant.
 func CheckDenialModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(FenceModel, fenceOperations(ops, true), timeout)
 }
 
-// fenceOperations returns the mutations of rights with the uses that succeeded, or with those that were denied.
+// fenceOperations returns the grant changes together with either the successful or the denied uses.
 func fenceOperations(ops []Operation, denied bool) []porcupine.Operation {
 	var history []porcupine.Operation
 	add := func(op Operation, step grantStep) {
@@ -164,16 +166,16 @@ func fenceOperations(ops []Operation, denied bool) []porcupine.Operation {
 		case op.Kind.use() && op.denied() && denied:
 			add(op, grantStep{kind: op.Kind, denied: true})
 		case op.Kind == Revoke && op.Outcome == Unknown && denied:
-			// It may be taken away from now on.
+			// The grant may be revoked from this point on.
 			add(op, grantStep{kind: op.Kind})
 		case op.Kind == Grant && op.Outcome == Unknown:
-			// It may be given from now on, and need never be reported.
+			// The grant may be active from this point on, and may never be reported.
 			add(op, grantStep{kind: op.Kind})
 		case op.Kind == Grant && op.Outcome == OK, op.Kind == Revoke && op.Outcome == OK:
 			add(op, grantStep{kind: op.Kind})
 			add(op, grantStep{kind: op.Kind, reported: true})
 		}
-		// A revoke of unknown outcome forbids no use: it may take effect never.
+		// A revocation with an unknown outcome forbids no use, because it may never take effect.
 	}
 	return history
 }

@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// Kind is what an operation does.
+// Kind is the type of an operation.
 type Kind uint8
 
-// The kinds of operations. Encrypt and Decrypt use a right, Revoke and Grant change it, ReadGrant reads it. Rotate makes the next
-// version of a key, ReadVersion reads its number. Create makes something with a name of its own. Open decrypts what a version of a key
-// has encrypted.
+// Encrypt and Decrypt use a grant, Revoke and Grant change it, and ReadGrant reads it. Rotate creates the next version
+// of a key, and ReadVersion reads the version number. Create creates a uniquely named object. Open decrypts data that
+// was encrypted under a key version.
 const (
 	Encrypt Kind = iota + 1
 	Decrypt
@@ -28,7 +28,7 @@ const (
 	Open
 )
 
-// kinds are all kinds with their names, in the order of the report.
+// kinds holds the name of each Kind, in report order.
 var kinds = []string{
 	Encrypt: "encrypt", Decrypt: "decrypt", Revoke: "revoke", Grant: "re-grant", ReadGrant: "read right", Rotate: "rotate",
 	ReadVersion: "read version", Create: "create", Open: "open",
@@ -41,14 +41,14 @@ func (k Kind) String() string {
 	return kinds[k]
 }
 
-// use reports whether an operation of the kind works only with a right.
+// use reports whether operations of this kind require a grant.
 func (k Kind) use() bool { return k == Encrypt || k == Decrypt }
 
-// Outcome is what a client knows about an operation when its call has returned.
+// Outcome is the result of an operation as observed by the client.
 type Outcome uint8
 
-// The outcomes. What was refused has changed nothing: the request was answered with a clear no, or never reached a node. Of an unknown
-// one the request may take effect at any time after its call, or never.
+// A refused operation had no effect: it was definitely rejected or never reached a node. An operation with an unknown
+// outcome may take effect at any time after its call, or never.
 const (
 	OK Outcome = iota + 1
 	Refused
@@ -68,19 +68,20 @@ func (o Outcome) String() string {
 	}
 }
 
-// never is the return of an operation whose outcome is unknown.
+// never is the return time of an operation with an unknown outcome.
 const never = math.MaxInt64
 
-// Operation is one call of a client, with the times at which it began and ended in nanoseconds of a monotonic clock.
+// Operation is one client call, with its start and end times in nanoseconds on a monotonic clock.
 type Operation struct {
 	Client  int     `json:"client"`
 	Node    string  `json:"node"`
 	Kind    Kind    `json:"kind"`
-	Object  string  `json:"object"` // the right, the key, or the name of what is created
+	Object  string  `json:"object"` // the grant, key or created name
 	Call    int64   `json:"call"`
 	Return  int64   `json:"return"`
 	Outcome Outcome `json:"outcome"`
-	// Value is the version that Rotate made, ReadVersion found or Open needs, and 1 or 0 for a right that ReadGrant found given or taken away.
+	// Value is the key version for Rotate, ReadVersion and Open. For ReadGrant it is 1 if the grant is active and 0 if
+	// it is revoked.
 	Value  uint64 `json:"value,omitempty"`
 	Detail string `json:"detail,omitempty"` // status and problem code
 }
@@ -90,7 +91,8 @@ func (o Operation) String() string {
 		time.Duration(o.Call), time.Duration(o.Return), o.Outcome, o.Value, o.Detail)
 }
 
-// denied reports whether the records of a node were the reason of a refusal: the request was whole, and its sender not too busy.
+// denied reports whether the operation was refused because of the node's state, rather than a malformed request or a
+// rate limit.
 func (o Operation) denied() bool {
 	if o.Outcome != Refused {
 		return false
@@ -103,7 +105,7 @@ func (o Operation) denied() bool {
 	}
 }
 
-// returned is when the operation surely had its effect, if it has one at all.
+// returned returns the time by which the operation has taken effect, if it ever does.
 func (o Operation) returned() int64 {
 	if o.Outcome == Unknown {
 		return never
@@ -111,7 +113,7 @@ func (o Operation) returned() int64 {
 	return o.Return
 }
 
-// History collects the operations of all clients of a run. Goroutines may share it.
+// History collects the operations of all clients in a run. It is safe for concurrent use.
 type History struct {
 	start time.Time
 
@@ -119,13 +121,13 @@ type History struct {
 	ops []Operation
 }
 
-// NewHistory starts the clock of a history.
+// NewHistory returns an empty history whose clock starts now.
 func NewHistory() *History { return &History{start: time.Now()} }
 
-// Now is the time on the history's clock.
+// Now returns the time elapsed since the history started.
 func (h *History) Now() time.Duration { return time.Since(h.start) }
 
-// Result is what a call brought.
+// Result is the result of a call.
 type Result struct {
 	Outcome Outcome
 	Value   uint64
@@ -143,14 +145,14 @@ func (h *History) Do(client int, node string, kind Kind, object string, call fun
 	return a
 }
 
-// Operations returns a copy of what was recorded, in order of return.
+// Operations returns a copy of the recorded operations, ordered by return time.
 func (h *History) Operations() []Operation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return append([]Operation(nil), h.ops...)
 }
 
-// Save writes the history into a file, an operation a line, to be looked at when a check failed.
+// Save writes the history to a file, one operation per line, for debugging a failed check.
 func (h *History) Save(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -168,7 +170,7 @@ func (h *History) Save(path string) error {
 	return err
 }
 
-// byObject splits the operations that are wanted by object.
+// byObject groups the operations that satisfy want by object.
 func byObject(ops []Operation, want func(Operation) bool) map[string][]Operation {
 	split := map[string][]Operation{}
 	for _, op := range ops {

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// interrupts holds what must be undone when the test is interrupted, because its cleanups do not run then. Processes and networks
-// need none of it: the kernel ends them with the test.
+// interrupts holds the cleanup functions to run if the test is interrupted, in which case test cleanups do not run.
+// Processes and networks need no entry, because the kernel removes them when the test exits.
 var interrupts struct {
 	once sync.Once
 	mu   sync.Mutex
@@ -22,7 +22,7 @@ func atInterrupt(name string, undo func()) {
 		signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 		go func() {
 			s := <-signals
-			interrupts.mu.Lock() // for good: the process ends
+			interrupts.mu.Lock() // never unlocked: the process is exiting
 			for _, undo := range interrupts.undo {
 				undo()
 			}
