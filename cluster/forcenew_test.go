@@ -15,17 +15,17 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// configOf is the configuration with which a node of a group was started, for work on its directory.
+// configOf returns n's configuration without its network settings, for offline work on its directory.
 func (g *testCluster) configOf(n *Node) Config {
 	cfg := n.cfg
 	cfg.Network, cfg.Join, cfg.Seeds = nil, false, nil
 	return cfg
 }
 
-// nodeNumber is that of a node in its group.
+// nodeNumber returns n's number in the test cluster.
 func nodeNumber(n *Node) int { return int(n.cfg.NodeID[len(n.cfg.NodeID)-1] - '0') }
 
-// TestRecover: two of three nodes are gone for good, and the third goes on alone. The others cannot come back.
+// TestRecover forces a new cluster from the only survivor of three nodes. The other two must not be able to rejoin.
 func TestRecover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -46,7 +46,7 @@ func TestRecover(t *testing.T) {
 			mustClose(t, n)
 		}
 		mustClose(t, survivor)
-		for range 2 { // and again
+		for range 2 { // Recover can be repeated
 			r, err := Recover(g.configOf(survivor))
 			if err != nil || r.Index == 0 {
 				t.Fatalf("%+v, %v", r, err)
@@ -64,7 +64,7 @@ func TestRecover(t *testing.T) {
 				t.Fatalf("%+v", m)
 			}
 		}
-		// One of the others starts again, with all that it had: it disturbs nobody, and serves nothing.
+		// A former member that restarts with its old data must neither disrupt the cluster nor serve requests.
 		back := g.start(nodeNumber(gone[0]), false)
 		time.Sleep(time.Second)
 		if !back.Expired(back.Lease()) || back.isLeader() || !n.isLeader() || len(n.servers()) != 1 {
@@ -105,7 +105,7 @@ func TestRecoverRefuses(t *testing.T) {
 	})
 }
 
-// openAndClose makes the directory of a node that joins.
+// openAndClose creates the data directory of a joining node.
 func openAndClose(cfg Config) error {
 	n, err := newNode(cfg)
 	if err != nil {
@@ -118,7 +118,8 @@ func openAndClose(cfg Config) error {
 	return s.Close()
 }
 
-// TestRecoverInterrupted: it ends between its snapshot and the removal of the entries, and the node starts all the same.
+// TestRecoverInterrupted checks that a node starts even if Recover was interrupted after writing its snapshot but
+// before deleting the log entries.
 func TestRecoverInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 2)
@@ -149,8 +150,8 @@ type undeletable struct{ raft.LogStore }
 
 func (undeletable) DeleteRange(uint64, uint64) error { return errUndeletable }
 
-// TestSnapshotInstall: a follower is away until the leader has only a snapshot of what it missed. It takes that, starts with it,
-// and has a log that goes on behind it.
+// TestSnapshotInstall partitions a follower until the entries that it missed are compacted. The follower must install
+// the leader's snapshot, restart from it and continue its log after it.
 func TestSnapshotInstall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestClusterWith(t, 3, func(c *Config) { c.TrailingLogs = 2 })
@@ -187,7 +188,8 @@ func TestSnapshotInstall(t *testing.T) {
 	})
 }
 
-// TestRestartBehindASnapshot: the process ends after it took a snapshot of the leader and before it stored an entry behind it.
+// TestRestartBehindASnapshot restarts a node that installed a snapshot from the leader but has not yet stored a later
+// entry.
 func TestRestartBehindASnapshot(t *testing.T) {
 	testenv.Slow(t)
 	for name, drop := range map[string]bool{"the old entries are there": false, "the old entries are gone": true} {

@@ -24,7 +24,7 @@ func leasedMessages(n *Node) uint64 {
 	return n.View().Tenant("ten-a").Version(statetest.KeyID("apple", 3)).Leased
 }
 
-// forwardedEntry returns an entry as a member seals it.
+// forwardedEntry returns c encrypted as a member would forward it.
 func forwardedEntry(t testing.TB, n *Node, c command.Command) []byte {
 	t.Helper()
 	data, err := n.fsm.keys.SealCommand(statetest.Encoded(c))
@@ -34,7 +34,7 @@ func forwardedEntry(t testing.TB, n *Node, c command.Command) []byte {
 	return data
 }
 
-// TestForwards: what a leader makes of calls that no honest member would make, or makes twice.
+// TestForwards checks how the leader handles invalid and duplicate forwarded proposals.
 func TestForwards(t *testing.T) {
 	g := newTestCluster(t, 2)
 	leader, follower := g.leader(), g.follower()
@@ -53,7 +53,7 @@ func TestForwards(t *testing.T) {
 		if r.Code != resultOK || r.Outcome.Total != 1 || leasedMessages(leader) != 1 {
 			t.Fatalf("%+v", r)
 		}
-		if now := leader.raft.LastIndex(); now > end+5 { // ticks go on
+		if now := leader.raft.LastIndex(); now > end+5 { // allow for ticks
 			t.Fatalf("the log went from %d to %d", end, now)
 		}
 	})
@@ -142,7 +142,8 @@ func mustMarshal(t testing.TB, v any) []byte {
 	return b
 }
 
-// TestMangledForwards: forwards come twice, late, out of order, and their answers are lost. Each proposal takes effect once.
+// TestMangledForwards duplicates, delays and reorders forwarded proposals and drops their responses. Each proposal must
+// be applied exactly once.
 func TestMangledForwards(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -169,7 +170,7 @@ func TestMangledForwards(t *testing.T) {
 		wait.Wait()
 		g.net.Mangle(0)
 		g.net.DropResponses(nil)
-		time.Sleep(100 * time.Millisecond) // for the late ones
+		time.Sleep(100 * time.Millisecond) // let delayed requests arrive
 		g.assertEqualDigests()
 		if got := leasedMessages(g.leader()); got != writers*each || lost.Load() < 10 {
 			t.Fatalf("%d of %d took effect; %d forwards", got, writers*each, lost.Load())
@@ -177,7 +178,8 @@ func TestMangledForwards(t *testing.T) {
 	})
 }
 
-// TestNoQuorum: what cannot be committed is not known to be, and is said so within the deadline.
+// TestNoQuorum checks that, without a quorum, a proposal fails within its deadline and its outcome is reported as
+// unknown.
 func TestNoQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -215,13 +217,14 @@ func TestNoQuorum(t *testing.T) {
 		g.net.Heal()
 		g.awaitVoters(3)
 		g.assertEqualDigests()
-		if got := leasedMessages(g.leader()); got > 1 { // of the leader's own proposal nobody knows
+		if got := leasedMessages(g.leader()); got > 1 { // the leader's own proposal may have committed
 			t.Fatalf("%d took effect", got)
 		}
 	})
 }
 
-// TestFenceInterrupted: the right is gone for good, but the caller is told that not every node may know.
+// TestFenceInterrupted interrupts the wait after a revocation. The revocation stays committed, but the caller is told
+// that some nodes may not have applied it.
 func TestFenceInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -240,7 +243,7 @@ func TestFenceInterrupted(t *testing.T) {
 	})
 }
 
-// TestSoloNeedsNothing: a cluster of one member writes neither ticks nor outcomes, and its lease has no end.
+// TestSoloNeedsNothing checks that a single-node cluster writes no ticks or outcomes and that its lease never expires.
 func TestSoloNeedsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 1)

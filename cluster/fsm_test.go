@@ -13,9 +13,9 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestEpochIsNeverAheadOfTheView reads as the engine does, the epoch and then the view, while entries are applied: the
-// view must be at least the one that made the epoch. The engine keeps a decision for as long as its epoch stands, so a
-// decision from an older view would keep a right alive that was taken away.
+// TestEpochIsNeverAheadOfTheView reads the epoch and then the view, as the engine does, while entries are applied. The
+// view must be at least as new as the epoch: the engine caches a decision until the epoch changes, so a decision from
+// an older view would preserve a revoked permission.
 func TestEpochIsNeverAheadOfTheView(t *testing.T) {
 	testenv.Slow(t)
 	const rounds = 1000
@@ -39,7 +39,7 @@ func TestEpochIsNeverAheadOfTheView(t *testing.T) {
 		defer close(done)
 		for seen.Load() < rounds {
 			epoch := f.epoch.Load()
-			// Each entry changes rights once, so entry n makes epoch n.
+			// Each entry changes permissions once, so entry n produces epoch n.
 			if applied := f.view.Load().Applied(); applied < epoch {
 				t.Errorf("at epoch %d a reader got the state of entry %d", epoch, applied)
 				epoch = rounds
@@ -52,14 +52,14 @@ func TestEpochIsNeverAheadOfTheView(t *testing.T) {
 			t.Errorf("entry %d: %+v", i+1, out)
 			break
 		}
-		// The reader watches when the next entry is published.
+		// Wait for the reader, so that it is polling when the next entry is published.
 		for seen.Load() <= uint64(i) {
 			runtime.Gosched()
 		}
 	}
 	if epoch := f.epoch.Load(); epoch != rounds {
 		t.Errorf("epoch %d after %d entries", epoch, rounds)
-		f.epoch.Store(rounds) // ends the reader
+		f.epoch.Store(rounds) // stops the reader
 		seen.Store(rounds)
 	}
 	<-done

@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// drawCommand draws a command over few ids, and often about records that a state has, so that many succeed, many conflict and
-// many refer to what others made.
+// drawCommand draws a random command. It uses few IDs and often picks existing records, so that commands frequently
+// succeed, conflict and depend on each other.
 func drawCommand(t *rapid.T, v *state.View) command.Command {
 	d := newCommandGenerator(t, v)
 	switch choose(t, "area", 9) {
@@ -38,7 +38,7 @@ func drawCommand(t *rapid.T, v *state.View) command.Command {
 	}
 }
 
-// ofMembers is about members, mostly some that there are.
+// ofMembers draws a membership command, usually for an existing member.
 func (d *commandGenerator) ofMembers() command.Command {
 	id := d.pick("node", "node-1", statetest.JoinNodeID(1), statetest.JoinNodeID(2))
 	if m := drawRecord(d, "member", d.v.Members()); m != nil {
@@ -62,7 +62,7 @@ func (d *commandGenerator) ofMembers() command.Command {
 	}
 }
 
-// once is one of few proposals, which come again and with other commands.
+// once draws a Once command. It uses few proposal IDs, so that they recur with different commands.
 func (d *commandGenerator) once() command.Command {
 	c := command.Once{ID: [16]byte{d.hash}, After: uint64(choose(d.t, "after", 9))}
 	switch choose(d.t, "once", 3) {
@@ -76,7 +76,7 @@ func (d *commandGenerator) once() command.Command {
 	return c
 }
 
-// ofJoins is about an invitation to join or a request, mostly one that there is.
+// ofJoins draws a command for a join invitation or request, usually an existing one.
 func (d *commandGenerator) ofJoins() command.Command {
 	n := choose(d.t, "join", 4) + 1
 	switch choose(d.t, "join command", 5) {
@@ -104,7 +104,7 @@ func (d *commandGenerator) ofJoins() command.Command {
 	}
 }
 
-// guarded is a command of a user, often of one who is signed in, with his revision.
+// guarded draws a Guarded command, often with a valid session and the user's current revision.
 func (d *commandGenerator) guarded() command.Command {
 	g := command.Guarded{Tenant: d.tenant, User: d.user, Revision: d.revision(), Session: [32]byte(statetest.Fill(32, d.hash)), At: d.from}
 	if s := drawRecord(d, "session", allOf[directory.Session](d.v)); s != nil {
@@ -124,7 +124,7 @@ func (d *commandGenerator) guarded() command.Command {
 	return g
 }
 
-// choose draws a number below n, all about as often. rapid's own generators prefer the lowest.
+// choose draws a roughly uniform number below n. The generators of rapid are biased toward small values.
 func choose(t *rapid.T, label string, n int) int {
 	i := 0
 	for range 6 {
@@ -136,7 +136,7 @@ func choose(t *rapid.T, label string, n int) int {
 	return i % n
 }
 
-// commandGenerator holds what the commands of one draw are about.
+// commandGenerator holds the IDs and values shared by the commands of one draw.
 type commandGenerator struct {
 	v                            *state.View
 	t                            *rapid.T
@@ -170,7 +170,7 @@ func newCommandGenerator(t *rapid.T, v *state.View) *commandGenerator {
 	return d
 }
 
-// drawRecord draws one of the records that there are, nil now and then and when there are none.
+// drawRecord draws one of records. It returns nil occasionally, and always if records is empty.
 func drawRecord[R any](d *commandGenerator, label string, records []*R) *R {
 	if len(records) == 0 || choose(d.t, "any "+label, 4) == 0 {
 		return nil
@@ -178,7 +178,7 @@ func drawRecord[R any](d *commandGenerator, label string, records []*R) *R {
 	return records[choose(d.t, label, len(records))]
 }
 
-// existing makes the draw about a version that there is.
+// existing usually points the generator at an existing key version.
 func (d *commandGenerator) existing() {
 	if k := drawRecord(d, "version", d.v.Tenant(d.tenant).Versions()); k != nil {
 		d.context, d.key = k.Context, k.ID
@@ -188,7 +188,7 @@ func (d *commandGenerator) existing() {
 	}
 }
 
-// next is mostly one more than a number, as rotations and changes need it.
+// next usually returns n+1, as rotations and updates require.
 func (d *commandGenerator) next(n uint32) uint32 {
 	if choose(d.t, "next", 4) == 0 {
 		return uint32(choose(d.t, "number", 4))
@@ -196,7 +196,7 @@ func (d *commandGenerator) next(n uint32) uint32 {
 	return n + 1
 }
 
-// contextVersion is a new version of the context.
+// contextVersion returns a new key version for the context.
 func (d *commandGenerator) contextVersion() keys.Version {
 	n := uint32(0)
 	if c := d.v.Tenant(d.tenant).Context(d.context); c != nil {
@@ -212,7 +212,7 @@ func (d *commandGenerator) number(label string, high int64) int64 {
 	return rapid.Int64Range(0, high).Draw(d.t, label)
 }
 
-// revision is 0 more often than not, as most records are never changed.
+// revision usually returns 0, because most records are never updated.
 func (d *commandGenerator) revision() uint32 { return uint32(max(0, choose(d.t, "revision", 6)-3)) }
 
 func (d *commandGenerator) bool(label string) bool { return rapid.Bool().Draw(d.t, label) }
@@ -391,7 +391,7 @@ func (d *commandGenerator) ofUsers() command.Command {
 	}
 }
 
-// act is a command that can need approval.
+// act draws a command that can require approval.
 func (d *commandGenerator) act() command.Command {
 	switch choose(d.t, "act command", 3) {
 	case 0:
@@ -411,7 +411,7 @@ func (d *commandGenerator) act() command.Command {
 	}
 }
 
-// ofApprovals asks for an act, or is about a request, mostly one that there is.
+// ofApprovals draws an approval command, usually for an existing request.
 func (d *commandGenerator) ofApprovals() command.Command {
 	if a := drawRecord(d, "approval", d.v.Tenant(d.tenant).Approvals()); a != nil {
 		d.approval = a.ID
@@ -430,7 +430,7 @@ func (d *commandGenerator) ofApprovals() command.Command {
 	}
 }
 
-// request asks for the approval of a command where that is an act.
+// request wraps c in an approval request if c can require approval.
 func (d *commandGenerator) request(c command.Command) command.Command {
 	act, owner := state.ApprovalActionOf(c)
 	if act == "" {

@@ -16,16 +16,16 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// Names in a node's directory: see package storage.
+// File names in a node's directory, as defined by package storage.
 const (
 	databaseFile = "raft.db"
 	markFile     = "mark"
 	snapshotsDir = "snapshots"
 )
 
-const testTimeout = 20 * time.Second // for what takes well below a second
+const testTimeout = 20 * time.Second // the operations normally take well under a second
 
-// testClock is what leases are counted on: under testing/synctest the clock of the test, which fence.BootClock does not know.
+// testClock is the lease clock for tests. Unlike fence.BootClock, it follows the fake clock of testing/synctest.
 func testClock() int64 { return time.Now().UnixNano() }
 
 func testConfig(t testing.TB, dir string) Config {
@@ -36,7 +36,7 @@ func testConfig(t testing.TB, dir string) Config {
 	}
 }
 
-// testWriter shows the log when a test fails, and fails it when a name stands in the log.
+// testWriter forwards log output to the test log, and fails the test if the output contains a confidential name.
 type testWriter struct{ t testing.TB }
 
 func (w testWriter) Write(p []byte) (int, error) {
@@ -127,17 +127,17 @@ func databaseBytes(t testing.TB, dir string) []byte {
 	return b
 }
 
-// faultyLogs is a log store below ours in which writes can be made to fail or to hang.
+// faultyLogs wraps the underlying log store so that writes can be made to fail or hang.
 type faultyLogs struct {
 	raft.LogStore
-	store func(next func() error) error // around each write
+	store func(next func() error) error // wraps each write
 }
 
 func (f *faultyLogs) StoreLogs(logs []*raft.Log) error {
 	return f.store(func() error { return f.LogStore.StoreLogs(logs) })
 }
 
-// failingStable fails its writes while it is told to.
+// failingStable is a stable store whose writes fail whenever fail returns an error.
 type failingStable struct {
 	raft.StableStore
 	fail func() error

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// other returns a node that is none of these.
+// other returns a node other than the given ones.
 func (g *testCluster) other(not ...*Node) *Node {
 	g.t.Helper()
 next:
@@ -47,7 +47,7 @@ func (g *testCluster) awaitFailure(n *Node, want error) {
 	}
 }
 
-// stop closes a node and forgets it.
+// stop closes a node and removes it from g.nodes.
 func (g *testCluster) stop(n *Node) {
 	g.t.Helper()
 	mustClose(g.t, n)
@@ -55,14 +55,14 @@ func (g *testCluster) stop(n *Node) {
 	delete(g.nodes, n.cfg.NodeID)
 }
 
-// kill ends a node as kill -9 does, as far as the others can see.
+// kill stops a node abruptly. To its peers this looks like SIGKILL.
 func (g *testCluster) kill(n *Node) {
 	g.net.Port(n.cfg.NodeID).Kill()
 	delete(g.nodes, n.cfg.NodeID)
-	_ = n.raft.Shutdown().Error() // without the hand-over of Close
+	_ = n.raft.Shutdown().Error() // skip the leadership transfer in Close
 }
 
-// TestNodesAgreeOnHealth: a node that lost its token counts as one that failed, whoever is asked.
+// TestNodesAgreeOnHealth checks that every node reports a member whose HSM is unavailable as failed.
 func TestNodesAgreeOnHealth(t *testing.T) {
 	testenv.Slow(t)
 	var lost atomic.Bool
@@ -108,7 +108,7 @@ func TestRemoveFollower(t *testing.T) {
 			t.Fatal("a removed node is a member")
 		}
 		g.stop(gone)
-		// It cannot come back: not with its directory, and not by another record.
+		// The removed node must not be able to rejoin, either by restarting or through a new member record.
 		back := g.start(int(gone.cfg.NodeID[len(gone.cfg.NodeID)-1]-'0'), false)
 		time.Sleep(1500 * time.Millisecond)
 		if !back.Expired(back.Lease()) || back.isLeader() {
@@ -123,7 +123,8 @@ func TestRemoveFollower(t *testing.T) {
 	})
 }
 
-// TestRemovePartitionedNode: a node that is cut off while it is removed learns nothing. Its lease runs out before the answer.
+// TestRemovePartitionedNode removes a node that is partitioned and cannot learn of it. The node's lease must expire
+// before the removal returns.
 func TestRemovePartitionedNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -165,7 +166,7 @@ func TestRemoveLeader(t *testing.T) {
 	})
 }
 
-// TestShrinkToOne: two nodes become one, which then needs no ticks, and two again.
+// TestShrinkToOne shrinks a two-node cluster to a single node, which needs no ticks, and then grows it again.
 func TestShrinkToOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 2)
@@ -183,7 +184,7 @@ func TestShrinkToOne(t *testing.T) {
 		served := true
 		done := make(chan struct{})
 		joined := make(chan struct{})
-		go func() { // it never has to refuse while another one joins
+		go func() { // the lease must stay valid throughout the join
 			defer close(done)
 			for {
 				select {
@@ -206,7 +207,7 @@ func TestShrinkToOne(t *testing.T) {
 	})
 }
 
-// TestReplaceDeadNode: a node dies for good, a new one joins, and the dead one is removed.
+// TestReplaceDeadNode replaces a permanently failed node by adding a new node and removing the old one.
 func TestReplaceDeadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -218,7 +219,7 @@ func TestReplaceDeadNode(t *testing.T) {
 		mustPropose(t, leader, command.RemoveMember{ID: dead.cfg.NodeID, At: 5})
 		g.awaitVoters(3)
 		g.assertEqualDigests()
-		// What follows needs no wait for the dead one any more.
+		// Later revocations must not wait for the removed node.
 		out, err := leader.Propose(testContext(t), command.RevokeRefresh{Tenant: "ten-a", Family: "ref-1"})
 		if err != nil || out.Fenced > fenceLease/2 {
 			t.Fatalf("%+v, %v", out, err)
@@ -226,7 +227,7 @@ func TestReplaceDeadNode(t *testing.T) {
 	})
 }
 
-// TestColdStart: all nodes end and start again. None has a state before one leads.
+// TestColdStart restarts all nodes. No node has a state until a leader is elected.
 func TestColdStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -317,7 +318,7 @@ func TestNodesAndTransfer(t *testing.T) {
 	})
 }
 
-// TestDigestsWhileWriting: digests are of one index, whatever is written meanwhile.
+// TestDigestsWhileWriting checks that all digests are taken at the same index despite concurrent writes.
 func TestDigestsWhileWriting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -341,7 +342,7 @@ func TestDigestsWhileWriting(t *testing.T) {
 	})
 }
 
-// TestDigestsDetectDivergence: a node with another state is seen.
+// TestDigestsDetectDivergence checks that the digests reveal a node whose state has diverged.
 func TestDigestsDetectDivergence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -365,7 +366,7 @@ func TestDigestsDetectDivergence(t *testing.T) {
 	})
 }
 
-// TestCloseTransfersLeadership: a leader that is closed is followed by another at once.
+// TestCloseTransfersLeadership checks that closing the leader transfers leadership immediately.
 func TestCloseTransfersLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -381,7 +382,8 @@ func TestCloseTransfersLeadership(t *testing.T) {
 	})
 }
 
-// TestNoVoteBeforeCaughtUp: a node that cannot follow gets no vote, and one that can gets it after a second.
+// TestNoVoteBeforeCaughtUp checks that a new node stays a non-voter while it cannot replicate, and is promoted only
+// promotionDelay after it can.
 func TestNoVoteBeforeCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestClusterWith(t, 1, func(c *Config) { c.promotionDelay = 0 })
@@ -396,7 +398,7 @@ func TestNoVoteBeforeCaughtUp(t *testing.T) {
 				t.Fatal("it has a vote")
 			}
 		}
-		mustPropose(t, leader, statetest.LeaseOne) // whose quorum is the one node
+		mustPropose(t, leader, statetest.LeaseOne) // the leader alone is a quorum
 		healed := time.Now()
 		g.net.Heal()
 		g.awaitVoters(2)

@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestInvariant04StrangersOfABadMember: a node was told, before it started, of a member that the cluster never let in. It counts
-// only while the node may be behind: whoever told of it may have been removed since.
+// TestInvariant04StrangersOfABadMember seeds nodes with a member that the cluster never admitted. A seed is trusted
+// only while the node may be behind, because the member that supplied it may have been removed since.
 func TestInvariant04StrangersOfABadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stranger := nodeID(9)
@@ -35,8 +35,8 @@ func TestInvariant04StrangersOfABadMember(t *testing.T) {
 	})
 }
 
-// TestInvariant04NoLongerAlone: a right is taken away on a node that is alone when the call begins and not any more when the entry
-// is written. The call waits for the lease of the others.
+// TestInvariant04NoLongerAlone revokes access on a node that leaves solo mode between the start of the call and the log
+// write. The call must wait for the other nodes' leases.
 func TestInvariant04NoLongerAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leader atomic.Pointer[Node]

@@ -50,7 +50,7 @@ func TestSnapshotRestartReplay(t *testing.T) {
 		if err := n.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Millisecond) // snapshots are named after their time
+		time.Sleep(time.Millisecond) // snapshot names include a timestamp
 		if err := n.Snapshot(); err != nil {
 			t.Fatalf("a second snapshot of the same state: %v", err)
 		}
@@ -96,8 +96,8 @@ func TestInvariant10EqualDigests(t *testing.T) {
 	})
 }
 
-// TestAcknowledgedSurvivesKill copies the directory of a running node, as kill -9 leaves it, after each of some
-// acknowledged proposals.
+// TestAcknowledgedSurvivesKill checks that acknowledged writes survive a crash, which it simulates by copying the
+// directory of the running node after each write.
 func TestAcknowledgedSurvivesKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -239,7 +239,7 @@ func TestOpenRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	mustClose(t, mustOpen(t, good)) // after all these the directory is as it was
+	mustClose(t, mustOpen(t, good)) // the failed attempts left the directory intact
 }
 
 func TestUnknownCommandStopsTheNode(t *testing.T) {
@@ -268,7 +268,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		if _, err := n.Propose(testContext(t), statetest.NewTenant("ten-b")); !errors.Is(err, fault.LedgerUnavailable) {
 			t.Fatal(err)
 		}
-		// What Raft still brings is not applied, and no snapshot hides the stop.
+		// Later entries must not be applied, and no snapshot may skip the unknown command.
 		sealed, err := n.fsm.keys.SealCommand(encodeCommand(t, statetest.NewTenant("ten-c")))
 		if err != nil {
 			t.Fatal(err)
@@ -331,7 +331,7 @@ func TestUndecodableEntryStopsTheNode(t *testing.T) {
 	}
 }
 
-// TestWatchdogHungLog: the disk of the log hangs; Raft keeps its leadership and says nothing.
+// TestWatchdogHungLog covers a hung log disk, which Raft does not report and which does not cost it the leadership.
 func TestWatchdogHungLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang := make(chan chan struct{}, 1)
@@ -365,8 +365,8 @@ func TestWatchdogHungLog(t *testing.T) {
 	})
 }
 
-// TestPendingProposalsFailOnShutdown: what waits in Raft's queues when it ends is never answered. A test on a clock of its own fails when somebody
-// goes on waiting.
+// TestPendingProposalsFailOnShutdown checks that proposals fail after shutdown, although Raft never completes the ones
+// in its queues. synctest fails the test if a goroutine stays blocked.
 func TestPendingProposalsFailOnShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestCluster(t, 1).leader()

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// withKeysOnDisk is a node that has imported keys on its disk. Before is a backup from the time without them.
+// withKeysOnDisk returns a node whose imported keys are offloaded to disk, and a backup taken before the import.
 func withKeysOnDisk(t *testing.T) (n *Node, cfg Config, before *bytes.Buffer) {
 	t.Helper()
 	cfg, before = testConfig(t, t.TempDir()), new(bytes.Buffer)
@@ -28,7 +28,7 @@ func withKeysOnDisk(t *testing.T) (n *Node, cfg Config, before *bytes.Buffer) {
 	}
 	importMany(t, n)
 	awaitOffload(t, n)
-	n.sleep(testContext(t), time.Minute) // it has read them all
+	n.sleep(testContext(t), time.Minute) // let the node finish reading the keys
 	return n, cfg, before
 }
 
@@ -39,8 +39,8 @@ func corruptDiskKeys(t *testing.T, cfg Config) {
 	}
 }
 
-// TestUnreadableDiskKeysFailOperations: when a key on the disk cannot be read, a node does not say that there is none. It stops, and neither restores, nor
-// backs up, nor writes a snapshot without the key.
+// TestUnreadableDiskKeysFailOperations checks that an unreadable key on disk is never treated as missing. The node must
+// stop, and must not restore, back up or snapshot without the key.
 func TestUnreadableDiskKeysFailOperations(t *testing.T) {
 	testenv.Slow(t)
 	for name, use := range map[string]func(t *testing.T, n *Node, before *bytes.Buffer) error{
@@ -81,7 +81,8 @@ func TestUnreadableDiskKeysFailOperations(t *testing.T) {
 	}
 }
 
-// TestIndexChoosesNoMasterKey: who has the disk, and not the token, cannot have it sealed under a master key that is not in use.
+// TestIndexChoosesNoMasterKey checks that an attacker with access to the disk but not the HSM cannot edit the index to
+// have the disk encrypted under an inactive master key.
 func TestIndexChoosesNoMasterKey(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -103,7 +104,8 @@ func TestIndexChoosesNoMasterKey(t *testing.T) {
 	})
 }
 
-// TestSnapshotThatCannotBeReadIsDropped: the next start goes by the one before and the log.
+// TestSnapshotThatCannotBeReadIsDropped checks that an unreadable new snapshot is discarded, so that the next start
+// uses the previous snapshot and the log.
 func TestSnapshotThatCannotBeReadIsDropped(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {

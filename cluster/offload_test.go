@@ -21,12 +21,12 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// importedKeys is how many keys importMany brings: 2.4 MB, of which a snapshot has 37 frames.
+// importedKeys is the number of keys that importMany imports. They take 2.4 MB, or 37 snapshot frames.
 const importedKeys = 2 * offloadMinKeys
 
 func importedID(i int) string { return fmt.Sprintf("old-%06d", i) }
 
-// importMany makes a tenant with key pairs.
+// importMany creates a tenant and imports importedKeys keys into it.
 func importMany(t testing.TB, n *Node) {
 	t.Helper()
 	first := statetest.NewLegacy("ten-c", statetest.Orchard, "the-first", 3)
@@ -52,7 +52,7 @@ func nodeWithImportedKeys(t testing.TB, cfg Config) *Node {
 	return n
 }
 
-// awaitOffload waits until nearly all imported keys of a node lie on its disk, and looks for some.
+// awaitOffload waits until nearly all imported keys are offloaded to disk, then looks up a sample of them.
 func awaitOffload(t testing.TB, n *Node) {
 	t.Helper()
 	eventually(t, "imported keys leave the memory", func() bool { return len(n.View().LegacyKeysInMemory()) < 200 })
@@ -67,7 +67,7 @@ func awaitOffload(t testing.TB, n *Node) {
 	}
 }
 
-// diskKeySnapshotDir returns the folder of the snapshot that has the keys.
+// diskKeySnapshotDir returns the directory of the snapshot that holds the offloaded keys.
 func diskKeySnapshotDir(t testing.TB, cfg Config) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(cfg.Dir, "snapshots", "*", "shelf"))
@@ -77,8 +77,8 @@ func diskKeySnapshotDir(t testing.TB, cfg Config) string {
 	return filepath.Dir(found[len(found)-1])
 }
 
-// TestImportedKeysOnDisk: they leave the memory by themselves, and a start does not bring them back, with or without the index that the start
-// before has left.
+// TestImportedKeysOnDisk checks that imported keys are offloaded automatically and stay on disk after a restart, with
+// or without the index from the previous run.
 func TestImportedKeysOnDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -106,7 +106,7 @@ func TestImportedKeysOnDisk(t *testing.T) {
 				t.Fatal("the state is another one after a start")
 			}
 		}
-		// What goes by a command goes from the disk too.
+		// Destroyed keys must also be removed from disk.
 		mustPropose(t, n, command.DestroyLegacy{Tenant: "ten-c", Master: 3, At: 1 << 50, Reason: "over"})
 		if n.View().CountLegacyKeys() != 0 {
 			t.Fatalf("%d keys", n.View().CountLegacyKeys())
@@ -121,7 +121,8 @@ func TestImportedKeysOnDisk(t *testing.T) {
 	})
 }
 
-// TestSmallImportsShareASnapshot: all keys are written again only when many have come, or no more come for a while.
+// TestSmallImportsShareASnapshot checks that the offloaded keys are rewritten only after many new imports, or once
+// imports have paused.
 func TestSmallImportsShareASnapshot(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -150,7 +151,7 @@ func TestSmallImportsShareASnapshot(t *testing.T) {
 	})
 }
 
-// TestNoSnapshotWithoutNeed: keys that were destroyed again are no reason to write one.
+// TestNoSnapshotWithoutNeed checks that imported keys that have since been destroyed do not trigger a snapshot.
 func TestNoSnapshotWithoutNeed(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -176,7 +177,8 @@ func flipIn(path string, at int) error {
 	return os.WriteFile(path, b, 0o600)
 }
 
-// TestInvariant02FlippedByteOfAnImportedKey: a start does not read it, but soon after it the node says which snapshot is damaged, and stops.
+// TestInvariant02FlippedByteOfAnImportedKey corrupts an offloaded key. Startup does not read the key, but the node must
+// soon report the corrupt snapshot and stop.
 func TestInvariant02FlippedByteOfAnImportedKey(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -206,7 +208,7 @@ func TestInvariant02FlippedByteOfAnImportedKey(t *testing.T) {
 	})
 }
 
-// TestBackupOfImportedKeys: a node reads and restores a backup with more of them than it has memory for.
+// TestBackupOfImportedKeys reads and restores a backup with more imported keys than a node keeps in memory.
 func TestBackupOfImportedKeys(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -241,7 +243,7 @@ func TestBackupOfImportedKeys(t *testing.T) {
 	})
 }
 
-// TestImportedKeysOfALeader: a node that is sent a snapshot leaves them there too.
+// TestImportedKeysOfALeader checks that a node that receives a snapshot also leaves the imported keys on disk.
 func TestImportedKeysOfALeader(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -261,7 +263,7 @@ func TestImportedKeysOfALeader(t *testing.T) {
 	})
 }
 
-// TestCloseWhileASnapshotIsWritten: a node does not wait for the end of a large one.
+// TestCloseWhileASnapshotIsWritten checks that closing a node does not wait for a large snapshot to finish.
 func TestCloseWhileASnapshotIsWritten(t *testing.T) {
 	f := testFSM(t)
 	closed := make(chan struct{})
@@ -283,7 +285,8 @@ func TestCloseWhileASnapshotIsWritten(t *testing.T) {
 	}
 }
 
-// TestImportedKeysUnderANewMasterKey: the disk is sealed once more, and so is the index that leads to the keys.
+// TestImportedKeysUnderANewMasterKey checks that re-encrypting the disk under a new master key also covers the index of
+// the offloaded keys.
 func TestImportedKeysUnderANewMasterKey(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {

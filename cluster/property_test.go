@@ -29,8 +29,8 @@ func testFSM(t interface{ Fatal(...any) }) *fsm {
 	return newFSM("node-1", nil, keys)
 }
 
-// TestInvariant10ApplyIsPure applies one random log three times: entry by entry, in one batch, and with a snapshot and a
-// restore in the middle. State and outcomes are the same, and the records obey the rules that outlast any command.
+// TestInvariant10ApplyIsPure applies a random log three ways: entry by entry, as one batch, and with a snapshot and
+// restore midway. The states and outcomes must be identical, and the state invariants must hold.
 func TestInvariant10ApplyIsPure(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -84,7 +84,8 @@ func TestInvariant10ApplyIsPure(t *testing.T) {
 	})
 }
 
-// initialCommands is what every drawn log begins with, so that acts, approvals and guarded commands find what they are about.
+// initialCommands returns the prefix of every random log. It creates the records that approvals and guarded commands
+// refer to.
 func initialCommands() []command.Command {
 	return []command.Command{
 		statetest.NewCluster(), statetest.NewTenant("ten-a"), statetest.NewContext("ten-a", "apple", statetest.KeyID("apple", 0)), statetest.Rotation(2, 1),
@@ -94,7 +95,7 @@ func initialCommands() []command.Command {
 	}
 }
 
-// applyOne applies a command as a log entry brings it.
+// applyOne encodes, decodes and applies a command, as for a log entry.
 func applyOne(t *rapid.T, db *memdb.MemDB, index uint64, c command.Command) command.Outcome {
 	decoded, err := command.Decode(statetest.Encoded(c))
 	if err != nil {
@@ -130,7 +131,7 @@ type nopCloser struct{ *bytes.Buffer }
 
 func (nopCloser) Close() error { return nil }
 
-// checkOwners: a tenant that has had an enabled owner has one until it is deleted.
+// checkOwners checks that a tenant that has had an enabled owner keeps one until it is deleted.
 func checkOwners(t *rapid.T, v *state.View, owned map[string]bool) {
 	for _, id := range []string{"ten-a", "ten-b", "ten-c"} {
 		tenant := v.Tenant(id)
@@ -144,7 +145,7 @@ func checkOwners(t *rapid.T, v *state.View, owned map[string]bool) {
 	}
 }
 
-// checkRules looks at what is true of every state.
+// checkRules checks the invariants that hold in every state.
 func checkRules(t *rapid.T, v *state.View) {
 	for _, id := range []string{"ten-a", "ten-b", "ten-c"} {
 		tenant := v.Tenant(id)
@@ -194,7 +195,8 @@ func allOf[R any](v *state.View) []*R {
 	return found
 }
 
-// checkMembers: a cluster that has members has an active one, two of which never share an address, and each knows what is written.
+// checkMembers checks that a cluster with members has an active one, and that active members have distinct addresses
+// and support the cluster protocol version.
 func checkMembers(t *rapid.T, v *state.View) {
 	active, addresses := 0, map[string]bool{}
 	for _, m := range v.Members() {
@@ -214,7 +216,7 @@ func checkMembers(t *rapid.T, v *state.View) {
 	}
 }
 
-// checkBelongs: no record outlasts its tenant, but the number of a master key.
+// checkBelongs checks that a record that names a tenant does not outlive that tenant.
 func checkBelongs(t *rapid.T, v *state.View, record any) {
 	field := reflect.ValueOf(record).Elem().FieldByName("Tenant")
 	if !field.IsValid() || field.String() == "" {
@@ -225,7 +227,8 @@ func checkBelongs(t *rapid.T, v *state.View, record any) {
 	}
 }
 
-// checkOwner: at most one version of a context, or of a key, is active, and it is the one that it names.
+// checkOwner checks that a context or named key has count versions, and that only the version that it references can be
+// active.
 func checkOwner(t *rapid.T, name, active string, count uint32, versions []*keys.Version) {
 	named := false
 	for _, k := range versions {

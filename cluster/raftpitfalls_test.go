@@ -20,7 +20,8 @@ import (
 	"cryptoserve/cluster/storage"
 )
 
-// TestUnsafeRaftCallsAreNotUsed: nothing in this package calls what says nothing certain about freshness, nor what loses the membership.
+// TestUnsafeRaftCallsAreNotUsed checks that the package avoids the Raft APIs that do not guarantee freshness or that
+// lose the membership.
 func TestUnsafeRaftCallsAreNotUsed(t *testing.T) {
 	closed := map[string]string{
 		"VerifyLeader":           "it counts answers to requests from before the call, and nodes without a vote",
@@ -54,7 +55,8 @@ func TestUnsafeRaftCallsAreNotUsed(t *testing.T) {
 	}
 }
 
-// TestLeaseDoesNotRelyOnLastContact: a follower whose log store hangs hears the leader all the time, and its lease runs out.
+// TestLeaseDoesNotRelyOnLastContact checks that the lease of a follower with a hung log store expires although
+// heartbeats keep arriving.
 func TestLeaseDoesNotRelyOnLastContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hang atomic.Pointer[string]
@@ -71,7 +73,7 @@ func TestLeaseDoesNotRelyOnLastContact(t *testing.T) {
 	})
 }
 
-// withHangingLog has the log store of one node hang while its id stands in hang.
+// withHangingLog makes a node's log writes block while hang points to its ID.
 func withHangingLog(id string, hang *atomic.Pointer[string], release <-chan struct{}) func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore) {
 	return func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
 		return &faultyLogs{l, func(next func() error) error {
@@ -87,7 +89,8 @@ func withHangingLog(id string, hang *atomic.Pointer[string], release <-chan stru
 	}
 }
 
-// TestWatchdogHangingDisk: the disk of the leader hangs. It would go on with its heartbeats; it stops, and another one leads.
+// TestWatchdogHangingDisk checks that a leader with a hung disk stops, so that another node is elected. Otherwise it
+// would keep sending heartbeats.
 func TestWatchdogHangingDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hang atomic.Pointer[string]
@@ -113,7 +116,7 @@ func TestWatchdogHangingDisk(t *testing.T) {
 	})
 }
 
-// awaitFailureWith waits until a node has stopped for a reason.
+// awaitFailureWith waits until the node stops with an error that contains why.
 func (g *testCluster) awaitFailureWith(n *Node, why string) {
 	g.t.Helper()
 	select {
@@ -128,8 +131,8 @@ func (g *testCluster) awaitFailureWith(n *Node, why string) {
 
 func yes() bool { return true }
 
-// TestLeaderWaitsForALateFollower: one node cannot store anything, and the other one takes seconds, as after a start. The leader goes on.
-// When it stopped, the next one would do so too, in turns.
+// TestLeaderWaitsForALateFollower checks that the leader keeps running when one follower cannot write and the other
+// takes seconds, as after a restart. Otherwise each new leader would stop in turn.
 func TestLeaderWaitsForALateFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full, late atomic.Pointer[string]
@@ -166,7 +169,8 @@ func TestLeaderWaitsForALateFollower(t *testing.T) {
 	})
 }
 
-// TestWatchdogToleratesSlowFollowers: no leader is stopped for what is not its disk: a lost quorum, and a cluster of one.
+// TestWatchdogToleratesSlowFollowers checks that the watchdog does not stop a leader after quorum loss or in a
+// single-node cluster.
 func TestWatchdogToleratesSlowFollowers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -193,7 +197,7 @@ func TestWatchdogToleratesSlowFollowers(t *testing.T) {
 	})
 }
 
-// TestWatchdogStuckTransfer: Raft refuses every entry of a leader because a transfer is said to be in progress.
+// TestWatchdogStuckTransfer covers a leadership transfer that never ends, during which Raft rejects every entry.
 func TestWatchdogStuckTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leads atomic.Bool
@@ -218,11 +222,11 @@ func TestWatchdogStuckTransfer(t *testing.T) {
 		for ms := int64(20000); ms <= 20900; ms += 100 { // another transfer
 			at(ms)
 		}
-		w.watch()(errors.New("another error")) // which ends it
+		w.watch()(errors.New("another error")) // resets the transfer timer
 		for ms := int64(21000); ms <= 21900; ms += 100 {
 			at(ms)
 		}
-		at(30000) // and a third, long after
+		at(30000) // a third transfer, much later
 		leads.Store(false)
 		for ms := int64(30000); ms <= 32000; ms += 100 {
 			at(ms)
@@ -238,13 +242,13 @@ func TestWatchdogStuckTransfer(t *testing.T) {
 	})
 }
 
-// TestWatchdogPausedProcess: after a pause of the process its timers are over. That is no reason to stop.
+// TestWatchdogPausedProcess checks that a timer that expired while the process was paused does not stop the node.
 func TestWatchdogPausedProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		barked := make(chan struct{}, 1)
 		w := newWatchdog(40*time.Millisecond, yes, yes, func() { barked <- struct{}{} })
 		stop := w.watch()
-		time.Sleep(44 * time.Millisecond) // the first timer is over, the entry is committed right after
+		time.Sleep(44 * time.Millisecond) // the first timer expires just before the commit
 		stop(nil)
 		select {
 		case <-barked:
@@ -260,7 +264,8 @@ func TestWatchdogPausedProcess(t *testing.T) {
 	})
 }
 
-// TestCloseUnderHeartbeats: a node is closed while heartbeats come. Raft panics when its handler meets a closed store.
+// TestCloseUnderHeartbeats closes nodes while heartbeats arrive. Raft panics if its heartbeat handler uses a closed
+// store.
 func TestCloseUnderHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -274,7 +279,8 @@ func TestCloseUnderHeartbeats(t *testing.T) {
 	})
 }
 
-// TestNetworkTransportIsWrapped: nodes with a network use the wrapper too, with one request in flight.
+// TestNetworkTransportIsWrapped checks that networked nodes also use the transport wrapper, which allows one request in
+// flight.
 func TestNetworkTransportIsWrapped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 2)

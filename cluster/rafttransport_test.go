@@ -28,7 +28,7 @@ func TestNoHeartbeatFastPath(t *testing.T) {
 	receiver, sender := listen(), newRaftTransport(listen(), "leader")
 	fast := make(chan raft.RPC, 1)
 	wrapped := newRaftTransport(receiver, "node")
-	wrapped.SetHeartbeatHandler(func(rpc raft.RPC) { // what NewRaft does
+	wrapped.SetHeartbeatHandler(func(rpc raft.RPC) { // as NewRaft does
 		fast <- rpc
 		rpc.Respond(&raft.AppendEntriesResponse{}, nil)
 	})
@@ -73,7 +73,7 @@ func TestNodeUsesTransportWrapper(t *testing.T) {
 	})
 }
 
-// TestNoPipelinedReplication: a network transport that would pipeline does not when it is wrapped.
+// TestNoPipelinedReplication checks that the wrapper disables pipelining on a transport that supports it.
 func TestNoPipelinedReplication(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

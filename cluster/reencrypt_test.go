@@ -13,7 +13,7 @@ import (
 
 func secondStorageKey() secret.Bytes { return secret.New(bytes.Repeat([]byte{8}, 32)) }
 
-// The disk of a node that has gone on to a later master key opens with that one only, and stays so.
+// Once a node's disk is re-encrypted under a newer master key, only that key may open it.
 func TestReencryptedDiskNeedsItsKey(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	n := mustOpen(t, cfg)
@@ -45,7 +45,8 @@ func TestReencryptedDiskNeedsItsKey(t *testing.T) {
 	}
 }
 
-// A node that joins has only the first master key, and gets snapshots and entries from those that have covered their disks.
+// A joining node has only the first master key, but must be able to receive snapshots and entries from nodes with
+// re-encrypted disks.
 func TestJoinWithoutOuterKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 2)

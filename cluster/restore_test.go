@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// takeBackup returns what a node has now, as a restore reads it.
+// takeBackup backs up the node and returns the parsed backup.
 func takeBackup(t testing.TB, n *Node) *state.Backup {
 	t.Helper()
 	var b bytes.Buffer
@@ -32,8 +32,8 @@ func takeBackup(t testing.TB, n *Node) *state.Backup {
 	return s
 }
 
-// TestRestoreSurvivesRestart: a node has the state of the backup after a restore, writes go on, and the same state is there when it
-// starts again, right after the restore and after more writes.
+// TestRestoreSurvivesRestart checks that a restored node has the backup's state and accepts writes, and that the state
+// survives a restart both before and after further writes.
 func TestRestoreSurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -77,7 +77,7 @@ func TestRestoreSurvivesRestart(t *testing.T) {
 	})
 }
 
-// TestRestoreKeepsDestroyedKeys: what was destroyed since the backup stays destroyed.
+// TestRestoreKeepsDestroyedKeys checks that keys destroyed after the backup stay destroyed.
 func TestRestoreKeepsDestroyedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mustOpen(t, testConfig(t, t.TempDir()))
@@ -96,8 +96,9 @@ func TestRestoreKeepsDestroyedKeys(t *testing.T) {
 	})
 }
 
-// TestRestoreOnAllNodes: a restore reaches all nodes, is refused where none leads, and loses no removal of a member that was
-// acknowledged while it ran. It runs on real time: Restore waits for a lock, and the clock of testing/synctest does not go on for that.
+// TestRestoreOnAllNodes checks that a restore reaches all nodes, is rejected on followers, and preserves member
+// removals acknowledged while it runs. It uses real time because Restore waits for a lock, during which the synctest
+// clock does not advance.
 func TestRestoreOnAllNodes(t *testing.T) {
 	testenv.Slow(t)
 	g := newTestCluster(t, 3)
@@ -111,7 +112,7 @@ func TestRestoreOnAllNodes(t *testing.T) {
 			}
 		}
 	}
-	// Writers go on meanwhile: what is acknowledged after the restore is there, whatever was before it may be gone.
+	// Writes continue during the restore. Those acknowledged after it must survive; earlier ones may be lost.
 	ctx, stop := context.WithTimeout(testContext(t), 20*time.Second)
 	defer stop()
 	var wait sync.WaitGroup
@@ -136,8 +137,8 @@ func TestRestoreOnAllNodes(t *testing.T) {
 	g.assertEqualDigests()
 }
 
-// restoreOnLeader restores a backup and returns the node that did. On a busy machine the leader may lose its place in the middle: then an
-// operator does it again, and so does this.
+// restoreOnLeader restores a backup and returns the node that did so. On a busy host leadership may change midway, in
+// which case it retries, as an operator would.
 func restoreOnLeader(t *testing.T, g *testCluster, s *state.Backup) *Node {
 	t.Helper()
 	for ctx := testContext(t); ; {
@@ -152,7 +153,7 @@ func restoreOnLeader(t *testing.T, g *testCluster, s *state.Backup) *Node {
 	}
 }
 
-// TestRestoreKeepsRemovedMember: a member that was removed after the backup stays removed.
+// TestRestoreKeepsRemovedMember checks that a member removed after the backup stays removed.
 func TestRestoreKeepsRemovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)

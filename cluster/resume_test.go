@@ -15,7 +15,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// seededCluster is a cluster whose nodes know all members at every start, as they do in the appliance.
+// seededCluster returns a cluster whose nodes are seeded with all members at every start, as in the appliance.
 func seededCluster(t *testing.T, size int) *testCluster {
 	g := newTestCluster(t, size)
 	var seeds []directory.Member
@@ -105,7 +105,7 @@ func TestShutdownMarkerExpires(t *testing.T) {
 		g.start(3, false)
 		g.assertBlocked(one, Blockage{})
 
-		one.PlanShutdown() // it has not passed the guard, so this proves nothing
+		one.PlanShutdown() // ignored, because the node has not passed the rollback guard
 		g.crash(one)
 		g.assertBlocked(g.start(1, false), Blockage{})
 	})

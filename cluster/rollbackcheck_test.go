@@ -19,14 +19,14 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// crash ends a node as a power cut does.
+// crash stops a node abruptly, as a power failure would.
 func (g *testCluster) crash(n *Node) {
 	g.t.Helper()
 	g.kill(n)
 	mustClose(g.t, n)
 }
 
-// rollBack puts a node's directory back to a copy.
+// rollBack replaces a node's directory with an earlier copy.
 func (g *testCluster) rollBack(n *Node, copied string) {
 	g.t.Helper()
 	if err := errors.Join(os.RemoveAll(n.cfg.Dir), os.CopyFS(n.cfg.Dir, os.DirFS(copied))); err != nil {
@@ -34,8 +34,8 @@ func (g *testCluster) rollBack(n *Node, copied string) {
 	}
 }
 
-// rollbackScenario has one of three nodes away, puts another one back to an older copy, and starts both while the third is gone. A write was
-// acknowledged since the copy was made.
+// rollbackScenario stops one of three nodes, rolls another back to before an acknowledged write, and starts both while
+// the third node is down.
 func rollbackScenario(t *testing.T, forgetful bool) (g *testCluster, remembers, forgot, away *Node) {
 	g = newTestClusterWith(t, 3, func(c *Config) {
 		c.disableRollbackGuard = forgetful
@@ -55,7 +55,7 @@ func rollbackScenario(t *testing.T, forgetful bool) (g *testCluster, remembers, 
 		ticks, _ := forgot.countTicksAfter(t.Context(), gone, "")
 		return ticks == maxCountedTicks
 	})
-	truncateLog(t, forgot) // its log no longer says who was there
+	truncateLog(t, forgot) // discard the ticks that record which nodes were present
 	g.crash(forgot)
 	copied := copyDir(t, forgot.cfg.Dir)
 	forgot = g.start(nodeNumber(forgot), false)
@@ -67,7 +67,8 @@ func rollbackScenario(t *testing.T, forgetful bool) (g *testCluster, remembers, 
 	return g, remembers, g.start(nodeNumber(forgot), false), g.start(nodeNumber(away), false)
 }
 
-// TestInvariant06ForgottenWrite: a node that was put back elects nobody before a majority that remembers is there.
+// TestInvariant06ForgottenWrite checks that a rolled-back node does not vote until a majority without rollbacks is
+// available.
 func TestInvariant06ForgottenWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, remembers, forgot, away := rollbackScenario(t, false)
@@ -75,7 +76,7 @@ func TestInvariant06ForgottenWrite(t *testing.T) {
 			why := forgot.Status().Voteless
 			return strings.Contains(why, remembers.cfg.NodeID) && !strings.Contains(why, away.cfg.NodeID)
 		})
-		time.Sleep(10 * electionTimeout) // in which they would elect a leader
+		time.Sleep(10 * electionTimeout) // long enough for an election
 		if forgot.leader() != "" || away.leader() != "" || !away.Expired(away.Lease()) {
 			t.Fatal("nodes lead that lack a write")
 		}
@@ -91,7 +92,8 @@ func TestInvariant06ForgottenWrite(t *testing.T) {
 	})
 }
 
-// TestRollbackLosesWriteWithoutGuard shows that the test above finds what it is for, and what becomes of the node that remembers.
+// TestRollbackLosesWriteWithoutGuard checks that the same scenario loses the write when the guard is disabled, and what
+// then happens to the node that still has the write.
 func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, remembers, forgot, _ := rollbackScenario(t, true)
@@ -114,7 +116,7 @@ func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 		}
 		mustClose(t, back)
 		delete(g.nodes, back.cfg.NodeID)
-		alone, err := Recover(g.configOf(back)) // what only it has is there
+		alone, err := Recover(g.configOf(back)) // preserves the write that only this node has
 		if err != nil || alone.Index == 0 {
 			t.Fatal(err)
 		}
@@ -126,7 +128,8 @@ func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 	})
 }
 
-// TestRollbackIsReported: with all others there a node that was put back catches up, and says so.
+// TestRollbackIsReported checks that a rolled-back node catches up and reports the rollback when all its peers are
+// available.
 func TestRollbackIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		outside := t.TempDir()
@@ -156,8 +159,8 @@ func TestRollbackIsReported(t *testing.T) {
 	})
 }
 
-// TestRecoverAfterRollback: a node that was put back goes on alone. It does not wait for those that were removed with that, and is not
-// taken for an older copy again.
+// TestRecoverAfterRollback forces a new cluster from a rolled-back node. The node must not wait for the removed members
+// or be detected as rolled back again.
 func TestRecoverAfterRollback(t *testing.T) {
 	testenv.Slow(t)
 	for name, marks := range map[string]bool{"whole": true, "cut short before the mark": false} {
@@ -175,7 +178,7 @@ func TestRecoverAfterRollback(t *testing.T) {
 				copied := copyDir(t, n.cfg.Dir)
 				n = g.start(2, false)
 				g.awaitReady(n)
-				time.Sleep(5 * time.Second) // in which its log grows by more than what going on alone adds
+				time.Sleep(5 * time.Second) // grow the log by more than Recover adds
 				for _, o := range []*Node{n, g.nodes[nodeID(1)], g.nodes[nodeID(3)]} {
 					g.crash(o)
 				}
@@ -201,7 +204,7 @@ func TestRecoverAfterRollback(t *testing.T) {
 	}
 }
 
-// actAsPreviousVersion has a node answer as the released program does, which does not know the newer questions.
+// actAsPreviousVersion makes a node respond like the previous release, which lacks the newer peer RPCs.
 func actAsPreviousVersion(n *Node) {
 	n.net.Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error) {
 		if method == methodCompareLogs || method == methodNodes {
@@ -211,7 +214,8 @@ func actAsPreviousVersion(n *Node) {
 	})
 }
 
-// TestStartWithOneNodeDown: a node that was away for long catches up with the only other one, also when that has the released program.
+// TestStartWithOneNodeDown checks that a node that was down for a long time catches up from the only available peer,
+// even if that peer runs the previous release.
 func TestStartWithOneNodeDown(t *testing.T) {
 	for name, aged := range map[string]bool{"the same program": false, "the released program": true} {
 		t.Run(name, func(t *testing.T) {
@@ -225,13 +229,13 @@ func TestStartWithOneNodeDown(t *testing.T) {
 					t.Fatalf("%+v", all)
 				}
 				g.crash(n)
-				time.Sleep(5 * time.Second) // in which the others go on
+				time.Sleep(5 * time.Second) // let the other nodes advance
 				for _, o := range g.nodes {
 					if o != n && o != leader {
 						g.crash(o)
 					}
 				}
-				g.net.Delay(20 * time.Millisecond) // so that it takes a while to catch up
+				g.net.Delay(20 * time.Millisecond) // slow down the catch-up
 				n = g.start(nodeNumber(n), false)
 				g.awaitReady(n)
 				mustPropose(t, n, statetest.LeaseOne)
@@ -239,13 +243,13 @@ func TestStartWithOneNodeDown(t *testing.T) {
 					t.Error("a node that was only away says that it was put back")
 				}
 				g.net.Delay(0)
-				time.Sleep(time.Second) // for what is still held
+				time.Sleep(time.Second) // let delayed messages drain
 			})
 		})
 	}
 }
 
-// truncateLog has a node drop the entries that its newest snapshot stands for, as it does when a key is destroyed.
+// truncateLog makes a node snapshot and compact its log, as it does after a key is destroyed.
 func truncateLog(t testing.TB, n *Node) {
 	t.Helper()
 	n.fsm.pendingPurges.Add(1)
@@ -254,8 +258,8 @@ func truncateLog(t testing.TB, n *Node) {
 	}
 }
 
-// TestStartAfterReplacement: while a node is away another one is replaced, and no log tells any more who was there. The node learns of the
-// new one from those that it knows.
+// TestStartAfterReplacement replaces a member and compacts the logs while another node is down. That node must learn of
+// the new member from the peers that it knows.
 func TestStartAfterReplacement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -289,15 +293,15 @@ func TestStartAfterReplacement(t *testing.T) {
 	})
 }
 
-// TestStartWithTruncatedPeerLog: a node was away for long, another one has died, and the log of the third does not say any more who was
-// there. It remembers that, so the two go on.
+// TestStartWithTruncatedPeerLog restarts a node after a long outage when its only live peer has compacted its log. The
+// peer still knows which nodes the discarded ticks named, so the two can form a quorum.
 func TestStartWithTruncatedPeerLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
 		leader, away := g.leader(), g.follower()
 		dead, gone := g.other(leader, away), away.lastPosition().Index
 		g.crash(away)
-		time.Sleep(5 * time.Second) // in which the others go on
+		time.Sleep(5 * time.Second) // let the other nodes advance
 		truncateLog(t, leader)
 		if first, err := leader.storage.Logs().FirstIndex(); err != nil || first <= gone+maxCountedTicks {
 			t.Fatalf("the log begins at %d: %v", first, err)
@@ -315,7 +319,7 @@ func TestStartWithTruncatedPeerLog(t *testing.T) {
 	})
 }
 
-// TestMovedMember: a member that starts says where it is, which counts until its record is of later.
+// TestMovedMember checks that the address that a member announces at startup is used until its member record is newer.
 func TestMovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
@@ -343,7 +347,7 @@ func TestMovedMember(t *testing.T) {
 	})
 }
 
-// TestLearnedMembers: what another node says of members counts until this one has a lease.
+// TestLearnedMembers checks that member information learned from a peer is used only until the node obtains a lease.
 func TestLearnedMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)

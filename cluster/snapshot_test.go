@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// manyTenants is a state whose snapshot has several frames.
+// manyTenants returns a state machine whose snapshot spans several frames.
 func manyTenants(t testing.TB, n int) *fsm {
 	t.Helper()
 	f := testFSM(t)
@@ -40,7 +40,7 @@ func snapshotOf(t testing.TB, f *fsm) []byte {
 	return b.Bytes()
 }
 
-// TestSnapshotContentRefuses restores snapshots that no program of this version writes.
+// TestSnapshotContentRefuses checks that snapshots with content that this version never writes are rejected.
 func TestSnapshotContentRefuses(t *testing.T) {
 	f := testFSM(t)
 	item := func(table uint8, record any) []byte { return mustMarshal(t, []any{table, record}) }
@@ -69,7 +69,7 @@ func TestSnapshotContentRefuses(t *testing.T) {
 	}
 }
 
-// fullSink is a disk that gets full while a snapshot is written.
+// fullSink simulates a disk that fills up while a snapshot is written.
 type fullSink struct {
 	raft.SnapshotSink
 	left      int
@@ -126,7 +126,7 @@ func tablesOf(t testing.TB, v *state.View) []state.TableCount {
 	return r.Tables
 }
 
-// TestSnapshotOfEveryTable: each table travels.
+// TestSnapshotOfEveryTable checks that every table survives a snapshot and restore.
 func TestSnapshotOfEveryTable(t *testing.T) {
 	f := testFSM(t)
 	statetest.MustApply(t, f.db, state.Apply, append(statetest.World(),
@@ -145,7 +145,7 @@ func TestSnapshotOfEveryTable(t *testing.T) {
 			t.Errorf("%s: %d records became %d", table.Name, table.Records, after[i].Records)
 		}
 	}
-	// The indexes are made again: what is found by them, is found after a restart.
+	// The restore must rebuild the indexes.
 	v := restored.view.Load()
 	if v.Invitation(statetest.CodeHash(1, 3)) == nil || v.DeviceByUserCode("CODE-0001") == nil || v.TenantNamed("name of ten-a") == nil ||
 		v.ApplicationByCertificate([32]byte(statetest.Fill(32, 1))) == nil || v.Tenant("ten-a").UserIdentified(statetest.IssuerOne, statetest.SubjectOne) == nil {

@@ -7,39 +7,39 @@ import (
 	"time"
 )
 
-// keys is how many keys the clients of a simulation use and revoke.
+// keys is the number of keys that simulated clients use and revoke.
 const keys = 4
 
-// world is one simulated cluster: an event loop over real time, a network, and a replicated log as Raft provides it. All
-// chance comes from rng, so a seed repeats its run.
+// world is a simulated cluster: an event loop, a network and a Raft-like replicated log. All randomness comes from rng,
+// so a seed determines the run.
 type world struct {
 	rng    *rand.Rand
 	rule   rule
-	now    int64 // real time, nanoseconds
+	now    int64 // true simulated time, in nanoseconds
 	events []event
 	serial uint64
 
 	nodes   []*simNode
-	cut     map[[2]int]bool // one way: from, to
+	cut     map[[2]int]bool // failed one-way links, as {from, to}
 	voters  uint
-	learner uint // receive the log, do not vote
+	learner uint // non-voters that receive the log
 	removed uint
 
 	log       []entry // committed; entry i has index i+1
-	queue     []entry // what the leader has appended and not committed
-	queued    bool    // a commit of it is under way
+	queue     []entry // appended by the leader but not yet committed
+	queued    bool    // a commit of queue is scheduled
 	leader    int     // -1 when there is none
-	quiet     int64   // since when the leader has no majority, 0 if it has
-	truncated uint64  // entries up to here are in snapshots alone
+	quiet     int64   // election deadline after quorum loss; 0 with a quorum
+	truncated uint64  // entries up to this index exist only in snapshots
 
 	history history
-	// reported is the newest entry of each key whose mutation has returned.
+	// reported holds, for each key, the index of the latest mutation that has returned.
 	reported [keys]uint64
-	uses     int // under a lease
-	stale    int // uses that read the state after a mutation had returned and did not see it
+	uses     int // reads served under a lease
+	stale    int // reads that missed a mutation that had already returned
 	refused  int
 	waits    int // mutations that returned
-	slow     int // those that waited for a lease to run out
+	slow     int // mutations that waited for a lease to expire
 	installs int
 }
 
@@ -56,7 +56,7 @@ type entry struct {
 	key   int
 	on    bool
 	node  int
-	done  func(index uint64) // tells the proposer, over the network
+	done  func(index uint64) // notifies the proposer over the network
 }
 
 type kind int
@@ -69,12 +69,12 @@ const (
 	remove
 )
 
-// state is what the log makes of a node: a value, so that a copy is a snapshot.
+// state is a node's replicated state. It is a value type, so a copy serves as a snapshot.
 type state struct {
 	index   uint64
 	on      [keys]bool
 	version [keys]uint64
-	known   uint // every member ever
+	known   uint // all current and former members
 	removed uint
 }
 
@@ -91,7 +91,7 @@ func (s *state) apply(index uint64, e entry) {
 	}
 }
 
-// newWorld returns a cluster of three to five nodes, or of one that takes in others.
+// newWorld returns a cluster of three to five nodes, some of which may join later.
 func newWorld(seed uint64, r rule) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 0xfe2ce)), rule: r, now: int64(time.Hour), cut: map[[2]int]bool{}}
 	n := 3 + w.rng.IntN(3)
@@ -113,7 +113,7 @@ func newWorld(seed uint64, r rule) *world {
 	return w
 }
 
-// run simulates for a while. Clients and faults begin at once and end with it.
+// run simulates clients and faults for the duration d.
 func (w *world) run(d time.Duration) {
 	end := w.now + int64(d)
 	w.every(50*time.Millisecond, w.elect)
@@ -130,10 +130,10 @@ func (w *world) run(d time.Duration) {
 
 func (w *world) pick() *simNode { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
-// between returns a duration from a to b.
+// between returns a random duration in [a, b).
 func (w *world) between(a, b time.Duration) int64 { return int64(a) + w.rng.Int64N(int64(b-a)) }
 
-// step is how long a goroutine takes from one step to the next: it may lose the processor for long between any two.
+// step returns the delay between two steps of a goroutine. It is occasionally long, to simulate descheduling.
 func (w *world) step() int64 {
 	switch p := w.rng.IntN(1000); {
 	case p < 4:
@@ -145,7 +145,7 @@ func (w *world) step() int64 {
 	}
 }
 
-// every runs something again and again, at random distances with the given mean.
+// every calls run repeatedly at random intervals with the given mean.
 func (w *world) every(mean time.Duration, run func()) {
 	var again func()
 	again = func() {
@@ -170,20 +170,20 @@ func (w *world) send(from, to int, receive func()) {
 	}
 	life := w.nodes[to].life
 	w.at(w.now+delay, func() {
-		// A connection does not survive its process.
+		// Messages are dropped if the receiver has restarted.
 		if !w.cut[[2]int{from, to}] && w.nodes[to].life == life {
 			w.nodes[to].do(0, receive)
 		}
 	})
 }
 
-// reaches reports whether two nodes hear each other now.
+// reaches reports whether a and b can currently communicate in both directions.
 func (w *world) reaches(a, b int) bool {
 	x, y := w.nodes[a], w.nodes[b]
 	return x.runs() && y.runs() && !w.cut[[2]int{a, b}] && !w.cut[[2]int{b, a}]
 }
 
-// majority reports whether a node could commit now.
+// majority reports whether the node can currently reach a quorum.
 func (w *world) majority(of int) bool {
 	voters, heard := 0, 0
 	for i := range w.nodes {
@@ -198,8 +198,8 @@ func (w *world) majority(of int) bool {
 	return heard > voters/2
 }
 
-// elect gives the lead to somebody else when the leader has had no majority for a while, and sometimes without reason. What
-// the old leader had appended survives up to some entry.
+// elect chooses a new leader some time after the leader loses quorum, and occasionally at random. A prefix of the old
+// leader's uncommitted entries survives.
 func (w *world) elect() {
 	if w.leader >= 0 && w.voters&(1<<w.leader) != 0 && w.majority(w.leader) {
 		w.quiet = 0
@@ -229,7 +229,7 @@ func (w *world) elect() {
 	leader.do(w.step(), func() { w.commit(leader.i) })
 }
 
-// propose appends an entry at the leader; any other node loses it.
+// propose appends an entry if the node is the leader, and drops it otherwise.
 func (w *world) propose(at int, e entry) {
 	if at != w.leader || !w.nodes[at].runs() {
 		return
@@ -241,7 +241,7 @@ func (w *world) propose(at int, e entry) {
 	}
 }
 
-// commit commits what is queued if the node still leads and has a majority.
+// commit commits the queued entries if the node is still the leader and has a quorum.
 func (w *world) commit(leader int) {
 	if leader != w.leader {
 		return
@@ -272,7 +272,7 @@ func (w *world) commit(leader int) {
 	w.heartbeat()
 }
 
-// heartbeat tells every member the leader and what is committed.
+// heartbeat sends the leader's identity and commit index to every member.
 func (w *world) heartbeat() {
 	if w.leader < 0 || !w.nodes[w.leader].runs() {
 		return
@@ -285,11 +285,11 @@ func (w *world) heartbeat() {
 	}
 }
 
-// fault does something bad, or heals the network, or changes the members.
+// fault injects a random fault, heals the network or changes the membership.
 func (w *world) fault() {
 	n := w.pick()
 	switch w.rng.IntN(14) {
-	case 0, 1, 2: // one node hears nobody, is heard by nobody, or both
+	case 0, 1, 2: // partition one node inbound, outbound or both
 		way := w.rng.IntN(3)
 		for i := range w.nodes {
 			if i == n.i {
@@ -302,7 +302,7 @@ func (w *world) fault() {
 				w.cut[[2]int{i, n.i}] = true
 			}
 		}
-	case 3: // one line
+	case 3: // cut one link
 		w.cut[[2]int{n.i, w.pick().i}] = true
 	case 4, 5, 6:
 		clear(w.cut)
@@ -323,7 +323,7 @@ func (w *world) fault() {
 	}
 }
 
-// grow adds a node that never was a member, or gives a vote to one that was added.
+// grow adds a node that has never been a member, or promotes a non-voter.
 func (w *world) grow() {
 	if w.leader < 0 || !w.nodes[w.leader].runs() {
 		return
@@ -336,7 +336,7 @@ func (w *world) grow() {
 			return
 		case (w.voters|w.removed)&bit == 0:
 			if !w.rule.alone {
-				leader.f.SetSolo(false) // before Raft is asked to add anybody
+				leader.f.SetSolo(false) // must precede the Raft membership change
 			}
 			w.propose(leader.i, entry{kind: add, node: i})
 			return
@@ -344,7 +344,7 @@ func (w *world) grow() {
 	}
 }
 
-// shrink removes a voter that does not lead, as long as two are left.
+// shrink removes a follower, provided that at least two voters remain.
 func (w *world) shrink() {
 	var others []int
 	for i := range w.nodes {
@@ -357,7 +357,7 @@ func (w *world) shrink() {
 	}
 }
 
-// at runs something at a time.
+// at schedules run for time t.
 func (w *world) at(t int64, run func()) {
 	w.serial++
 	e := event{t, w.serial, run}
@@ -397,35 +397,36 @@ func (w *world) pop() event {
 
 func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.serial < o.serial }
 
-// rule is how the simulated nodes keep to the rules; the zero value keeps all of them.
+// rule selects a part of the protocol to break. The zero value follows the protocol.
 type rule struct {
 	name string
-	from uint64 // where to begin among the seeds, for what is seldom found
+	from uint64 // first seed to try, for rare failures
 
-	lastContact      bool // a lease from the last contact with the leader
+	lastContact      bool // leases run from the last contact with the leader
 	noWait           bool // mutations return when committed
-	noLease          bool // mutations wait for the reports of nodes that answer at once, uses ask for no lease
+	noLease          bool // reads do not check the lease
 	skipRemoved      bool // removed nodes are not waited for
 	fromApply        bool // a lease counts from when its tick is applied
 	clockBeforeState bool
-	cachedClock      bool // a reading that some goroutine renews every 10 ms
+	cachedClock      bool // the clock is sampled only every 10 ms
 	stateBeforeLease bool
 	grantEarly       bool // a tick's lease counts before the state is published
 	reportEarly      bool // a node reports an entry before the state is published
-	forgetRestored   bool // an installed snapshot goes unnoticed
-	forgetStart      bool // a started node takes others for long silent
-	keepNonces       bool // they survive a restart
-	alone            bool // a node stays alone when others join
+	forgetRestored   bool // snapshot installs are not reported to the fence
+	forgetStart      bool // a restarted node assumes that its peers' leases have expired
+	keepNonces       bool // nonces survive a restart
+	alone            bool // a node stays in solo mode when others join
 	drift            float64
 }
 
-// clockRate returns how fast a node's clock runs: within half the bound around real time, often at an end of it.
+// clockRate returns a random clock rate that deviates from true time by at most half the drift bound, and often by
+// exactly that much.
 func (w *world) clockRate() float64 {
 	half := max(w.rule.drift, Drift) / 2
 	return 1 + half*math.Max(-1, math.Min(1, 3*(w.rng.Float64()-0.5)))
 }
 
-// ids returns the ids of a set of nodes, but one.
+// ids returns the IDs of the nodes in the bit set members, excluding node but.
 func (w *world) ids(members uint, but int) []string {
 	var names []string
 	for i, n := range w.nodes {

@@ -12,8 +12,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// model is a cluster of three or five nodes that keep a few values, as Raft does, one step after the other. Between any two steps a
-// node may stop, start, freeze, be cut off, or be put back to a copy of its disk that was made at any time before.
+// model is a step-by-step model of a Raft cluster of three or five nodes that stores a few values. Between steps, a
+// node may stop, start, freeze, be partitioned or be rolled back to any earlier copy of its disk.
 type model struct {
 	rng     *rand.Rand
 	guarded bool
@@ -25,17 +25,17 @@ type model struct {
 	rollbacks, noticed, blind int
 }
 
-// disk is what a node keeps, and what a copy has.
+// disk is a node's persistent state.
 type disk struct {
 	term  uint64
-	voted int // for whom in this term; -1 for nobody
+	voted int // the vote in this term, or -1
 	log   []record
 }
 
 type record struct {
 	term  uint64
-	names uint // of a tick: who was there
-	key   int  // of a write, from 1
+	names uint // for a tick, the set of nodes present
+	key   int  // for a write, the key, starting at 1
 	value int
 }
 
@@ -44,7 +44,7 @@ type modelNode struct {
 	id         int
 	copies     []disk
 	down, cut  bool
-	frozen     int64 // until then
+	frozen     int64 // frozen until this step
 	leads      bool
 	guard      Guard
 	rolledBack bool
@@ -75,7 +75,7 @@ func (m *model) reach(a, b *modelNode) bool {
 	return m.up(a) && m.up(b) && (a == b || !a.cut && !b.cut)
 }
 
-// run takes steps of 50 ms.
+// run advances the model by the given number of 50 ms steps.
 func (m *model) run(steps int) {
 	for range steps {
 		m.now++
@@ -98,7 +98,7 @@ func (m *model) run(steps int) {
 	}
 }
 
-// runRollbackCheck is what a node does after its start: package cluster has the same in Node.runRollbackCheck.
+// runRollbackCheck models Node.runRollbackCheck in package cluster, which runs after startup.
 func (m *model) runRollbackCheck(n *modelNode) {
 	voters, comparisons := []string{}, map[string]Comparison{}
 	for _, o := range m.nodes {
@@ -129,7 +129,7 @@ func compare(n, o *modelNode) Comparison {
 	return a
 }
 
-// campaign is an election, with the question before it that keeps terms from growing.
+// campaign runs an election, preceded by a pre-vote that keeps terms from growing.
 func (m *model) campaign(n *modelNode) {
 	if !m.up(n) || n.leads {
 		return
@@ -137,7 +137,7 @@ func (m *model) campaign(n *modelNode) {
 	heard := 0
 	for _, o := range m.nodes {
 		if o.leads && m.reach(n, o) && o.term >= n.term {
-			return // it hears a leader
+			return // a leader is reachable
 		}
 	}
 	term := n.term + 1
@@ -168,7 +168,7 @@ func (m *model) campaign(n *modelNode) {
 	n.leads = true
 }
 
-// lead has a leader write a value, or append a tick and read one behind it.
+// lead makes the leader either write a value, or append a tick and then read a value.
 func (m *model) lead(n *modelNode) {
 	key := 1 + m.rng.IntN(modelKeys)
 	if m.rng.IntN(4) == 0 {
@@ -181,7 +181,7 @@ func (m *model) lead(n *modelNode) {
 
 func (m *model) write(n *modelNode, key, value int) {
 	n.log = append(n.log, record{term: n.term, key: key, value: value})
-	end := int64(math.MaxInt64) // nobody knows how it went
+	end := int64(math.MaxInt64) // outcome unknown
 	if m.replicate(n) {
 		end = m.now*10 + 5
 	}
@@ -208,7 +208,7 @@ func (m *model) read(n *modelNode, key int) {
 	m.operation(key, value, false, m.now*10, m.now*10+5)
 }
 
-// replicate reports whether the whole log of a leader is committed now.
+// replicate replicates the leader's log and reports whether all of it is committed.
 func (m *model) replicate(n *modelNode) bool {
 	stored := 0
 	for _, o := range m.nodes {
@@ -267,8 +267,9 @@ func (m *model) start(n *modelNode) {
 	}
 }
 
-// restore puts a copy back, one node at a time: a majority always remembers. A copy that nobody who lacks what is forgotten can tell from
-// an honest log is counted and left alone: DESIGN.md says which they are.
+// restore rolls a node back to a copy of its disk. Only one node is rolled back at a time, so a majority always has the
+// committed entries. Rollbacks that are undetectable by the nodes that lack the lost entries are counted and skipped;
+// DESIGN.md describes them.
 func (m *model) restore(n *modelNode) {
 	for _, o := range m.nodes {
 		if o.rolledBack || o.guard.Reason(o.end()) != "" {
@@ -302,7 +303,7 @@ func (m *model) operation(key, value int, writes bool, call, end int64) {
 	})
 }
 
-// registers is what clients may see: a value that was written stays until another one is.
+// registers is the porcupine model: each key holds the value last written to it.
 var registers = porcupine.Model{
 	Partition: func(all []porcupine.Operation) [][]porcupine.Operation {
 		parts := map[int][]porcupine.Operation{}
@@ -325,7 +326,8 @@ func (m *model) checkLinearizable() porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(registers, m.history, 5*time.Second)
 }
 
-// TestModel: whatever is put back while others stop, freeze and are cut off, what was acknowledged is never gone.
+// TestModel checks that no acknowledged write is lost when nodes are rolled back while others stop, freeze or are
+// partitioned.
 func TestModel(t *testing.T) {
 	seeds := 250
 	if testing.Short() {
@@ -346,7 +348,7 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestModelWithoutTheGuard: the checker finds what the guard is for.
+// TestModelWithoutTheGuard checks that the model loses writes when the guard is disabled.
 func TestModelWithoutTheGuard(t *testing.T) {
 	for seed := range uint64(1500) {
 		m := newModel(seed, false)
@@ -359,8 +361,8 @@ func TestModelWithoutTheGuard(t *testing.T) {
 	t.Fatal("nothing was lost without the guard")
 }
 
-// rollbackScenario is one of the two that were seen on real nodes: node 2 is off, nodes 0 and 1 go on, node 1 is put back to the older copy, and
-// node 0 is out of the way when node 2 comes back.
+// rollbackScenario reproduces two failures seen on real nodes. Node 2 is down while nodes 0 and 1 commit writes. Node 1
+// is then rolled back, and out makes node 0 unavailable before node 2 returns.
 func rollbackScenario(guarded bool, out func(*modelNode)) *model {
 	m := newModel(0, guarded)
 	m.nodes, m.next = m.nodes[:3], 100
@@ -377,7 +379,7 @@ func rollbackScenario(guarded bool, out func(*modelNode)) *model {
 	three.down = true
 	ticks()
 	older := two.clone()
-	m.write(one, 1, 2) // a key is rotated, an application disabled
+	m.write(one, 1, 2) // stands for a key rotation or a revocation
 	ticks()
 	two.disk = older
 	m.start(two)
