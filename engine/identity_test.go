@@ -17,7 +17,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TestCredentialsStayInTheTenant has the appliance, in one tenant, start credentials for another.
+// TestCredentialsStayInTheTenant checks that the appliance cannot issue credentials for one tenant while acting in
+// another.
 func TestCredentialsStayInTheTenant(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -40,7 +41,7 @@ func TestCredentialsStayInTheTenant(t *testing.T) {
 	}
 }
 
-// TestContextListIsFiltered lists as applications with fewer grants than the tenant has contexts.
+// TestContextListIsFiltered checks that an application lists only the contexts that it has grants for.
 func TestContextListIsFiltered(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -83,8 +84,8 @@ func TestContextListIsFiltered(t *testing.T) {
 	}
 }
 
-// TestReserveIsForAdministrators looks at which records may use what is left of a full disk: those of changes that a user or
-// the appliance was allowed to make, and no others.
+// TestReserveIsForAdministrators checks that on a full disk, only the audit records of authorized writes by a user or
+// the appliance can use the reserved space.
 func TestReserveIsForAdministrators(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -143,7 +144,7 @@ func TestReserveIsForAdministrators(t *testing.T) {
 	}
 }
 
-// TestKeySealIsDestroyed keeps a reference to each key that seals private keys and wants it overwritten after its use.
+// TestKeySealIsDestroyed checks that each key that encrypts private keys is zeroized after use.
 func TestKeySealIsDestroyed(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -172,7 +173,7 @@ func TestKeySealIsDestroyed(t *testing.T) {
 	}
 }
 
-// TestRefreshIsTimedByTheEngine moves the engine's clock past the end of a family.
+// TestRefreshIsTimedByTheEngine checks that refresh token families expire according to the engine's clock.
 func TestRefreshIsTimedByTheEngine(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

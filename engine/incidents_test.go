@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// listed returns the things of a plan's items whose text holds a word.
+// listed returns the objects of the plan items whose text contains word.
 func listed(items []incident.Item, word string) []string {
 	var things []string
 	for _, i := range items {
@@ -26,7 +26,7 @@ func listed(items []incident.Item, word string) []string {
 	return things
 }
 
-// TestPersonIncident looks at the plan, is refused when the world has changed since, and carries out the new one.
+// TestPersonIncident checks that a stale incident plan is rejected and a fresh one is executed.
 func TestPersonIncident(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
@@ -76,7 +76,8 @@ func TestPersonIncident(t *testing.T) {
 	}
 }
 
-// TestApplicationIncident ends the tokens, and with disable everything; only an administrator enables it again then.
+// TestApplicationIncident checks that an incident revokes the application's tokens and optionally disables it. Only an
+// administrator can then re-enable it.
 func TestApplicationIncident(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
@@ -114,7 +115,7 @@ func TestApplicationIncident(t *testing.T) {
 	}
 }
 
-// TestInvariant04RevokedAccessToken: an access token that was revoked, alone or with its family, gives no right any more; others do.
+// An access token that is revoked, alone or with its family, loses access. Other tokens are unaffected.
 func TestInvariant04RevokedAccessToken(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)

@@ -58,7 +58,7 @@ func (g *fakeKeyTransfer) TransferKeys(_ context.Context, joinKey []byte, hash a
 	}, nil
 }
 
-// joinRSA is a join key that the tests share: it takes a while to make one.
+// joinRSA is a join key that the tests share because it is slow to generate.
 var joinRSA = sync.OnceValue(func() *rsa.PrivateKey {
 	key, err := rsa.GenerateKey(rand.Reader, 4096)
 	if err != nil {
@@ -76,7 +76,7 @@ func spki(t testing.TB, public any) []byte {
 	return der
 }
 
-// joiner is a node that wants to join, in its own process so to speak.
+// joiner simulates a node that is joining the cluster.
 type joiner struct {
 	*clusterFixture
 	secret joincode.Secret
@@ -84,7 +84,7 @@ type joiner struct {
 	says   directory.Join
 }
 
-// newJoiner invites a node and makes its keys.
+// newJoiner invites a node and generates its keys.
 func (c *clusterFixture) newJoiner(n int) *joiner {
 	c.t.Helper()
 	_, code, err := c.engine.InviteMember(c.t.Context(), c.operator, 0)
@@ -98,7 +98,7 @@ func (c *clusterFixture) newJoiner(n int) *joiner {
 	}}
 }
 
-// call is one of somebody who has no credential.
+// call returns an unauthenticated call.
 func (j *joiner) call() *usecase.Call {
 	return &usecase.Call{RequestID: "r", Source: "198.51.100.7", Start: time.Now()}
 }
@@ -144,7 +144,7 @@ func (j *joiner) approve(id string) {
 	}
 }
 
-// TestJoin is the whole way of a node into the cluster, with what the audit log says of it.
+// TestJoin runs a complete join and checks its audit records.
 func TestJoin(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -153,7 +153,7 @@ func TestJoin(t *testing.T) {
 	if made.State != directory.JoinWaiting || made.ExpiresAt-made.CreatedAt != fleet.JoinLifetime.Milliseconds() {
 		t.Fatalf("%+v", made)
 	}
-	again, err := j.request() // its answer got lost
+	again, err := j.request() // retry after a lost response
 	if err != nil || again.ID != made.ID {
 		t.Fatalf("%+v, %v", again, err)
 	}
@@ -193,14 +193,14 @@ func TestJoin(t *testing.T) {
 	if err != nil || answer.Join.State != directory.JoinDone || answer.Join.Transfer != nil || len(answer.Members) != 2 {
 		t.Fatalf("%+v, %v", answer, err)
 	}
-	// The same proof once more changes nothing.
+	// Resubmitting the same proof is a no-op.
 	writes := c.store.writes.Load()
 	if err := j.complete(made.ID, nil); err != nil || c.store.writes.Load() != writes {
 		t.Fatalf("%v, %d writes", err, c.store.writes.Load()-writes)
 	}
 }
 
-// TestRequestJoinRefuses: all that is wrong with a code has one answer, and a request is the node's own or none.
+// All invalid join codes produce the same error, and a request must be signed by the joining node.
 func TestRequestJoinRefuses(t *testing.T) {
 	c := newClusterFixture(t)
 	used, over := c.newJoiner(3), c.newJoiner(4)
@@ -238,7 +238,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := c.newJoiner(5)
-			c.clock.Add(int64(time.Minute)) // the address may go on
+			c.clock.Add(int64(time.Minute)) // let the address's rate limit recover
 			in := &fleet.JoinRequest{}
 			test.change(j)
 			in.Join = j.says
@@ -255,7 +255,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	c.clock.Add(int64(2 * time.Hour))
 	wrong := c.newJoiner(6)
 	wrong.says.Hash = [32]byte{1}
-	used.says.Node = "node_8" // another node with a code that was used
+	used.says.Node = "node_8" // another node reuses the code
 	var answers []string
 	for _, j := range []*joiner{wrong, used, over} {
 		c.clock.Add(int64(time.Hour / 10))
@@ -266,7 +266,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	if answers[0] != answers[1] || answers[1] != answers[2] {
 		t.Errorf("the answers differ: %q", answers)
 	}
-	// Who guesses has to wait.
+	// Guessing codes triggers a backoff.
 	for range 30 {
 		if _, err = wrong.request(); fault.Of(err) == fault.RateLimited {
 			break
@@ -275,7 +275,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	if fault.Of(err) != fault.RateLimited || fault.RetryAfterOf(err) == 0 {
 		t.Errorf("guesses are not bounded: %v", err)
 	}
-	for n := 1; n <= 8; n++ { // and longer each time
+	for n := 1; n <= 8; n++ { // the delay grows each time
 		c.clock.Add(int64(fault.RetryAfterOf(err)))
 		if _, err = wrong.request(); fault.Of(err) != fault.Unauthenticated {
 			t.Fatalf("after the wait: %v", err)
@@ -285,7 +285,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	if wait := fault.RetryAfterOf(err); wait < 4*time.Second {
 		t.Errorf("after many guesses the wait is %s", wait)
 	}
-	// Each part of what a node says is signed.
+	// The signature covers every field of the request.
 	j := c.newJoiner(9)
 	signature := j.sign(j.says.RequestDigest())
 	for name, change := range map[string]func(*directory.Join){
@@ -306,7 +306,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	}
 }
 
-// TestApproveJoinRefuses: an approval is for the key that the operator saw, once, and needs the token.
+// An approval applies once, only to the key that the operator saw, and requires the HSM.
 func TestApproveJoinRefuses(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -356,7 +356,7 @@ func TestApproveJoinRefuses(t *testing.T) {
 	wantError(t, err, fault.NotFound, "expired")
 }
 
-// TestDenyJoin: a node that was denied is told, and gets nothing.
+// A denied node learns of the denial and receives no keys.
 func TestDenyJoin(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -372,7 +372,7 @@ func TestDenyJoin(t *testing.T) {
 	wantError(t, j.complete(id, nil), fault.Conflict, "state is denied")
 }
 
-// TestJoinWithTheSameKeys: where the token has the keys already, none are sent, and they must be the cluster's.
+// No keys are transferred if the joining node's HSM already has them, but they must match the cluster's.
 func TestJoinWithTheSameKeys(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -401,7 +401,7 @@ func TestJoinWithTheSameKeys(t *testing.T) {
 	}
 }
 
-// TestCompleteJoinRefuses: only the node that was approved becomes a member, and only with the keys of the cluster.
+// Only the approved node can become a member, and only if it has the cluster's keys.
 func TestCompleteJoinRefuses(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -439,7 +439,7 @@ func TestCompleteJoinRefuses(t *testing.T) {
 	wantError(t, j.complete(id, nil), fault.Unauthenticated, "already used or expired")
 }
 
-// TestJoinPollsAreBounded: a node may ask every second, and not much more often.
+// Join polling is limited to about one request per second.
 func TestJoinPollsAreBounded(t *testing.T) {
 	c := newClusterFixture(t)
 	j := c.newJoiner(2)
@@ -461,7 +461,7 @@ func TestJoinPollsAreBounded(t *testing.T) {
 	}
 }
 
-// TestJoinNeedsTheAuditLog: nothing is answered that was not recorded.
+// A join request fails if it cannot be audited.
 func TestJoinNeedsTheAuditLog(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)

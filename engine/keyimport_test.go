@@ -33,7 +33,7 @@ func (w *fixture) importKey(spec engine.KeySpec, key []byte, public string) erro
 	return err
 }
 
-// TestForeignKeyID: whoever signs elsewhere gives the key a name of his own, or none. The request says which key it is.
+// A signature from another system can have any key ID or none, so the request selects the key.
 func TestForeignKeyID(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -68,7 +68,7 @@ func TestForeignKeyID(t *testing.T) {
 	}
 }
 
-// TestImportMACKeys: other programs make HMAC keys as long as they like, often as a block of the hash.
+// Imported HMAC keys can vary in length. Other software often uses the block size of the hash.
 func TestImportMACKeys(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -128,7 +128,7 @@ func restrictedKey(t *testing.T) (private []byte, public string) {
 	}{0, algorithm, x509.MarshalPKCS1PrivateKey(key)}), string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}))
 }
 
-// TestRestrictedKey: a key that was made for one hash function signs with that one, also inside the token.
+// A key restricted to one hash function signs with that function, including in the HSM.
 func TestRestrictedKey(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

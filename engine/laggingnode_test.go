@@ -23,14 +23,13 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// frozenStore is the real ledger as a node sees it that is behind: with a lease, and with the state of when it was held until it asks
-// the log.
+// frozenStore simulates a lagging node. It has a lease but serves a frozen state until the next barrier.
 type frozenStore struct {
 	usecase.Store
 
 	held     atomic.Pointer[frozenState]
 	barriers atomic.Int64
-	cutOff   atomic.Bool // no leader answers
+	cutOff   atomic.Bool // the leader is unreachable
 }
 
 type frozenState struct {
@@ -72,7 +71,7 @@ func (l *frozenStore) Propose(ctx context.Context, c command.Command) (command.O
 	return out, err
 }
 
-// newLaggingNode returns a fixture, and another node of its cluster that can be held behind.
+// newLaggingNode returns a fixture and a second node in its cluster whose state can be frozen.
 func newLaggingNode(t *testing.T) (*fixture, *engine.Engine, *frozenStore) {
 	t.Helper()
 	w := newFixture(t)
@@ -85,7 +84,8 @@ func newLaggingNode(t *testing.T) (*fixture, *engine.Engine, *frozenStore) {
 	return w, e, l
 }
 
-// staleCase is something that a node which is behind would answer with no. change makes, on another node, what the question is about.
+// staleCase is a request that would fail on stale state. change performs, on another node, the write that the request
+// depends on.
 type staleCase struct {
 	change func() error
 	ask    func(*engine.Engine) error
@@ -93,7 +93,7 @@ type staleCase struct {
 
 var errNegativeResult = errors.New("the answer is no")
 
-// requireTrue turns a no that is no error into one.
+// requireTrue converts a false result into an error.
 func requireTrue(is bool, err error) error {
 	if err == nil && !is {
 		return errNegativeResult
@@ -101,7 +101,7 @@ func requireTrue(is bool, err error) error {
 	return err
 }
 
-// operations with data and keys.
+// staleDataCases returns the cases for data and key operations.
 func (w *fixture) staleDataCases(t *testing.T) map[string]staleCase {
 	t.Helper()
 	ctx, plaintext := t.Context(), []byte("secret")
@@ -210,7 +210,7 @@ func (w *fixture) staleDataCases(t *testing.T) map[string]staleCase {
 	}
 }
 
-// staleRecordCases are of people and of those who want to be.
+// staleRecordCases returns the cases for existing and prospective users.
 func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 	t.Helper()
 	ctx, number := t.Context(), 0
@@ -222,7 +222,7 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 		w.newContext(w.tenant, engine.ContextSpec{Name: name})
 		return nil
 	}
-	// asks asks as the API does.
+	// asks issues the request the same way as the API.
 	asks := func(action rbac.Action, ask func(*engine.Engine, *usecase.Call) error) func(*engine.Engine) error {
 		return func(e *engine.Engine) error {
 			c := callOf(owner)
@@ -308,8 +308,8 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 	}
 }
 
-// TestLaggingNodeDoesNotDenyFalsely asks a node that is behind about what another node has just answered. It waits for the log once, answers as the other
-// one would, and leaves the records of one operation.
+// TestLaggingNodeDoesNotDenyFalsely sends a lagging node a request that depends on a recent write. The node must catch
+// up once, respond as an up-to-date node would, and audit a single operation.
 func TestLaggingNodeDoesNotDenyFalsely(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -345,7 +345,7 @@ func TestLaggingNodeDoesNotDenyFalsely(t *testing.T) {
 	}
 }
 
-// TestEveryFailedDecryptionWaitsAlike: neither the wait nor the work tells why a decryption failed, and a success waits for nothing.
+// Neither the wait nor the work done reveals why a decryption failed. A successful decryption does not wait.
 func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 	t.Parallel()
 	w, e, l := newLaggingNode(t)
@@ -385,7 +385,7 @@ func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 	}
 }
 
-// TestASecondAttemptIsNotCountedTwice: what an operation took from a limit before it was found to be outdated counts once.
+// An operation that is retried after a stale read counts against limits only once.
 func TestASecondAttemptIsNotCountedTwice(t *testing.T) {
 	w, e, l := newLaggingNode(t)
 	w.freezeClock()
@@ -404,7 +404,7 @@ func TestASecondAttemptIsNotCountedTwice(t *testing.T) {
 	}
 }
 
-// mustEncryptElsewhere encrypts on a node of its own, which has limits of its own.
+// mustEncryptElsewhere encrypts on a separate node, which has its own rate limits.
 func (w *fixture) mustEncryptElsewhere(context string) []byte {
 	w.t.Helper()
 	out, err := w.secondEngine().Encrypt(w.t.Context(), w.call(), &engine.EncryptRequest{Context: context, Plaintext: []byte("secret")})
@@ -414,7 +414,7 @@ func (w *fixture) mustEncryptElsewhere(context string) []byte {
 	return out.Ciphertext
 }
 
-// TestUnknownCredentialBarriersAreLimited: an address that shows one wrong credential after the other is soon refused without a wait.
+// An address that keeps presenting unknown credentials is soon rejected without a barrier.
 func TestUnknownCredentialBarriersAreLimited(t *testing.T) {
 	w, e, l := newLaggingNode(t)
 	w.freezeClock()

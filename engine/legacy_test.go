@@ -28,7 +28,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// upstreamSample is what a deployment of the public original has: testdata/original.json.
+// upstreamSample is the upstream CryptoServe deployment in testdata/original.json.
 type upstreamSample struct {
 	Master      string `json:"master"`
 	Salt        string `json:"salt"`
@@ -80,7 +80,7 @@ func readUpstreamSample(t *testing.T) upstreamSample {
 	return o
 }
 
-// request imports everything of the deployment that the ciphertexts name.
+// request returns an import request for all keys that the sample's ciphertexts reference.
 func (o *upstreamSample) request() engine.LegacyRequest {
 	var in engine.LegacyRequest
 	seen := map[string]bool{}
@@ -98,15 +98,15 @@ func (o *upstreamSample) request() engine.LegacyRequest {
 	return in
 }
 
-// prk is HKDF-Extract of the master string: what is wrapped and imported (RFC 5869 section 2.2).
+// prk returns HKDF-Extract of the master secret (RFC 5869 section 2.2), which is the value that is wrapped and imported.
 func (o *upstreamSample) prk() []byte {
 	h := hmac.New(sha256.New, []byte(o.Salt))
 	h.Write([]byte(o.Master))
 	return h.Sum(nil)
 }
 
-// TestVectorsOriginalImport imports the deployment of the sample, whose blobs then open, bound to tenant and context by
-// record, and can be rewrapped.
+// TestVectorsOriginalImport imports the sample deployment and checks that its ciphertexts can be decrypted and
+// rewrapped, bound to the recorded tenant and context.
 func TestVectorsOriginalImport(t *testing.T) {
 	w := newFixture(t)
 	ctx := t.Context()
@@ -266,17 +266,17 @@ func TestLegacyImportRefuses(t *testing.T) {
 	if _, err := w.engine.ImportLegacy(ctx, w.call(), good()); !errors.Is(err, fault.Forbidden) {
 		t.Fatalf("an application: %v", err)
 	}
-	// After all the refusals the import still serves: nothing was used up, and nothing was left in the token.
+	// The rejected requests neither used up the import nor left objects in the HSM.
 	if n := w.hsm.legacyStored.Load(); n != 0 {
 		t.Errorf("imports that were refused left %d objects in the token", n)
 	}
-	o = readUpstreamSample(t) // the last case has changed it
+	o = readUpstreamSample(t) // the last case modified it
 	if _, err := w.engine.ImportLegacy(ctx, w.owner(), good()); err != nil || w.hsm.legacyStored.Load() != 1 {
 		t.Fatalf("%d objects, %v", w.hsm.legacyStored.Load(), err)
 	}
 }
 
-// TestInvariant05LegacyUnderFIPS: what the original wrote with algorithms that are not approved does not open in mode enabled.
+// Upstream ciphertexts that use unapproved algorithms cannot be decrypted in FIPS mode "enabled".
 func TestInvariant05LegacyUnderFIPS(t *testing.T) {
 	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Enabled })
 	ctx := t.Context()
@@ -294,7 +294,7 @@ func TestInvariant05LegacyUnderFIPS(t *testing.T) {
 	}
 	for _, c := range o.Ciphertexts {
 		row, ok := algs.Lookup(algs.Name(c.Algorithm))
-		if !ok { // AES-128-CBC, which stands as AES-128-GCM in the frame
+		if !ok { // AES-128-CBC, which the frame labels AES-128-GCM
 			row, _ = algs.Lookup(algs.AES128GCM)
 		}
 		_, err := w.decrypt(c.Context, c.Packed, string(c.AAD))
@@ -322,7 +322,7 @@ func TestLegacyDerivation(t *testing.T) {
 	}
 }
 
-// TestUpstreamSDKFrames: what it encrypted by itself, under the data key that the original gave out, opens like the rest.
+// Frames that the upstream SDK encrypted locally with an exported data key can be decrypted too.
 func TestUpstreamSDKFrames(t *testing.T) {
 	w := newFixture(t)
 	o := readUpstreamSample(t)
@@ -372,7 +372,7 @@ func TestUpstreamSDKFrames(t *testing.T) {
 			}
 		}
 	}
-	// The key is the context's own only by import: a frame of this form under a key of the cluster is none.
+	// This frame format is valid only under an imported key, not one that the cluster generated.
 	own := w.mustEncrypt("general", "x", "").KeyID
 	forged := bytes.Replace(frame("AES-256-GCM", gcm, ""), []byte(first.KeyID), []byte(own), 1)
 	binary.BigEndian.PutUint16(forged, binary.BigEndian.Uint16(forged)+uint16(len(own)-len(first.KeyID)))
@@ -381,7 +381,7 @@ func TestUpstreamSDKFrames(t *testing.T) {
 	}
 }
 
-// importUpstreamSample imports all keys of the sample into the world's tenant.
+// importUpstreamSample imports all keys of the sample into the fixture's tenant.
 func (w *fixture) importUpstreamSample(o *upstreamSample) engine.LegacyResult {
 	w.t.Helper()
 	pair, err := w.engine.CreateImport(w.t.Context(), w.owner(), keys.HSM)
@@ -397,7 +397,7 @@ func (w *fixture) importUpstreamSample(o *upstreamSample) engine.LegacyResult {
 	return out
 }
 
-// unreadableStore is a ledger that cannot read the keys on its disk any more once it is dead.
+// unreadableStore fails to read keys from disk once dead is set.
 type unreadableStore struct {
 	usecase.Store
 	dead bool
@@ -417,7 +417,7 @@ func (v unreadableView) DiskKeyError() error {
 	return nil
 }
 
-// TestUnreadableKeyIsNotReportedMissing: a key that cannot be read is not told as one that does not exist, which would be final.
+// A key that cannot be read must not be reported as missing, which would be a permanent error.
 func TestUnreadableKeyIsNotReportedMissing(t *testing.T) {
 	t.Parallel()
 	l := &unreadableStore{}

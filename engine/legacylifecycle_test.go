@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// TestLegacyWithTheWrongSalt: keys that never opened anything make room for the right ones, and right ones for none.
+// Imported keys that never decrypted anything can be replaced. Keys known to be correct cannot.
 func TestLegacyWithTheWrongSalt(t *testing.T) {
 	w := newFixture(t)
 	ctx := t.Context()
@@ -94,7 +94,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	}
 }
 
-// TestLegacyImportOfManyPairs: the original has one for each message, and they take more room than one command has.
+// Upstream has one key pair per message, so an import can be too large for a single command.
 func TestLegacyImportOfManyPairs(t *testing.T) {
 	w := newFixture(t)
 	o := readUpstreamSample(t)
@@ -125,7 +125,7 @@ func TestLegacyImportOfManyPairs(t *testing.T) {
 		p.Encrypted = gcm.Seal(nil, p.Nonce, private, []byte(p.Context+":"+p.KeyID+":"+p.Algorithm))
 		in.Pairs = append(in.Pairs, p)
 	}
-	for range 2 { // as after a cut
+	for range 2 { // as after an interrupted import
 		if out, err := w.engine.ImportLegacy(t.Context(), w.owner(), &in); err != nil || out.Keys != 250 {
 			t.Fatalf("%+v, %v", out, err)
 		}

@@ -19,9 +19,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestInvariant06WhatWasEncryptedStaysReadable does acts of a key's life by chance. After each, every frame that was ever
-// written opens exactly when its version may process: nothing but destruction, and what administrators can take back, closes one.
-// A destroyed version leaves nothing that its key could be made with.
+// TestInvariant06WhatWasEncryptedStaysReadable applies random key lifecycle operations. After each one, every frame
+// written so far must decrypt if and only if its key version allows decryption. Only destruction is irreversible.
 func TestInvariant06WhatWasEncryptedStaysReadable(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -50,7 +49,7 @@ func TestInvariant06WhatWasEncryptedStaysReadable(t *testing.T) {
 	})
 }
 
-// lifecycleModel is one context, its frames and what is expected of them.
+// lifecycleModel models one context, its frames, and their expected state.
 type lifecycleModel struct {
 	w         *fixture
 	context   string
@@ -58,7 +57,7 @@ type lifecycleModel struct {
 	permitted bool
 	minimum   uint32
 	frames    []modelFrame
-	salts     map[string][]byte // of versions, by id
+	salts     map[string][]byte // by version ID
 }
 
 type modelFrame struct {
@@ -101,7 +100,7 @@ func (m *lifecycleModel) setMinimum(t *rapid.T) {
 	m.minimum = minimum
 }
 
-// apply does one act to a version. That its state forbids it is as good.
+// apply runs a lifecycle operation on a version. Rejection because of the version's state is not a failure.
 func (m *lifecycleModel) apply(t *rapid.T, act func(id string) error) {
 	all := m.versions()
 	v := all[rapid.IntRange(0, len(all)-1).Draw(t, "version")]
@@ -110,7 +109,7 @@ func (m *lifecycleModel) apply(t *rapid.T, act func(id string) error) {
 	}
 }
 
-// time lets what is due happen, and the caches be swept.
+// time runs the tasks that are due and sweeps the caches.
 func (m *lifecycleModel) time(t *rapid.T) {
 	if m.salts == nil {
 		m.salts = map[string][]byte{}

@@ -19,10 +19,10 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// noWait lets destructions happen at once.
+// noWait removes the minimum waiting period for key destruction.
 func noWait(c *engine.Config) { c.DestroyMinimum = -1 }
 
-// activeKey returns the id of the version that protects in a context of the world's tenant.
+// activeKey returns the ID of a context's active key version in the fixture's tenant.
 func (w *fixture) activeKey(context string) string {
 	return w.store.View().Tenant(w.tenant).Context(context).ActiveKey
 }
@@ -31,7 +31,7 @@ func (w *fixture) version(id string) *keys.Version {
 	return w.store.View().Tenant(w.tenant).Version(id)
 }
 
-// propose applies a command as another node would have done it.
+// propose applies a command as if another node had proposed it.
 func (w *fixture) propose(c command.Command) {
 	w.t.Helper()
 	if _, err := w.store.Propose(w.t.Context(), c); err != nil {
@@ -39,7 +39,7 @@ func (w *fixture) propose(c command.Command) {
 	}
 }
 
-// versionOperations are the acts on a version by name.
+// versionOperations returns the key version lifecycle operations by name.
 func (w *fixture) versionOperations(c func() *usecase.Call) map[string]func(id string) error {
 	ctx := w.t.Context()
 	days := 0
@@ -57,20 +57,22 @@ func (w *fixture) versionOperations(c func() *usecase.Call) map[string]func(id s
 	}
 }
 
-// TestVersionStateTransitions does each act to a version in each state, and looks at what became of it and at the records.
+// TestVersionStateTransitions applies each operation to a version in each state, and checks the resulting state and
+// audit records.
 func TestVersionStateTransitions(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
-	w.owner() // whose own records are not looked at
+	w.owner() // its audit records are not checked
 	acts := w.versionOperations(w.owner)
 	actions := map[string]rbac.Action{
 		"suspend": rbac.SuspendVersion, "resume": rbac.ResumeVersion, "deactivate": rbac.DeactivateVersion,
 		"compromise": rbac.CompromiseVersion, "destroy": rbac.DestroyVersion, "cancel": rbac.CancelDestruction,
 	}
-	// How a new version of the context comes to stand, and what each act makes of it; what is absent is refused.
+	// Each case lists the steps that prepare a new version and the state after each operation. Unlisted operations must
+	// be rejected.
 	tests := []struct {
 		name   string
-		before []string // "rotate" is one that another version replaced
+		before []string // "rotate" replaces the version with a newer one
 		after  map[string]keys.State
 	}{
 		{"active", nil, map[string]keys.State{
@@ -137,8 +139,8 @@ func TestVersionStateTransitions(t *testing.T) {
 	}
 }
 
-// TestVersionLifecyclePermissions: no other role, no application, and nobody of another tenant, who is told what somebody is
-// told that asks for nothing.
+// Lifecycle operations are denied to other roles, applications, and other tenants. Another tenant gets the same error
+// as for a nonexistent version.
 func TestVersionLifecyclePermissions(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
@@ -157,7 +159,7 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 		allowed := role == directory.Admin || role == directory.Owner
 		for name, act := range calls(func() *usecase.Call { return w.userCall(w.tenant, role) }) {
 			if name == "suspend" && allowed {
-				continue // TestVersionStateTransitions
+				continue // covered by TestVersionStateTransitions
 			}
 			if err := act(id); errors.Is(err, fault.Forbidden) == allowed {
 				t.Errorf("%s as %s: %v", name, role, err)
@@ -218,7 +220,7 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 	}
 }
 
-// TestVersionLifecycleValidation: each bad input has its own answer, and changes nothing.
+// Each invalid input has a distinct error and changes nothing.
 func TestVersionLifecycleValidation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -299,7 +301,8 @@ func TestVersionLifecycleValidation(t *testing.T) {
 	}
 }
 
-// TestWaitingPeriod: that of the settings, a longer one of the request, and a shorter one only as the configuration lets.
+// The waiting period defaults to the tenant's setting. A request can lengthen it, but can shorten it only as far as the
+// configuration allows.
 func TestWaitingPeriod(t *testing.T) {
 	t.Parallel()
 	const day = int64(24 * time.Hour / time.Millisecond)
@@ -308,7 +311,7 @@ func TestWaitingPeriod(t *testing.T) {
 		minimum  time.Duration
 		settings int64
 		asked    *int
-		want     int64 // in days; -1 is refused
+		want     int64 // in days; -1 means rejected
 	}{
 		"default":                     {0, 0, nil, 7},
 		"longer":                      {0, 0, days(30), 30},
@@ -347,7 +350,8 @@ func TestWaitingPeriod(t *testing.T) {
 	}
 }
 
-// TestDestroySaysWhetherItShreds for each kind of key.
+// TestDestroySaysWhetherItShreds checks, for each kind of key, that the result reports whether the key material is
+// shredded.
 func TestDestroySaysWhetherItShreds(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
@@ -390,7 +394,8 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 	}
 }
 
-// TestDestroyAsksForApproval where the tenant's settings want it: the waiting period begins when the last one approves.
+// TestDestroyAsksForApproval checks that if the tenant requires approval for destruction, the waiting period starts at
+// the final approval.
 func TestDestroyAsksForApproval(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
@@ -419,13 +424,14 @@ func TestDestroyAsksForApproval(t *testing.T) {
 	if v := w.version(id); v.DestroyAt != at+2*24*time.Hour.Milliseconds() || v.Reason != "leaked" {
 		t.Errorf("the version is %+v", v)
 	}
-	// To take it back needs nobody.
+	// Canceling needs no approval.
 	if _, err := w.engine.CancelDestruction(t.Context(), w.owner(), id, ""); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestScheduledVersionIsNotUsed from the moment of the decision on, and again after it was taken back.
+// TestScheduledVersionIsNotUsed checks that a version is unusable as soon as its destruction is scheduled, and usable
+// again after cancellation.
 func TestScheduledVersionIsNotUsed(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -446,7 +452,8 @@ func TestScheduledVersionIsNotUsed(t *testing.T) {
 	}
 }
 
-// TestKeysLeaveTheCaches at once on the node where that was decided, and with its next second on every other.
+// TestKeysLeaveTheCaches checks that keys are evicted immediately on the node that made the change, and within a second
+// on the others.
 func TestKeysLeaveTheCaches(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
@@ -499,7 +506,7 @@ func TestKeysLeaveTheCaches(t *testing.T) {
 		mustUse()
 		w.engine.Tend()
 		cached("swept", 1)
-		// As another node would decide it.
+		// Simulate a change made on another node.
 		w.propose(command.SetVersionState{Tenant: w.tenant, Key: id(name), State: keys.Suspended, At: 1})
 		w.engine.Tend()
 		cached("suspended elsewhere", 0)
@@ -521,7 +528,8 @@ func TestKeysLeaveTheCaches(t *testing.T) {
 	}
 }
 
-// TestKeyBelowTheMinimumLeavesTheCaches, and serves again when the minimum is lowered.
+// TestKeyBelowTheMinimumLeavesTheCaches checks that a version below the minimum is evicted, and works again when the
+// minimum is lowered.
 func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -540,7 +548,7 @@ func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
 	}
 }
 
-// TestCompromisedKeyIsNotKept: whoever may still process with it does, and it does not stay in memory.
+// Authorized callers can still use a compromised key, but it is not cached.
 func TestCompromisedKeyIsNotKept(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TestDynamicPoliciesAreLimited: what is computed anew in each call is bounded, what is not costs nothing.
+// Policies that are evaluated on every call are limited. Static policies do not count toward the limit.
 func TestDynamicPoliciesAreLimited(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -40,7 +40,7 @@ func TestDynamicPoliciesAreLimited(t *testing.T) {
 	}
 }
 
-// TestSecretsTypedAsIDs: a code or token that somebody sends where an id belongs is not in the audit log.
+// A code or token that is sent in place of an ID does not appear in the audit log.
 func TestSecretsTypedAsIDs(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -61,7 +61,7 @@ func TestSecretsTypedAsIDs(t *testing.T) {
 	}
 }
 
-// TestPublicRoutesDoNotFillTheAuditLog: routes that need no credential leave a bounded number of records, however often they are called.
+// Unauthenticated routes produce a bounded number of audit records.
 func TestPublicRoutesDoNotFillTheAuditLog(t *testing.T) {
 	w := newFixture(t)
 	w.freezeClock()
@@ -82,7 +82,7 @@ func TestPublicRoutesDoNotFillTheAuditLog(t *testing.T) {
 	}
 }
 
-// TestBudgetOfShortStreams: the last segment of a stream, which may be its only one, counts too.
+// The last segment of a stream, which may be the only one, counts toward the budget.
 func TestBudgetOfShortStreams(t *testing.T) {
 	w := newFixture(t)
 	streamed := w.encryptStream("user-pii", pattern(60_000), "")
@@ -106,7 +106,7 @@ func TestBudgetOfShortStreams(t *testing.T) {
 	w.advance(2 * time.Hour)
 }
 
-// TestBudgetsAreKept: a developer cannot be rid of a budget by giving up a grant and taking it again.
+// A developer cannot remove a budget by dropping a grant and adding it again.
 func TestBudgetsAreKept(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

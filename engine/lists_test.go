@@ -11,14 +11,14 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// listAll gives a use case that lists something the form of one that returns all of it.
+// listAll adapts a paginated list operation to return all items.
 func listAll[T any](
 	list func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 ) func(context.Context, *usecase.Call) ([]T, error) {
 	return func(ctx context.Context, c *usecase.Call) ([]T, error) { return collect(list(ctx, c, usecase.Range{})) }
 }
 
-// listAllOf does so for a list of something with a name.
+// listAllOf is listAll for operations that take a name.
 func listAllOf[T any](
 	list func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[T], error),
 ) func(context.Context, *usecase.Call, string) ([]T, error) {
@@ -38,7 +38,7 @@ func collect[T any](list usecase.List[T], err error) ([]T, error) {
 	return items, nil
 }
 
-// followCursors reads a list one item at a time, each from the cursor of the one before.
+// followCursors reads a list one item per page.
 func followCursors[T any](t *testing.T, list func(usecase.Range) (usecase.List[T], error)) []T {
 	t.Helper()
 	items, after := []T{}, ""
@@ -58,7 +58,7 @@ func followCursors[T any](t *testing.T, list func(usecase.Range) (usecase.List[T
 	}
 }
 
-// TestCursorsOfLists: whoever follows the cursors sees what the whole list has, in its order.
+// Paginating with cursors yields the same items, in the same order, as the full list.
 func TestCursorsOfLists(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -35,7 +35,7 @@ var goodPasswordHash = func() string {
 	return encoded
 }()
 
-// account makes a user with goodPassword as if an administrator had, without the cost of hashing it again.
+// account creates a user with goodPassword, reusing the precomputed hash.
 func (w *fixture) account(tenant, name string, roles ...directory.Role) *directory.User {
 	w.t.Helper()
 	var id [8]byte
@@ -86,10 +86,10 @@ func (w *fixture) login(c *usecase.Call, tenant, name, pass string) (iam.Session
 	return w.engine.Login(w.t.Context(), c, &iam.LoginRequest{Tenant: tenant, Name: name, Password: []byte(pass), Session: randomHash()})
 }
 
-// skipAhead moves the engine's clock on.
+// skipAhead advances the engine's clock.
 func (w *fixture) skipAhead(d time.Duration) { w.clock.Add(int64(d)) }
 
-// watchAudit collects what is recorded from now on.
+// watchAudit collects subsequent audit records.
 func (w *fixture) watchAudit() *[]audit.Record {
 	var list []audit.Record
 	w.audit.onAppend = func(r *audit.Record) { list = append(list, *r) }
@@ -152,7 +152,8 @@ func TestPasswordTypedOnAnotherSystem(t *testing.T) {
 	}
 }
 
-// TestLoginFailuresAreIndistinguishable compares everything that somebody without the password sees: the error and the work.
+// TestLoginFailuresAreIndistinguishable checks that all login failures look the same to an attacker, in both the error
+// and the work done.
 func TestLoginFailuresAreIndistinguishable(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -216,7 +217,7 @@ func TestLoginFailuresAreIndistinguishable(t *testing.T) {
 	}
 }
 
-// TestDecoyCostsTheSame: a user who is not there is compared with a string of the algorithm and cost of today's users.
+// A login for an unknown user is checked against a decoy hash with the current algorithm and cost.
 func TestDecoyCostsTheSame(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -269,13 +270,13 @@ func TestLoginFlood(t *testing.T) {
 	}
 	w.skipAhead(time.Second)
 	w.engine.Tend()
-	// A hundred at once, and one more every 30 seconds of the engine's clock, which was moved on by 11.
+	// The limit is a burst of 100 plus one every 30 seconds. The clock was advanced by 11 seconds.
 	passed := time.Since(began) + 11*time.Second
 	allowed := 101 + int(passed/(30*time.Second))
 	if limited < 10_000-allowed || int(n.Load()) > allowed {
 		t.Errorf("%d refused by a limit, %d passwords compared, %d allowed", limited, n.Load(), allowed)
 	}
-	if most := allowed + int(passed/time.Second) + 20; len(*records) > most { // one a second of those that a limit refuses
+	if most := allowed + int(passed/time.Second) + 20; len(*records) > most { // rate-limited attempts are audited once per second
 		t.Errorf("%d records, not %d at most", len(*records), most)
 	}
 	committed := 0
@@ -293,7 +294,8 @@ func TestLoginFlood(t *testing.T) {
 	}
 }
 
-// TestLoginBehindOneAddress: an office signs in at once, whatever one of them does, and a computer there that tries many names waits.
+// Many users behind one address can log in concurrently even if one misbehaves, while a client that tries many
+// usernames is throttled.
 func TestLoginBehindOneAddress(t *testing.T) {
 	w := newFixture(t, func(c *engine.Config) {
 		c.VerifyPassword = func(_ context.Context, encoded string, pass []byte) (password.Result, error) {
@@ -329,7 +331,7 @@ func TestLoginBehindOneAddress(t *testing.T) {
 	}
 }
 
-// TestLoginLimits: wrong tries from many addresses keep nobody out, and others are left alone.
+// Failed attempts from many addresses neither lock a user out nor affect other users.
 func TestLoginLimits(t *testing.T) {
 	w := newFixture(t)
 	w.account(w.tenant, "alice", directory.Owner)
@@ -339,14 +341,14 @@ func TestLoginLimits(t *testing.T) {
 		_, _ = w.login(callFrom(fmt.Sprintf("2001:db8:%x::1", i)), "first", "alice", "wrong horse battery")
 	}
 	w.skipAhead(time.Second)
-	w.freezeClock() // however long a password takes
+	w.freezeClock() // exclude hashing time
 	if _, err := w.login(callFrom("198.51.100.1"), "first", "alice", goodPassword); err != nil {
 		t.Errorf("after many addresses: %v", err)
 	}
 	if _, err := w.login(callFrom("2001:db8:0::ffff"), "first", "bob", goodPassword); err != nil {
 		t.Errorf("somebody else: %v", err)
 	}
-	// The addresses of one IPv6 network are one caller.
+	// Addresses in the same IPv6 network share a limit.
 	if _, err := w.login(callFrom("2001:db8:0::fffe"), "first", "bob", "x"); fault.Of(err) != fault.RateLimited {
 		t.Errorf("the next address of the network: %v", err)
 	}
@@ -357,7 +359,8 @@ func TestLoginLimits(t *testing.T) {
 	}
 }
 
-// TestLoginRehashes replaces a string of lower cost and leaves sessions alone; a password that was changed meanwhile stays.
+// TestLoginRehashes checks that login upgrades a low-cost password hash without revoking sessions or overwriting a
+// concurrent password change.
 func TestLoginRehashes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -390,7 +393,7 @@ func TestLoginRehashes(t *testing.T) {
 	}
 }
 
-// TestLoginInFIPSMode: a password that is stored with an algorithm that is not approved is compared with a decoy.
+// In FIPS mode, a password hash with an unapproved algorithm is replaced by a decoy for the comparison.
 func TestLoginInFIPSMode(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -412,7 +415,7 @@ func TestLoginInFIPSMode(t *testing.T) {
 	}
 }
 
-// TestLoginRechecksUser changes what the login rests on while its session is made.
+// TestLoginRechecksUser modifies the user while the session is being created.
 func TestLoginRechecksUser(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]func(u *directory.User) command.Command{
@@ -452,7 +455,7 @@ func TestLoginRechecksUser(t *testing.T) {
 	}
 }
 
-// TestSessionsAreBounded: the session that was used the longest time ago makes room.
+// The least recently used session is evicted at the limit.
 func TestSessionsAreBounded(t *testing.T) {
 	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Viewer)
@@ -508,7 +511,7 @@ func TestStolenSession(t *testing.T) {
 			if w.engine.SessionSubject(c.Subject.Session) != nil {
 				t.Error("the token still stands for somebody")
 			}
-			// Who was authenticated just before must not get through either.
+			// A caller that was authenticated just before must also be rejected.
 			if _, err := w.engine.WhoAmI(t.Context(), callOf(c.Subject)); fault.Of(err) != fault.Unauthenticated {
 				t.Errorf("got %v", err)
 			}
@@ -518,7 +521,8 @@ func TestStolenSession(t *testing.T) {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// TestRoleChangeAppliesImmediately for sessions that are there, and for a change that was authorized before.
+// TestRoleChangeAppliesImmediately checks that a role change applies to existing sessions and to writes that were
+// already authorized.
 func TestRoleChangeAppliesImmediately(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -571,7 +575,7 @@ func TestTouch(t *testing.T) {
 	use(0)
 	w.skipAhead(2 * time.Minute)
 	use(1)
-	// Used now and then, it outlives the 12 hours, and not the 7 days.
+	// An active session outlives the 12-hour idle timeout but not the 7-day lifetime.
 	for range 19 {
 		w.skipAhead(8 * time.Hour)
 		if w.engine.SessionSubject(hash) == nil {
@@ -627,7 +631,7 @@ func TestChangePassword(t *testing.T) {
 	if _, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("with the old password: %v", err)
 	}
-	// A stolen session cannot guess without end.
+	// A stolen session cannot make unlimited guesses.
 	limited := false
 	for range 10 {
 		limited = limited || fault.Of(change("wrong horse battery", "another horse battery")) == fault.RateLimited

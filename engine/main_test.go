@@ -81,25 +81,25 @@ func runWithHSM(m *testing.M) (code int, err error) {
 	return m.Run(), nil
 }
 
-// masterKeyFixture is the fixture, if any, whose master keys are replaced.
+// masterKeyFixture is the fixture, if any, that is rotating its master keys.
 var masterKeyFixture atomic.Pointer[fixture]
 
 var errHSMDown = fault.New(fault.HSMUnavailable, "test", "the token is away")
 
-// spyHSM is the real token with a count of its calls and a switch that makes it unreachable.
+// spyHSM wraps the real HSM to count calls and simulate outages.
 type spyHSM struct {
 	*hsm.Token
 	calls atomic.Int64
 	down  atomic.Pointer[time.Time]
-	// legacyStored counts the token objects of imported deployments.
+	// legacyStored counts the HSM objects of imported deployments.
 	legacyStored, legacyDropped atomic.Int64
 	// onExpand, if set, sees each derived key.
 	onExpand func(info []byte, key secret.Bytes)
-	// importPairs counts the pairs that imports into the token asked for.
+	// importPairs counts the key pairs requested for imports into the HSM.
 	importPairs atomic.Int64
 }
 
-// importPair is a pair of the token for keys that come from elsewhere. All imports share it: the token takes seconds to make one.
+// importPair is the HSM key pair that wraps imported keys. All imports share it because generating one takes seconds.
 var importPair struct {
 	sync.Mutex
 	public, blob []byte
@@ -156,11 +156,11 @@ func (v *spyHSM) DownSince() (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// spyStore is a real Raft node with a count of its writes.
+// spyStore wraps a real Raft node to count writes.
 type spyStore struct {
 	*cluster.Node
 	writes atomic.Int64
-	// onPropose, if set, runs before each write and may refuse it.
+	// onPropose, if set, runs before each write and can reject it.
 	onPropose func(command.Command) error
 	// afterPropose, if set, runs after each write that was applied, with the context it was proposed under.
 	afterPropose func(context.Context, command.Command)
@@ -186,7 +186,7 @@ type view struct{ *cluster.View }
 
 func (v view) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
-// spyAuditLog is a real audit log that can be made to fail, and remembers the last record.
+// spyAuditLog wraps a real audit log to inject failures and capture the last record.
 type spyAuditLog struct {
 	*audit.Log
 	fail atomic.Bool
@@ -209,7 +209,8 @@ func (a *spyAuditLog) Append(r *audit.Record) (audit.Receipt, error) {
 	return a.Log.Append(r)
 }
 
-// fixture is an engine with everything around it, one tenant with contexts, and an application that may use some.
+// fixture is an engine with its dependencies, one tenant with several contexts, and an application with grants for some
+// of them.
 type fixture struct {
 	t      testing.TB
 	engine *engine.Engine
@@ -220,8 +221,8 @@ type fixture struct {
 	tenant string
 	app    *directory.Application
 	clock  atomic.Int64 // offset in nanoseconds
-	frozen atomic.Int64 // a time to stand still at, in Unix nanoseconds; 0 runs
-	// passwords counts the comparisons of passwords. onPassword, if set, runs before each.
+	frozen atomic.Int64 // frozen time in Unix nanoseconds; 0 if the clock is running
+	// passwords counts password comparisons. onPassword, if set, runs before each one.
 	passwords  atomic.Int64
 	onPassword func()
 }
@@ -234,8 +235,8 @@ func (w *fixture) verifyPassword(ctx context.Context, encoded string, pass []byt
 	return comparePasswords(ctx, encoded, pass)
 }
 
-// passwordResults holds the results of password.Verify by what was compared. Under the race detector one comparison takes a third of a second,
-// and most tests repeat those of others.
+// passwordResults caches the results of password.Verify by input. One comparison takes a third of a second under the
+// race detector, and most tests repeat the same ones.
 var passwordResults sync.Map
 
 func comparePasswords(ctx context.Context, encoded string, pass []byte) (password.Result, error) {
@@ -250,7 +251,7 @@ func comparePasswords(ctx context.Context, encoded string, pass []byte) (passwor
 	return result, err
 }
 
-// countPasswords counts the comparisons of passwords from now on.
+// countPasswords returns a counter of subsequent password comparisons.
 func (w *fixture) countPasswords() *atomic.Int64 {
 	w.passwords.Store(0)
 	return &w.passwords
@@ -280,7 +281,7 @@ func newFixture(t testing.TB, options ...option) *fixture {
 	log := audit.Config{Dir: filepath.Join(w.dir, "audit"), Node: "node_1", SegmentBytes: 4 << 20}
 	if _, measured := t.(*testing.B); !measured {
 		log.SegmentBytes = 640 << 10   // preallocating segments is most of the cost of a fixture
-		log.Durability = audit.Relaxed // no power is cut here, and most of the time would go into waiting for the disk
+		log.Durability = audit.Relaxed // syncing would dominate the run time, and no test simulates power loss
 	}
 	w.audit.Log, err = audit.Open(log)
 	if err != nil {
@@ -361,7 +362,7 @@ func subject(app *directory.Application) *rbac.Subject {
 	return &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}
 }
 
-// call returns a call of the world's application.
+// call returns a call by the fixture's application.
 func (w *fixture) call() *usecase.Call { return callOf(subject(w.app)) }
 
 func callOf(s *rbac.Subject) *usecase.Call {

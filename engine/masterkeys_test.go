@@ -30,7 +30,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// hsmMasterKeys is the real token as a fleet.MasterKeyStore. What moves keys from token to token is pretended.
+// hsmMasterKeys implements fleet.MasterKeyStore on the real HSM. Key transfer between HSMs is faked.
 type hsmMasterKeys struct{ wrapped []directory.MasterRequest }
 
 func (k *hsmMasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
@@ -81,7 +81,7 @@ func (k *hsmMasterKeys) CanWrapMasterKey() error { return nil }
 
 func (k *hsmMasterKeys) InheritedKeys() bool { return false }
 
-// rotatesMasterKeys has the token make keys under the active master keys of a world, and forget the later ones at the end.
+// rotatesMasterKeys makes the HSM use the fixture's active master keys, and removes the later generations at cleanup.
 func (w *fixture) rotatesMasterKeys() {
 	masterKeyFixture.Store(w)
 	w.t.Cleanup(func() {
@@ -97,7 +97,8 @@ func (w *fixture) rotatesMasterKeys() {
 	})
 }
 
-// A new master key goes to a node that its node key speaks for, becomes active when all have it, and every key gets a new version under it.
+// A new master key is sent only to nodes that authenticate with their node key, and is activated once all nodes have
+// it. Every key then gets a new version under it.
 func TestMasterKeyIsReplaced(t *testing.T) {
 	testenv.Slow(t)
 	k := &hsmMasterKeys{}
@@ -128,7 +129,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// They have a second master key already, of a node that was removed before another one had it.
+	// The custodians already hold a second master key, from a node that was removed before it shared the key.
 	previousKeyID := custodians.Keys[0]
 	previousKeyID.Generation, previousKeyID.Transfer.Check.Master = 2, []byte("another.")
 	custodians.Keys = append(custodians.Keys, previousKeyID)
@@ -140,7 +141,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	wantError(t, err, fault.Conflict, "already in progress")
 	step := func() {
 		t.Helper()
-		c.clock.Add(int64(time.Minute)) // a step that failed rests
+		c.clock.Add(int64(time.Minute)) // wait out the retry backoff
 		c.engine.ReconcileMasterKeys(t.Context())
 	}
 	step()
@@ -151,7 +152,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 		}
 	}
 	ask := command.AskMasterKey{Generation: 2, Node: "node_2", Request: directory.MasterRequest{NodeKey: spki, JoinKey: []byte("join"), OAEP: "SHA-256"}}
-	digest := ask.Request.Digest("cluster_1", "node_1", 2) // of another node
+	digest := ask.Request.Digest("cluster_1", "node_1", 2) // digest for another node
 	if ask.Request.Signature, err = ecdsa.SignASN1(rand.Reader, nodeKey, digest[:]); err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +220,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	retires(t, c, step, propose)
 }
 
-// retires replaces the second master key too and deletes it, which nothing may need by then.
+// retires rotates the second master key as well and deletes it once nothing depends on it.
 func retires(t *testing.T, c *clusterFixture, step func(), propose func(command.Command)) {
 	t.Helper()
 	refused := func(generation uint32, text string) {
@@ -264,8 +265,8 @@ func retires(t *testing.T, c *clusterFixture, step func(), propose func(command.
 	}
 }
 
-// The keys of a tenant with a master key of its own come from that one, those of others do not, and what was encrypted before still opens. When the
-// tenant is gone, so is the master key.
+// A tenant's dedicated master key is used for that tenant's keys only, and earlier ciphertexts still decrypt. Deleting
+// the tenant deletes the master key.
 func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	c := newClusterFixture(t, func(cfg *engine.Config) { cfg.Masters = &hsmMasterKeys{} })
 	c.rotatesMasterKeys()
@@ -294,7 +295,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: tenant, RotateKeys: true}); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // it is made, and becomes active
+		for range 2 { // generate, then activate
 			c.clock.Add(int64(time.Minute))
 			c.engine.ReconcileMasterKeys(t.Context())
 		}
@@ -322,7 +323,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	if own, others := generations(acme), generations(c.tenant); !slices.Equal(own, []uint32{2}) || !slices.Equal(others, []uint32{1}) {
 		t.Fatalf("the keys of acme are under the generations %v, those of the other tenant under %v", own, others)
 	}
-	rotate("") // of the cluster: acme keeps its own
+	rotate("") // rotates the cluster's key, not acme's
 	if own, others := generations(acme), generations(c.tenant); !slices.Equal(own, []uint32{2}) || !slices.Equal(others, []uint32{3}) {
 		t.Errorf("the keys of acme are under the generations %v, those of the other tenant under %v", own, others)
 	}
@@ -371,7 +372,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	}
 }
 
-// retiredKeyStore is a ledger that can show the second master key as retired.
+// retiredKeyStore can report the second master key as retired.
 type retiredKeyStore struct {
 	usecase.Store
 	second bool
@@ -394,7 +395,7 @@ func (v retiredView) MasterKeys() []*directory.MasterKey {
 	return list
 }
 
-// Stored keys that do not open keep no other from being sealed under the new master key, however many they are.
+// Damaged stored keys, however many, do not block resealing the others under the new master key.
 func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 	testenv.Slow(t)
 	shown := &retiredKeyStore{}
@@ -422,7 +423,7 @@ func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{}); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // it is made, and becomes active
+		for range 2 { // generate, then activate
 			c.clock.Add(int64(time.Minute))
 			c.engine.ReconcileMasterKeys(t.Context())
 		}
@@ -440,7 +441,7 @@ func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 		if err := c.runTasks(); err == nil {
 			t.Error("nobody hears of the damaged keys")
 		}
-		c.clock.Add(int64(time.Hour)) // what failed rests
+		c.clock.Add(int64(time.Hour)) // wait out the retry backoff
 	}
 	for i, v := range stored() {
 		if want := map[bool]uint32{true: 2, false: 3}[i < len(damaged)]; v.MasterKey() != want {
@@ -453,7 +454,7 @@ func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 	}
 }
 
-// A former master key of a tenant stays while a backup has keys that are stored under it, or may have some.
+// A tenant's previous master key cannot be retired while a backup may contain keys stored under it.
 func TestRetirementChecksBackups(t *testing.T) {
 	testenv.Slow(t)
 	targets, path := newTargets(t)
@@ -472,7 +473,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: "acme", RotateKeys: true}); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // it is made, and becomes active
+		for range 2 { // generate, then activate
 			c.clock.Add(int64(time.Minute))
 			c.engine.ReconcileMasterKeys(t.Context())
 		}
@@ -485,7 +486,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 	}
 	rotate()
 	c.clock.Add(int64(time.Minute))
-	run, err := c.engine.CreateBackup(t.Context(), c.operator, "local") // the key is not sealed anew yet
+	run, err := c.engine.CreateBackup(t.Context(), c.operator, "local") // the key is not resealed yet
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -524,7 +525,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 	elsewhere = []fleet.BackupTarget{{Node: "node_2", Problem: "it does not answer"}}
 	refused("node node_2: it does not answer")
 	elsewhere = nil
-	if _, err := c.engine.CreateBackup(t.Context(), c.operator, "local"); err != nil { // it has nothing under the former key
+	if _, err := c.engine.CreateBackup(t.Context(), c.operator, "local"); err != nil { // this backup does not need the previous key
 		t.Fatal(err)
 	}
 	if _, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{}); err != nil {
@@ -532,7 +533,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 	}
 }
 
-// A backup whose master keys are others than those here is not restored, forced or not.
+// A backup with different master keys cannot be restored, even with force.
 func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	t.Parallel()
 	targets, _ := newTargets(t)
@@ -565,7 +566,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	}
 }
 
-// Nodes use a new CA only when they are told that programs trust it.
+// Nodes switch to a new CA only after confirmation that clients trust it.
 func TestCAIsReplacedInTwoSteps(t *testing.T) {
 	t.Parallel()
 	made := 0

@@ -19,12 +19,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// fakeNodes says how the nodes are, as a test says.
+// fakeNodes reports the node statuses that the test sets.
 type fakeNodes struct {
 	mu      sync.Mutex
 	nodes   []directory.NodeStatus
 	digests []directory.NodeDigest
-	led     []string // who was to lead
+	led     []string // targets of leadership transfers
 	err     error
 }
 
@@ -45,8 +45,8 @@ func healthyNode(id string) directory.NodeStatus {
 	return directory.NodeStatus{ID: id, Reachable: true, Voter: true, Healthy: true, Term: 1, Lease: 1500, CommandVersion: command.LatestVersion()}
 }
 
-// set makes the nodes: the first leads, those with a - before their name do not answer, those with a + have no vote yet, and those
-// with a ! answer and are not healthy.
+// set defines the nodes. The first is the leader. The prefix "-" marks a node as unreachable, "+" as a non-voter, and
+// "!" as reachable but unhealthy.
 func (f *fakeNodes) set(ids ...string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -86,7 +86,7 @@ func newClusterFixture(t *testing.T, options ...option) *clusterFixture {
 
 func member(n int) string { return fmt.Sprintf("node_%d", n) }
 
-// addMember makes a member by the commands of a join, without what an engine does.
+// addMember adds a member by proposing the join commands directly, bypassing the engine.
 func (c *clusterFixture) addMember(n int) { c.addMemberWith(n, spki(c.t, nodeKey(member(n)).Public())) }
 
 // addMemberWith is addMember for a node with this key.
@@ -110,7 +110,7 @@ func (c *clusterFixture) addMemberWith(n int, nodeKey []byte) {
 	}
 }
 
-// wantError fails unless an error is of a kind and says something.
+// wantError fails the test unless err has the given kind and contains says.
 func wantError(t *testing.T, err error, kind fault.Kind, says string) {
 	t.Helper()
 	var e *fault.Error
@@ -119,7 +119,7 @@ func wantError(t *testing.T, err error, kind fault.Kind, says string) {
 	}
 }
 
-// TestFaultToleranceInWords: what the status says is true, and says what to do.
+// The status describes fault tolerance accurately and recommends an action.
 func TestFaultToleranceInWords(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -152,7 +152,7 @@ func TestFaultToleranceInWords(t *testing.T) {
 			t.Errorf("%s: leader %q, %+v: %s", name, s.Leader, s.Quorum, s.FaultTolerance)
 		}
 	}
-	// Of two that say they lead the one of the later term does. Who is not known yet stands there without a vote.
+	// If two nodes claim leadership, the later term wins. A node that is not known yet is listed as a non-voter.
 	c.fleet.set("node_1", "node_2")
 	c.fleet.nodes[1].Leader, c.fleet.nodes[1].Term = true, 2
 	s, err := c.engine.ClusterStatus(t.Context(), c.operator)
@@ -162,7 +162,7 @@ func TestFaultToleranceInWords(t *testing.T) {
 	}
 }
 
-// TestClusterWithoutAPort: a node that nobody can join says so.
+// A node without a cluster port reports that it cannot be joined.
 func TestClusterWithoutAPort(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -210,7 +210,7 @@ func TestInviteMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantError(t, c.engine.DropJoinInvitation(t.Context(), c.operator, list[0].ID), fault.NotFound, "invitation not found")
-	// A code that was typed where the id belongs does not get into the audit log.
+	// A join code entered in place of an ID must not reach the audit log.
 	text, err := code.Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -221,7 +221,7 @@ func TestInviteMember(t *testing.T) {
 	}
 }
 
-// TestRemoveMember: what is left must be able to write, unless somebody insists, and somebody must be left.
+// Removing a member must preserve quorum unless forced, and the last member cannot be removed.
 func TestRemoveMember(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -252,7 +252,7 @@ func TestRemoveMember(t *testing.T) {
 		nodes []string
 		id    string
 		force bool
-		says  string // empty where it goes on
+		says  string // empty if the removal succeeds
 	}{
 		"all well":               {[]string{"node_1", "node_2", "node_3"}, "node_3", false, ""},
 		"the leader":             {[]string{"node_1", "node_2", "node_3"}, "node_1", false, ""},
@@ -312,7 +312,7 @@ func TestTransferLeadership(t *testing.T) {
 	}
 }
 
-// TestDigests: equal ones are equal, and one that differs is told however many are equal.
+// A diverging state digest is reported no matter how many others match.
 func TestDigests(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -356,7 +356,7 @@ func TestFinaliseVersion(t *testing.T) {
 		fmt.Sprintf("host-1 supports up to protocol version %d, host-2 supports up to protocol version %d", newest, newest))
 }
 
-// TestClusterPermissions: operators do, auditors look, and nobody else.
+// Operators can manage the cluster, auditors can view it, and other roles are denied.
 func TestClusterPermissions(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -400,7 +400,7 @@ func TestClusterPermissions(t *testing.T) {
 			}
 		}
 	}
-	// One who loses his role meanwhile is refused by the ledger.
+	// The state machine rejects the write of an operator who loses the role concurrently.
 	another := c.userNamed("p", directory.Operator)
 	c.beforeNext(func() {
 		if _, err := c.store.Node.Propose(ctx, setRoles(another, directory.Viewer)); err != nil {
