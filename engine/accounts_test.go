@@ -405,7 +405,7 @@ func TestDeviceRefused(t *testing.T) {
 	}
 }
 
-// TestUserCodesCannotBeGuessed by a user, whatever address he comes from.
+// TestUserCodesCannotBeGuessed checks that a user cannot brute-force user codes, even from multiple addresses.
 func TestUserCodesCannotBeGuessed(t *testing.T) {
 	w := newFixture(t)
 	c := w.callAs(directory.Viewer)

@@ -404,7 +404,8 @@ func TestRevocationWorksWithoutHSM(t *testing.T) {
 	}
 }
 
-// TestVerifyTokenOfTheTenant tells about the tokens of the caller's tenant that give a right now.
+// TestVerifyTokenOfTheTenant checks that token verification reports only on currently valid tokens of the caller's
+// tenant.
 func TestVerifyTokenOfTheTenant(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
@@ -436,7 +437,7 @@ func TestVerifyTokenOfTheTenant(t *testing.T) {
 	}
 }
 
-// TestRevokeToken ends a family and a session for whoever has the token, and nothing for whoever has none.
+// TestRevokeToken checks that revoking a refresh token family or a session requires possession of its token.
 func TestRevokeToken(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)

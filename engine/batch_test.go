@@ -170,7 +170,8 @@ func TestBatchItemFailsAlone(t *testing.T) {
 	}
 }
 
-// TestRewrap needs both rights, keeps the plaintext and names the version of before.
+// TestRewrap checks that rewrap requires both encrypt and decrypt grants, preserves the plaintext, and reports the
+// previous key version.
 func TestRewrap(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

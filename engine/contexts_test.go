@@ -215,7 +215,7 @@ func TestDisableAndDeleteContext(t *testing.T) {
 	}
 }
 
-// TestContextIsShown to those who may use it.
+// TestContextIsShown checks that a context is visible to callers that are allowed to use it.
 func TestContextIsShown(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -28,7 +28,8 @@ func reheader(t *testing.T, frame []byte, old, replacement string) []byte {
 	return append(append(out, edited...), frame[2+n:]...)
 }
 
-// TestInvariant08KeyComesFromTheRecord plays an application with good rights that edits headers to reach other keys.
+// TestInvariant08KeyComesFromTheRecord checks that an authorized application cannot reach other keys by editing
+// ciphertext headers.
 func TestInvariant08KeyComesFromTheRecord(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -68,8 +69,8 @@ func TestInvariant08KeyComesFromTheRecord(t *testing.T) {
 	}
 }
 
-// TestInvariant09OneAnswerForEveryFailure makes every kind of bad ciphertext and wants one public answer, with the cause in
-// the audit record alone.
+// TestInvariant09OneAnswerForEveryFailure checks that every kind of invalid ciphertext produces the same public error.
+// The cause appears only in the audit record.
 func TestInvariant09OneAnswerForEveryFailure(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -153,7 +154,8 @@ func TestContextMismatchNamesBothContexts(t *testing.T) {
 	}
 }
 
-// TestInvariant03NoPlaintextStaysWithoutRecord looks into the caller's buffer after the audit log failed.
+// TestInvariant03NoPlaintextStaysWithoutRecord checks that no plaintext remains in the caller's buffer if the audit
+// write fails.
 func TestInvariant03NoPlaintextStaysWithoutRecord(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

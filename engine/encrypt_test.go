@@ -80,7 +80,7 @@ func TestEncryptRefuses(t *testing.T) {
 	}
 }
 
-// TestInvariant03NoAnswerWithoutRecord breaks the audit log and wants every use case refused.
+// TestInvariant03NoAnswerWithoutRecord checks that every operation fails if the audit log cannot be written.
 func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -165,7 +165,8 @@ func (w *fixture) encryptWhileRotating(plaintext string) (out engine.EncryptResu
 	}
 }
 
-// TestInvariant06RotationLosesNothing rotates while others encrypt, then opens everything.
+// TestInvariant06RotationLosesNothing checks that everything encrypted during concurrent rotations can be decrypted
+// afterward.
 func TestInvariant06RotationLosesNothing(t *testing.T) {
 	w := newFixture(t)
 	const workers, each, rotations = 4, 50, 10
@@ -208,8 +209,8 @@ func TestInvariant06RotationLosesNothing(t *testing.T) {
 	}
 }
 
-// TestInvariant04RotatedVersionNeverProtects encrypts from many goroutines while a context rotates: an operation that starts
-// after a rotation was answered must use the new version.
+// TestInvariant04RotatedVersionNeverProtects checks that an encryption that starts after a rotation returns must use
+// the new key version, even under concurrent load.
 func TestInvariant04RotatedVersionNeverProtects(t *testing.T) {
 	w := newFixture(t)
 	var answered atomic.Uint32 // version created by the last completed rotation
@@ -306,7 +307,7 @@ func TestConcurrentUserRotations(t *testing.T) {
 	}
 }
 
-// TestWarmPathStaysLocal wants no token call and no Raft write from an operation with warm caches.
+// TestWarmPathStaysLocal checks that with warm caches, an operation makes no HSM calls or Raft writes.
 func TestWarmPathStaysLocal(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -331,7 +332,8 @@ func TestWarmPathStaysLocal(t *testing.T) {
 	}
 }
 
-// TestFormat3Budget draws a version's budget down and wants it rotated by itself before it is used up, and never passed.
+// TestFormat3Budget checks that a key version rotates automatically before its message budget runs out, and never
+// exceeds the budget.
 func TestFormat3Budget(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -250,8 +250,8 @@ var unfencedMethods = []string{
 // applianceOnly are those that only the appliance itself calls, whose commands name what they found.
 var applianceOnly = []string{"ApplianceCall", "CreateCluster", "CreateTenant", "RestoreSite", "StartSession"}
 
-// TestInvariant05NothingWithoutALease calls every use case of the engine on a node that has lost the others: none does any work, nor
-// tells anything but that.
+// TestInvariant05NothingWithoutALease checks that every operation on a partitioned node fails without doing any work or
+// revealing anything but the partition.
 func TestInvariant05NothingWithoutALease(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// legacy returns the world's record of the context that writes format 3.
+// legacy returns the active key and version count of the fixture's format 3 context.
 func (w *fixture) legacy() (activeKey string, versions uint32) {
 	c := w.store.View().Tenant(w.tenant).Context("legacy")
 	return c.ActiveKey, c.Versions
@@ -26,7 +26,8 @@ func (w *fixture) drawBudget(keyID string, n uint64) {
 	}
 }
 
-// TestConcurrentCallsShareOneBudgetBlock holds the first draw until every other call has seen that nothing is left.
+// TestConcurrentCallsShareOneBudgetBlock blocks the first budget lease until all other calls have found the budget
+// empty.
 func TestConcurrentCallsShareOneBudgetBlock(t *testing.T) {
 	t.Parallel()
 	const callers = 8
@@ -35,7 +36,7 @@ func TestConcurrentCallsShareOneBudgetBlock(t *testing.T) {
 	var leases atomic.Int64
 	w.store.onPropose = func(c command.Command) error {
 		if _, ok := c.(command.LeaseUsage); ok && leases.Add(1) == 1 {
-			for w.engine.BudgetLeft(id) > -callers-1 { // one each, and the second look of the call that draws
+			for w.engine.BudgetLeft(id) > -callers-1 { // one per caller, plus the leasing call's recheck
 				runtime.Gosched()
 			}
 		}
@@ -53,13 +54,14 @@ func TestConcurrentCallsShareOneBudgetBlock(t *testing.T) {
 	if n := leases.Load(); n != 1 {
 		t.Errorf("%d leases for %d calls at once", n, callers)
 	}
-	// Each call took one message of it, and the late ones are served without another draw.
+	// Each call used one message from the lease, so no second lease was needed.
 	if left := w.engine.BudgetLeft(id); left != 1<<20-callers {
 		t.Errorf("%d messages are left", left)
 	}
 }
 
-// TestRotationByCountSkipsRotatedKey rotates by hand after the draw that passes the mark and before the rotation that follows it.
+// TestRotationByCountSkipsRotatedKey rotates manually between the lease that crosses the threshold and the automatic
+// rotation.
 func TestRotationByCountSkipsRotatedKey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -102,8 +104,8 @@ func TestRotationByCountOutlivesItsCaller(t *testing.T) {
 	}
 }
 
-// TestLeaseOfASupersededVersion rotates between the choice of the version and the draw: the call starts over and does not
-// tell its caller that the budget is used up.
+// TestLeaseOfASupersededVersion rotates between version selection and the lease. The call must retry instead of
+// reporting an exhausted budget.
 func TestLeaseOfASupersededVersion(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// headOf cuts a frame in front of its nonce.
+// headOf returns the part of a frame before the nonce.
 func headOf(frame []byte) []byte {
 	f, err := envelope.Parse(frame)
 	if err != nil {
@@ -29,7 +29,7 @@ func headOf(frame []byte) []byte {
 	return frame[:len(f.Prefix())+len(f.Encapsulated)]
 }
 
-// clientCipher is what a client makes of a message key.
+// clientCipher is the cipher that a client builds from a message key.
 type clientCipher struct {
 	t      *testing.T
 	gcm    cipher.AEAD
@@ -63,7 +63,7 @@ func (c clientCipher) open(frame []byte, associated string) string {
 	return string(out)
 }
 
-// TestMessageKeys: what a client seals with a message key opens on the node, and what the node seals opens with its message key.
+// The node can decrypt what a client encrypts with a message key, and vice versa.
 func TestMessageKeys(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -106,7 +106,7 @@ func TestMessageKeys(t *testing.T) {
 	}
 }
 
-// TestMessageKeysRefused: where something must see each message, or a right is missing, there are no keys.
+// Message keys are denied if a grant is missing or if the node must see each message.
 func TestMessageKeysRefused(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -159,7 +159,7 @@ func TestMessageKeysRefused(t *testing.T) {
 	if _, err := e.MessageKey(ctx, callOf(writer), &engine.MessageKeyRequest{Context: "user-pii"}); err != nil {
 		t.Errorf("who may encrypt: %v", err)
 	}
-	// Messages can be made with the key of one, so nobody gets it who may only read, or only write.
+	// A message key can both encrypt and decrypt, so the caller needs both grants.
 	for _, s := range []*rbac.Subject{reader, writer, bounded} {
 		if out, err := e.OpenMessageKey(ctx, callOf(s), &engine.MessageKeyRequest{Context: "user-pii", Head: head}); !errors.Is(err, fault.Forbidden) || out.Key != nil {
 			t.Errorf("%s opens: %v", s.ID, err)
@@ -167,7 +167,7 @@ func TestMessageKeysRefused(t *testing.T) {
 	}
 }
 
-// TestOpenMessageKeyFailures: a head that does not fit gets the answer of a failed decryption, whatever is wrong with it.
+// Any invalid frame head produces the same error as a failed decryption.
 func TestOpenMessageKeyFailures(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -181,7 +181,7 @@ func TestOpenMessageKeyFailures(t *testing.T) {
 	}
 	other := bytes.Clone(head)
 	at := bytes.Index(other, []byte(`"kc":"`)) + 6
-	other[at] ^= 2 // another letter of base64
+	other[at] ^= 2 // a different base64 character
 	for name, head := range map[string][]byte{
 		"empty": nil, "a byte too many": append(bytes.Clone(head), 0), "a whole frame": frame, "another commitment": other,
 		"another key": changed(f.KeyID, strings.Repeat("x", len(f.KeyID))), "another algorithm": changed("AES-256-GCM", "AES-128-GCM"),
@@ -198,7 +198,8 @@ func TestOpenMessageKeyFailures(t *testing.T) {
 	}
 }
 
-// TestMessageKeysEndWithTheRight: what ends a right, or the use of a version, ends new keys at once. Those who have one keep it until it runs out.
+// Revoking a grant or disabling a version immediately stops new message keys. Keys already issued last until they
+// expire.
 func TestMessageKeysEndWithTheRight(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

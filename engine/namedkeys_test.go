@@ -37,14 +37,15 @@ func (w *fixture) newKey(name algs.Name, p keys.Protection) string {
 	return spec.Name
 }
 
-// slowToGenerate are key pairs that would make the tests slow: their sizes differ from others only in time.
+// slowToGenerate reports whether an algorithm is too slow to test. These differ from the tested ones only in size.
 func slowToGenerate(name algs.Name) bool {
 	s := string(name)
 	return strings.HasPrefix(s, "SLH-DSA") && name != algs.SLHDSASHA2128f && name != algs.SLHDSASHAKE128f ||
 		strings.HasPrefix(s, "RSA") && !strings.HasSuffix(s, "2048")
 }
 
-// TestEveryKeyAlgorithm makes a key of each algorithm and protection, uses it, rotates it and uses the old version.
+// TestEveryKeyAlgorithm creates, uses, and rotates a key of each algorithm and protection level, then uses the old
+// version.
 func TestEveryKeyAlgorithm(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -70,7 +71,7 @@ func TestEveryKeyAlgorithm(t *testing.T) {
 	}
 }
 
-// useKey does what a key is for, with its first version, after a rotation, and with the first version again.
+// useKey exercises a key with its first version, after a rotation, and with the first version again.
 func (w *fixture) useKey(t *testing.T, row algs.Row, name string) {
 	ctx, message := t.Context(), []byte("message")
 	check := func(err error) {
@@ -130,7 +131,7 @@ func (w *fixture) useKey(t *testing.T, row algs.Row, name string) {
 		if !bytes.Equal(got.Secret, sent.SharedSecret) {
 			t.Fatal("the secrets differ")
 		}
-		// Implicit rejection: the new version gives a secret, and another one.
+		// Implicit rejection: the new version returns a different secret instead of an error.
 		got, err = w.engine.Decapsulate(ctx, w.call(), engine.KeyUse{Key: name}, sent.Ciphertext)
 		check(err)
 		if bytes.Equal(got.Secret, sent.SharedSecret) {
@@ -198,7 +199,7 @@ func (w *fixture) agreeWith(t *testing.T, row algs.Row, name string) {
 	}
 }
 
-// TestNamedKeyPermissions: the grants in the key's context decide, by the key's own record.
+// Access to a named key is decided by the grants for the context in the key's record.
 func TestNamedKeyPermissions(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -244,7 +245,7 @@ func TestNamedKeyPermissions(t *testing.T) {
 	}
 }
 
-// TestInvariant04DisabledKeyServesNothing: once disabling has answered, the key neither protects nor processes.
+// Once a disable request returns, the key cannot be used for any operation.
 func TestInvariant04DisabledKeyServesNothing(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -276,7 +277,7 @@ func TestInvariant04DisabledKeyServesNothing(t *testing.T) {
 	}
 }
 
-// TestKeyForAnotherPurpose: a key serves its own purpose only.
+// A key can be used only for its own purpose.
 func TestKeyForAnotherPurpose(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -341,7 +342,7 @@ func TestJWS(t *testing.T) {
 	}
 }
 
-// wrapFor wraps a key for an import's pair, as a caller would.
+// wrapFor wraps key with the import's public key, as a caller would.
 func wrapFor(t testing.TB, i *keys.Import, key []byte) []byte {
 	t.Helper()
 	public, err := x509.ParsePKIXPublicKey(i.Public)
@@ -355,7 +356,7 @@ func wrapFor(t testing.TB, i *keys.Import, key []byte) []byte {
 	return wrapped
 }
 
-// TestImport brings keys of other programs, to the host and into the token; each pair serves once and not for ever.
+// TestImport imports external keys with host and HSM protection. Each import key pair is single-use and expires.
 func TestImport(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -406,7 +407,7 @@ func TestImport(t *testing.T) {
 			if _, err := w.engine.ImportKey(ctx, w.owner(), spec, in); !errors.Is(err, fault.NotFound) {
 				t.Fatalf("the pair serves twice: %v", err)
 			}
-			// A second import gives the same key object another version.
+			// A second import adds a version to the same named key.
 			if pair, err = w.engine.CreateImport(ctx, w.owner(), p); err != nil {
 				t.Fatal(err)
 			}
@@ -414,7 +415,7 @@ func TestImport(t *testing.T) {
 			if err != nil || len(info.Versions) != 2 {
 				t.Fatalf("%+v, %v", info, err)
 			}
-			// A pair of the other protection does not fit.
+			// An import key pair for the other protection level is rejected.
 			other := map[keys.Protection]keys.Protection{keys.Host: keys.HSM, keys.HSM: keys.Host}[p]
 			if pair, err = w.engine.CreateImport(ctx, w.owner(), other); err != nil {
 				t.Fatal(err)
@@ -443,7 +444,7 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// TestImportECKeyIntoHSM: the token cannot tell the public half, so the caller gives it, and it must fit.
+// The HSM cannot derive the public key, so the caller must supply one that matches.
 func TestImportECKeyIntoHSM(t *testing.T) {
 	w := newFixture(t)
 	ctx := t.Context()

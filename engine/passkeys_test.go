@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// relyingParty is the DNS name of worlds with passkeys.
+// relyingParty is the DNS name of fixtures that use passkeys.
 const relyingParty = "keys.example.org"
 
 func withPasskeys(c *engine.Config) { c.RelyingParty = relyingParty }
@@ -42,7 +42,7 @@ func (w *fixture) addPasskey(c *usecase.Call, credential string) *directory.Pass
 	return k
 }
 
-// proofOf is a good answer of an authenticator to a new challenge.
+// proofOf returns a valid authenticator response to a new challenge.
 func proofOf(user *directory.User, credential string, counter uint32) *iam.PasskeyProof {
 	return &iam.PasskeyProof{
 		User: user.ID, Credential: []byte(credential), Challenge: randomHash(),
@@ -60,7 +60,7 @@ func (w *fixture) presentPasskey(in *iam.PasskeyProof) (iam.SessionInfo, error) 
 	return w.engine.FinishPasskeyLogin(w.t.Context(), callFrom("192.0.2.1"), in, randomHash())
 }
 
-// passkeyCall returns a call in a session that a passkey made.
+// passkeyCall returns a call in a session authenticated with a passkey.
 func (w *fixture) passkeyCall(u *directory.User, credential string) *usecase.Call {
 	w.t.Helper()
 	info, err := w.presentPasskey(proofOf(u, credential, 0))
@@ -70,7 +70,7 @@ func (w *fixture) passkeyCall(u *directory.User, credential string) *usecase.Cal
 	return callOf(w.engine.SessionSubject(info.Record.Hash))
 }
 
-// deviceLoginCall returns a call of a program that signs in by the approval of a session.
+// deviceLoginCall returns a call from a device login that the given session approved.
 func (w *fixture) deviceLoginCall(by *usecase.Call) *usecase.Call {
 	w.t.Helper()
 	d, code := w.newDevice()
@@ -84,7 +84,7 @@ func (w *fixture) deviceLoginCall(by *usecase.Call) *usecase.Call {
 	return callOf(w.engine.SessionSubject(info.Record.Hash))
 }
 
-// TestBeginPasskey: a stolen session is not enough to make one.
+// A stolen session is not enough to register a passkey.
 func TestBeginPasskey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
@@ -109,7 +109,7 @@ func TestBeginPasskey(t *testing.T) {
 	if err := begin(strong, ""); err != nil {
 		t.Errorf("a moment after signing in with a passkey: %v", err)
 	}
-	bare := w.userNamed("bare", directory.Viewer) // as one whom an identity provider has proved
+	bare := w.userNamed("bare", directory.Viewer) // like a user authenticated by an identity provider
 	if err := begin(bare, ""); err != nil {
 		t.Errorf("a moment after signing in at a provider: %v", err)
 	}
@@ -126,7 +126,7 @@ func TestBeginPasskey(t *testing.T) {
 	}
 }
 
-// TestAddPasskeyRefuses what no passkey can be.
+// TestAddPasskeyRefuses checks that invalid passkeys are rejected.
 func TestAddPasskeyRefuses(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys, func(c *engine.Config) { c.FIPS = algs.Enabled })
@@ -173,7 +173,7 @@ func TestAddPasskeyRefuses(t *testing.T) {
 	}
 }
 
-// TestShowPasskey: whatever does not hold, the person gets one answer, and the auditor the cause.
+// All failures return the same error to the user. The cause is in the audit log.
 func TestShowPasskey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
@@ -224,7 +224,7 @@ func TestShowPasskey(t *testing.T) {
 	}
 }
 
-// TestPasskeyIsRequired goes the way of a tenant that begins to require them, and of everybody who is asked.
+// TestPasskeyIsRequired follows a tenant and its users as passkeys become mandatory.
 func TestPasskeyIsRequired(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
@@ -245,7 +245,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 		_, err := w.engine.Users(ctx, callOf(c.Subject), usecase.Range{})
 		return err
 	}
-	// An act that was authorized a moment before the rule must not come after it.
+	// An operation authorized just before the requirement must not commit after it.
 	w.beforeNext(func() {
 		if err := require(strong, directory.Owner); err != nil {
 			t.Error(err)
@@ -277,7 +277,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 		t.Errorf("a password adds a second passkey: %v", err)
 	}
 
-	// The first passkey ends it, also for the session that adds it.
+	// Adding the first passkey lifts the restriction, including for the current session.
 	if self, err := w.engine.WhoAmI(ctx, callOf(hers.Subject)); err != nil || self.Needs != usecase.PasskeyEnrollNeeded {
 		t.Errorf("%s, %v", self.Needs, err)
 	}
@@ -286,7 +286,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 		t.Errorf("after adding one: %v", err)
 	}
 
-	// A program is as good as the session that approves it.
+	// A device login has the authentication strength of the approving session.
 	d, _ := w.newDevice()
 	if _, err := w.engine.DecideDevice(ctx, callOf(old.Subject), d.UserCode, true); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a session without a passkey approves a program: %v", err)
@@ -296,7 +296,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 		t.Errorf("the command line: %v", err)
 	}
 
-	// She loses it. The owner removes it, which ends what came of it, and she adds another one.
+	// Alice loses her passkey. The owner removes it, which revokes its sessions, and she adds another.
 	if err := w.engine.RemovePasskeys(ctx, callOf(strong.Subject), alice.ID); err != nil {
 		t.Fatal(err)
 	}
@@ -305,7 +305,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	}
 	w.addPasskey(w.signedIn(alice), "alice's next")
 
-	// Settings of a program that does not know the rule leave it.
+	// A settings update from a client that is unaware of the requirement preserves it.
 	if err := require(strong); err != nil {
 		t.Fatal(err)
 	}
@@ -313,7 +313,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 		t.Errorf("the rule is %v", got)
 	}
 
-	// A node without a name takes no passkeys and asks for none: this is the way out when nobody's works.
+	// A node without a DNS name neither accepts nor requires passkeys. This is the recovery path when no passkey works.
 	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now})
 	if err != nil {
 		t.Fatal(err)
@@ -334,7 +334,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	}
 }
 
-// TestConfirmPasskey replaces a session by a better one.
+// TestConfirmPasskey checks that confirming a passkey replaces the session with a stronger one.
 func TestConfirmPasskey(t *testing.T) {
 	w := newFixture(t, withPasskeys)
 	u := w.account(w.tenant, "alice", directory.Owner)
@@ -363,7 +363,7 @@ func TestConfirmPasskey(t *testing.T) {
 		t.Fatalf("%+v, %v, the old session is %v", info, err, w.engine.SessionSubject(c.Subject.Session))
 	}
 
-	// Removing it leaves the session that does so, as one without a passkey.
+	// Removing the passkey keeps the current session but downgrades it.
 	now, other := callOf(w.engine.SessionSubject(info.Record.Hash)), w.passkeyCall(u, "hers")
 	if err := w.engine.RemovePasskey(t.Context(), callOf(now.Subject), "passkey_0"); !errors.Is(err, fault.NotFound) {
 		t.Errorf("an unknown one: %v", err)
@@ -377,7 +377,7 @@ func TestConfirmPasskey(t *testing.T) {
 	}
 }
 
-// TestPasskeyAfterAProvider: a passkey does not stand in for the identity provider, where somebody may have been removed.
+// A passkey does not replace the identity provider, where the user may have been removed.
 func TestPasskeyAfterAProvider(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
@@ -403,7 +403,8 @@ func TestPasskeyAfterAProvider(t *testing.T) {
 	}
 }
 
-// TestSessionsWithoutAPasskey lists the actions that such a session has: each of them must lead nowhere but to a passkey, or out.
+// TestSessionsWithoutAPasskey lists the actions allowed in a session that still needs a passkey. Each must lead only to
+// a passkey or to logout.
 func TestSessionsWithoutAPasskey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)

@@ -96,7 +96,7 @@ func TestRotationByAge(t *testing.T) {
 	}
 }
 
-// TestRotationByCount counts what this node has not told yet, and what others have.
+// TestRotationByCount checks that rotation by count includes this node's unflushed usage and the usage of other nodes.
 func TestRotationByCount(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -118,7 +118,7 @@ func TestRotationByCount(t *testing.T) {
 	}
 }
 
-// secondEngine returns another engine over the same ledger, as another node that takes itself for the leader would have it.
+// secondEngine returns another engine on the same store, simulating a second node that considers itself the leader.
 func (w *fixture) secondEngine() *engine.Engine {
 	w.t.Helper()
 	e, err := engine.New(engine.Config{
@@ -132,7 +132,7 @@ func (w *fixture) secondEngine() *engine.Engine {
 	return e
 }
 
-// TestTwoLeaders both want the same acts before either is applied: each is done once.
+// TestTwoLeaders checks that each task runs once even if two leaders propose it concurrently.
 func TestTwoLeaders(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
@@ -149,7 +149,7 @@ func TestTwoLeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.clock.Store(int64(day + time.Hour))
-	// Each act waits for the other engine to want it too.
+	// Block each proposal until the other engine makes it too.
 	var mu sync.Mutex
 	waiting := map[reflect.Type]chan struct{}{}
 	var done, refused atomic.Int64
@@ -193,7 +193,7 @@ func TestTwoLeaders(t *testing.T) {
 	}
 }
 
-// TestRotationOfAnotherVersion: what somebody rotates after a round has looked at it is not rotated again.
+// A key that is rotated after a round has inspected it is not rotated again.
 func TestRotationOfAnotherVersion(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -233,7 +233,7 @@ func TestOnlyLeaderRunsTasks(t *testing.T) {
 	}
 }
 
-// followerStore is a ledger of a node that does not lead.
+// followerStore simulates the store of a follower.
 type followerStore struct {
 	usecase.Store
 	compacted int
@@ -246,7 +246,7 @@ func (f *followerStore) Compact(ctx context.Context) error {
 	return f.Store.Compact(ctx)
 }
 
-// TestFailedTaskBacksOff and does not stop the others; it is tried again later.
+// TestFailedTaskBacksOff checks that a failed task is retried later and does not block other tasks.
 func TestFailedTaskBacksOff(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -279,7 +279,7 @@ func TestFailedTaskBacksOff(t *testing.T) {
 	}
 }
 
-// TestRoundsAreBounded: what one round leaves is done by the next.
+// Work left over from one round is done in the next.
 func TestRoundsAreBounded(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
@@ -308,7 +308,8 @@ func TestRoundsAreBounded(t *testing.T) {
 	}
 }
 
-// TestDestructionIsRecordedAndTakesTheSalt from the state and the disk, at its time and not before.
+// TestDestructionIsRecordedAndTakesTheSalt checks that destruction is audited and removes the salt from the state and
+// the disk, but not before it is due.
 func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -337,7 +338,7 @@ func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
 	}
 }
 
-// TestPurge deletes the tenants that are due, even one whose versions wait.
+// TestPurge checks that tenants due for deletion are purged even if their key versions are still in a waiting period.
 func TestPurge(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// putPolicy has an administrator make a policy, or replace it.
+// putPolicy creates or replaces a policy as an administrator.
 func (w *fixture) putPolicy(spec engine.PolicySpec) {
 	w.t.Helper()
 	if spec.Name == "" {
@@ -40,7 +40,7 @@ func (w *fixture) deletePolicy(name string) {
 	}
 }
 
-// keyUses are the use cases that policies decide on.
+// keyUses returns the operations that are subject to policies.
 func (w *fixture) keyUses() []useCase {
 	var list []useCase
 	for _, u := range w.useCases(w.t, subject(w.app)) {
@@ -64,10 +64,11 @@ func (w *fixture) keyUses() []useCase {
 	}})
 }
 
-// failingRule is a rule without an answer: contexts here have no frameworks.
+// failingRule fails to evaluate because the test contexts have no frameworks.
 const failingRule = "context.frameworks[7] == 'HIPAA'"
 
-// TestPoliciesDecideEveryUseOfAKey meets each use of a key with a policy of each kind, in force before it and since its work.
+// TestPoliciesDecideEveryUseOfAKey runs each key operation against each kind of policy, applied before or during the
+// operation.
 func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 	t.Parallel()
 	w, l := newEditedFixture(t)
@@ -117,7 +118,7 @@ func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 	}
 }
 
-// TestPolicyWarnings: what a policy warns of stands in the answer.
+// Policy warnings are included in the response.
 func TestPolicyWarnings(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -136,7 +137,7 @@ func TestPolicyWarnings(t *testing.T) {
 	}
 }
 
-// TestPolicyAppliesImmediately: a policy counts from the call after it was saved, in its own tenant only, until it is deleted.
+// A policy applies from the next call until it is deleted, and only in its own tenant.
 func TestPolicyAppliesImmediately(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -147,7 +148,7 @@ func TestPolicyAppliesImmediately(t *testing.T) {
 		_, err := w.engine.Encrypt(t.Context(), callOf(subject(app)), &engine.EncryptRequest{Context: context, Plaintext: []byte("p")})
 		return err
 	}
-	for range 3 { // the plans of before are there the second time
+	for range 3 { // later iterations hit cached plans
 		if err := encrypt(w.app, "user-pii"); err != nil {
 			t.Fatal(err)
 		}
@@ -173,7 +174,7 @@ func TestPolicyAppliesImmediately(t *testing.T) {
 	}
 }
 
-// TestGrantsBetweenCalls: with policies in force a context that is granted and taken counts for the next call.
+// With policies in force, adding or revoking a grant takes effect on the next call.
 func TestGrantsBetweenCalls(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -207,7 +208,7 @@ func TestGrantsBetweenCalls(t *testing.T) {
 	}
 }
 
-// TestPoliciesSeeSizes: each item of a batch and each stream is as large as it is, not as it was announced.
+// Policies see the actual size of each batch item and stream, not the declared size.
 func TestPoliciesSeeSizes(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -275,7 +276,8 @@ func TestPoliciesSeeSizes(t *testing.T) {
 	}
 }
 
-// TestPoliciesSeeTheAlgorithmInUse, whatever the context's own is, and a rewrap processes the old and protects with the new.
+// Policies see the algorithm in use, not the context's default. A rewrap decrypts with the old algorithm and encrypts
+// with the new one.
 func TestPoliciesSeeTheAlgorithmInUse(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -314,7 +316,7 @@ func TestPoliciesSeeTheAlgorithmInUse(t *testing.T) {
 	}
 }
 
-// TestPolicyDenialRevealsNoKeys: a refusal is the same whether the key of a frame is there or not.
+// A policy denial is the same whether or not the frame's key exists.
 func TestPolicyDenialRevealsNoKeys(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -338,7 +340,7 @@ func TestPolicyDenialRevealsNoKeys(t *testing.T) {
 	}
 }
 
-// TestPoliciesAreChecked sends policies that cannot be.
+// TestPoliciesAreChecked checks that invalid policies are rejected.
 func TestPoliciesAreChecked(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -380,7 +382,7 @@ func TestPoliciesAreChecked(t *testing.T) {
 	}
 }
 
-// TestPolicyRights: who may do what with policies, and that those of other tenants do not exist.
+// Policy operations are authorized by role, and other tenants' policies are invisible.
 func TestPolicyRights(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -437,7 +439,7 @@ func TestPolicyRights(t *testing.T) {
 	}
 }
 
-// TestPolicyTrial compares what a trial says with what becomes of the operation.
+// TestPolicyTrial compares the result of a trial with the outcome of the real operation.
 func TestPolicyTrial(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -453,7 +455,7 @@ func TestPolicyTrial(t *testing.T) {
 		if err != nil || got.Allowed != allowed || (really == nil) != allowed || got.Algorithm != "AES-256-GCM" || len(got.Decisions) != 2 {
 			t.Fatalf("%d bytes: %+v, %v; really %v", size, got, err, really)
 		}
-		soft, small := got.Decisions[0], got.Decisions[1] // what never changes is decided first
+		soft, small := got.Decisions[0], got.Decisions[1] // static policies are evaluated first
 		if small.Policy != "small" || small.Met != allowed || (small.Message == "") != allowed ||
 			soft.Policy != "soft" || soft.Met || soft.Error == "" || strings.Join(got.Warnings, "") != "policy soft" {
 			t.Errorf("%d bytes: %+v", size, got)
@@ -497,7 +499,7 @@ func TestPolicyTrial(t *testing.T) {
 	}
 }
 
-// TestDefaultPolicies: all of them can be saved, and none stands in the way of a plain context.
+// Every default policy can be saved, and none blocks a plain context.
 func TestDefaultPolicies(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -524,7 +526,7 @@ func TestDefaultPolicies(t *testing.T) {
 	}
 }
 
-// TestRulesSeeRows: rules and algorithm policies name ciphers and modes alike.
+// Rules and algorithm policies use the same cipher and mode names.
 func TestRulesSeeRows(t *testing.T) {
 	t.Parallel()
 	for _, row := range algs.Rows() {

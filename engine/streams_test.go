@@ -23,7 +23,7 @@ func pattern(n int) []byte {
 	return b
 }
 
-// beginInto returns a Begin that collects the output and remembers what was told.
+// beginInto returns a Begin that writes to out and stores the stream's metadata in info.
 func beginInto(out *bytes.Buffer, info *engine.StreamInfo) engine.Begin {
 	return func(i engine.StreamInfo) (io.Writer, error) {
 		*info = i
@@ -81,7 +81,7 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// TestStreamRefusals: before the first byte of the output every refusal is an ordinary error.
+// A rejection before the first output byte is an ordinary error.
 func TestStreamRefusals(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -143,7 +143,7 @@ func TestStreamRanges(t *testing.T) {
 	}
 }
 
-// TestWholeFramesThroughTheStream: what is no stream opens where streams do.
+// Stream decryption also accepts non-streamed frames.
 func TestWholeFramesThroughTheStream(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -156,7 +156,7 @@ func TestWholeFramesThroughTheStream(t *testing.T) {
 	}
 }
 
-// TestWholeFramesAreBounded: a frame that has to be in memory has a longest length.
+// A frame that must be buffered in memory has a size limit.
 func TestWholeFramesAreBounded(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -170,7 +170,7 @@ func TestWholeFramesAreBounded(t *testing.T) {
 	}
 }
 
-// chunkedReader gives its bytes a part at a time and runs a hook before one of the parts.
+// chunkedReader returns its data in chunks and runs a hook before one of them.
 type chunkedReader struct {
 	data []byte
 	part int
@@ -191,8 +191,7 @@ func (r *chunkedReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestInvariant04StreamEndsWithItsRight: a right that is lost in the middle ends the stream before its end, so that it is
-// never whole.
+// Losing permission mid-stream aborts the stream, so the output is never complete.
 func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
 	t.Parallel()
 	w, l := newEditedFixture(t)
@@ -231,7 +230,7 @@ func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
 	}
 }
 
-// TestStreamOutlivesARotation: a rotation takes no right away.
+// A key rotation does not interrupt a stream.
 func TestStreamOutlivesARotation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -249,7 +248,7 @@ func TestStreamOutlivesARotation(t *testing.T) {
 	}
 }
 
-// TestInvariant03StreamEndsOnlyWithItsRecord: when the record of the end cannot be written, the stream stays without its end.
+// A stream is not finalized if its closing audit record cannot be written.
 func TestInvariant03StreamEndsOnlyWithItsRecord(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -283,7 +282,7 @@ func TestInvariant03StreamEndsOnlyWithItsRecord(t *testing.T) {
 	}
 }
 
-// TestStreamSourceError: a source that breaks gives no whole stream, and an error that is not the node's.
+// A failing source leaves the stream incomplete, and the error is not attributed to the node.
 func TestStreamSourceError(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// strictUse is a use of a strict context, and how often it asks the log.
+// strictUse is an operation on a strict context and the number of barriers it issues.
 type strictUse struct {
 	name string
 	asks int
@@ -73,7 +73,7 @@ func (w *fixture) strictUses(t *testing.T) []strictUse {
 		{"encrypt a batch", 1, func() error { return each(e.EncryptBatch(ctx, callOf(s), batch("a", "b", "c"))) }},
 		{"decrypt a batch", 1, func() error { return each(e.DecryptBatch(ctx, callOf(s), batch(frame, frame, frame))) }},
 		{"rewrap a batch", 1, func() error { return each(e.RewrapBatch(ctx, callOf(s), batch(frame, frame, frame))) }},
-		{"rewrap", 2, func() error { // for either half
+		{"rewrap", 2, func() error { // one each for decrypt and encrypt
 			_, err := e.Rewrap(ctx, callOf(s), &engine.RewrapRequest{Context: "exact", Ciphertext: []byte(frame)})
 			return err
 		}},
@@ -93,12 +93,13 @@ func (w *fixture) strictUses(t *testing.T) []strictUse {
 	}
 }
 
-// TestStrictContexts: in a strict context the log is asked after the work and before the records are looked at, and no clock.
+// In a strict context, an operation issues a barrier after the work and before it reads the records, and never checks
+// the lease clock.
 func TestStrictContexts(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
 	uses := w.strictUses(t)
-	w.frozen.Store(time.Now().UnixNano()) // streams ask by time too
+	w.frozen.Store(time.Now().UnixNano()) // streams also issue barriers on a timer
 	gone := &edits{application: func(r *directory.Application) { r.Status = directory.Disabled }}
 	for _, u := range uses {
 		t.Run(u.name, func(t *testing.T) {
@@ -130,7 +131,7 @@ func TestStrictContexts(t *testing.T) {
 	}
 }
 
-// TestConsistencyOfAContext: it is set when the context is made, changed with it, and nothing else is taken for one.
+// A context's consistency level can be set at creation and updated. Unknown values are rejected.
 func TestConsistencyOfAContext(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -151,7 +152,7 @@ func TestConsistencyOfAContext(t *testing.T) {
 	}
 }
 
-// TestStrictRefusalWithoutALease: whoever asks the log needs no lease, also to be told that a ciphertext does not open.
+// A strict operation needs no lease, even to report a decryption failure.
 func TestStrictRefusalWithoutALease(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
@@ -163,9 +164,9 @@ func TestStrictRefusalWithoutALease(t *testing.T) {
 	}
 	last := bytes.Index(made.Ciphertext, []byte(made.KeyID)) + len(made.KeyID) - 1
 	unknown := bytes.Clone(made.Ciphertext)
-	unknown[last] = 'a' + unknown[last]%2 // a key id that nothing has
+	unknown[last] = 'a' + unknown[last]%2 // a nonexistent key ID
 	l.reset()
-	l.alone = true // without a lease, but the log answers
+	l.alone = true // no lease, but barriers succeed
 	if _, err := w.engine.Decrypt(t.Context(), callOf(s), &engine.DecryptRequest{Context: "exact", Ciphertext: made.Ciphertext}); err != nil {
 		t.Fatal(err)
 	}
