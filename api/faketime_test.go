@@ -15,16 +15,16 @@ import (
 	"cryptoserve/engine"
 )
 
-// memoryNet is a listener whose connections stay in memory. Under testing/synctest the clock runs while everybody waits for them, which it
-// does not for sockets.
+// memoryNet is a listener with in-memory connections. The testing/synctest clock advances while goroutines block on
+// them, but not while they block on sockets.
 type memoryNet struct {
 	accepted chan net.Conn
 	closed   chan struct{}
 	close    func()
 }
 
-// withFakeTime runs a test in a synctest bubble, with a server that is reached over memory. The engine has background
-// goroutines and uses the HSM, so it is created outside the bubble, where it also loads its keys.
+// withFakeTime runs a test in a synctest bubble with an in-memory server. The engine has background goroutines and uses
+// the HSM, so it is created and loads its keys outside the bubble.
 func withFakeTime(t *testing.T, test func(t *testing.T, f *fixture), edit ...func(*api.Config)) {
 	t.Helper()
 	f := newUnstartedFixture(t)
@@ -33,7 +33,7 @@ func withFakeTime(t *testing.T, test func(t *testing.T, f *fixture), edit ...fun
 		f.Check(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		// the clock stops with the test, and closing takes up to some seconds
+		// The fake clock stops when the test returns, so allow time for connections to close.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		n := &memoryNet{accepted: make(chan net.Conn), closed: make(chan struct{})}
 		n.close = sync.OnceFunc(func() { close(n.closed) })
@@ -71,7 +71,8 @@ func (n *memoryNet) Close() error {
 
 func (n *memoryNet) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
 
-// memoryConn is one end of a pipe with room for some writes, as sockets have it: TLS and HTTP/2 write at both ends before they read.
+// memoryConn is one end of a pipe with buffered writes, like a socket. TLS and HTTP/2 need this because both ends write
+// before reading.
 type memoryConn struct {
 	net.Conn
 	written chan []byte
@@ -79,7 +80,7 @@ type memoryConn struct {
 	close   func()
 
 	mu    sync.Mutex
-	limit context.Context // ends with the deadline of writes
+	limit context.Context // expires at the write deadline
 	reset context.CancelFunc
 }
 
@@ -91,7 +92,7 @@ func newMemoryConn(pipe net.Conn) *memoryConn {
 	return c
 }
 
-// send passes on what was written, and after Close what is left of it.
+// send forwards buffered writes to the pipe and flushes the remainder after Close.
 func (c *memoryConn) send() {
 	defer c.Conn.Close()
 	for open := true; open || len(c.written) > 0; {
@@ -144,7 +145,7 @@ func (c *memoryConn) SetDeadline(t time.Time) error {
 
 func (c *memoryConn) Close() error {
 	c.close()
-	// A Read that waits ends, and so does what the other end, which may have closed too, does not take.
+	// Unblock a pending Read, and time out writes that the peer, which may also have closed, never reads.
 	return errors.Join(c.SetReadDeadline(time.Unix(1, 0)), c.Conn.SetWriteDeadline(time.Now().Add(time.Second)))
 }
 

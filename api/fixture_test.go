@@ -38,7 +38,7 @@ import (
 
 func TestMain(m *testing.M) { enginetest.Main(m) }
 
-// logBuffer is where the server under test logs to.
+// logBuffer captures the log of the server under test.
 type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -56,7 +56,8 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-// fixture is a TLS server in front of a real engine, and a client that checks each response against the document.
+// fixture is a TLS server backed by a real engine, and a client that validates each response against the OpenAPI
+// document.
 type fixture struct {
 	*enginetest.Node
 	*seed
@@ -78,7 +79,7 @@ type fixture struct {
 // connector connects to the server under test. It is a http.Transport's DialContext.
 type connector = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// newFixture starts a server. Edit changes its configuration first.
+// newFixture applies the edits to the server configuration and starts the server.
 func newFixture(tb testing.TB, edit ...func(*api.Config)) *fixture {
 	tb.Helper()
 	f := newUnstartedFixture(tb)
@@ -183,7 +184,7 @@ func (f *fixture) failAudit() {
 	f.Audit.OnAppend(func(*audit.Record) error { return errors.New("disk full") })
 }
 
-// newClient returns a client with connections of its own.
+// newClient returns a client with its own connection pool.
 func (f *fixture) newClient(tb testing.TB, http2 bool) *http.Client {
 	tb.Helper()
 	return &http.Client{
@@ -192,7 +193,7 @@ func (f *fixture) newClient(tb testing.TB, http2 bool) *http.Client {
 	}
 }
 
-// rawClient returns a client whose answers are not held to the document, because they may break off.
+// rawClient returns a client that skips OpenAPI validation, for responses that may be truncated.
 func (f *fixture) rawClient(tb testing.TB, http2 bool) *http.Client {
 	tb.Helper()
 	return &http.Client{Transport: f.transport(tb, http2)}
@@ -231,13 +232,13 @@ func selfSigned(tb testing.TB) (*tls.Certificate, *x509.CertPool) {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, roots
 }
 
-// response is an answer read to its end.
+// response is an HTTP response with its body fully read.
 type response struct {
 	*http.Response
 	body []byte
 }
 
-// decodeResponse returns the JSON body of a response that must have a status.
+// decodeResponse checks the status of a response and returns its decoded JSON body.
 func decodeResponse[T any](tb testing.TB, a response, status int) T {
 	tb.Helper()
 	var v T

@@ -64,7 +64,8 @@ func TestKeyRotationIsStored(t *testing.T) {
 	}
 }
 
-// TestDestroyThatNeedsApproval answers 202 and the request for approval, and tells an absent waiting period from one of 0.
+// TestDestroyThatNeedsApproval checks the 202 response with its approval request, and that an absent waiting period
+// differs from 0.
 func TestDestroyThatNeedsApproval(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -82,7 +83,7 @@ func TestDestroyThatNeedsApproval(t *testing.T) {
 	}
 }
 
-// TestKeyUsageQuery takes one context or none.
+// TestKeyUsageQuery checks that the query accepts at most one context.
 func TestKeyUsageQuery(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -102,7 +103,7 @@ func TestKeyUsageQuery(t *testing.T) {
 	}
 }
 
-// TestVersionChangesNeedNoBody, nor a reason.
+// TestVersionChangesNeedNoBody checks that these state changes require neither a body nor a reason.
 func TestVersionChangesNeedNoBody(t *testing.T) {
 	t.Parallel()
 	for _, body := range []string{"", " {}"} {

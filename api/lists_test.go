@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// listRoutes are the lists of the API, by path, with the name that each has in its answer.
+// listRoutes maps the path of each list route to the response field that holds its items.
 var listRoutes = map[string]string{
 	"/api/v1/contexts": "contexts", "/api/v1/keys": "keys", "/api/v1/applications": "applications", "/api/v1/users": "users",
 	"/api/v1/key-imports": "imports", "/api/v1/sessions": "sessions", "/api/v1/invitations": "invitations", "/api/v1/policies": "policies",
@@ -23,7 +23,7 @@ var listRoutes = map[string]string{
 	"/api/v1/key-usage": "versions",
 }
 
-// itemsOf returns the items of a list, and where it goes on.
+// itemsOf returns the items of a list response and the cursor for the next page.
 func itemsOf(t *testing.T, a response, name string) (items []string, next string) {
 	t.Helper()
 	var body map[string]json.RawMessage
@@ -45,7 +45,7 @@ func itemsOf(t *testing.T, a response, name string) (items []string, next string
 	return items, next
 }
 
-// TestListPages: the pages of each list are the whole list, whose answer is what it was without pages.
+// TestListPages checks that the pages of each list add up to the unpaginated response.
 func TestListPages(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -74,7 +74,8 @@ func TestListPages(t *testing.T) {
 	}
 }
 
-// TestListQueries that are wrong are refused before anything is read, and say what is allowed.
+// TestListQueries checks that invalid queries are rejected before any data is read, with an error that states what is
+// allowed.
 func TestListQueries(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -94,7 +95,7 @@ func TestListQueries(t *testing.T) {
 	}
 }
 
-// TestLongList arrives whole, in pieces, with the receipt of its record.
+// TestLongList checks that a long list is streamed completely, with its audit receipt.
 func TestLongList(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

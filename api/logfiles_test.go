@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// TestSlowLogFileBlocksNoOtherRequest: whoever reads a public log waits for their own turn alone.
+// TestSlowLogFileBlocksNoOtherRequest checks that a slow read of a public log file does not delay other requests.
 func TestSlowLogFileBlocksNoOtherRequest(t *testing.T) {
 	t.Parallel()
 	reading, end := make(chan struct{}, 100), make(chan struct{})
@@ -27,7 +27,7 @@ func TestSlowLogFileBlocksNoOtherRequest(t *testing.T) {
 			return []byte(path), ctx.Err()
 		}
 	})
-	// These are files, and no operations of the document.
+	// These paths are not in the OpenAPI document, so skip response validation.
 	files := &http.Client{Transport: f.transport(t, true)}
 	ask := func(method, path string) int {
 		r, err := http.NewRequestWithContext(t.Context(), method, "https://"+f.address+path, nil)

@@ -22,7 +22,7 @@ func loadDocument(t *testing.T) *apitest.Document {
 	return d
 }
 
-// TestRoutesAreTheDocument holds the route table and openapi.yaml equal.
+// TestRoutesAreTheDocument checks that the route table matches openapi.yaml.
 func TestRoutesAreTheDocument(t *testing.T) {
 	t.Parallel()
 	routes := map[string]api.RouteInfo{}
@@ -70,7 +70,7 @@ func TestRoutesAreTheDocument(t *testing.T) {
 	}
 }
 
-// rolesOf returns who may call a route, as package rbac decides.
+// rolesOf returns the roles that package rbac allows to call a route.
 func rolesOf(r api.RouteInfo) []string {
 	if r.Anonymous {
 		return []string{"anybody"}
@@ -88,7 +88,7 @@ func rolesOf(r api.RouteInfo) []string {
 	return list
 }
 
-// TestEachSchemaCompiles, used or not.
+// TestEachSchemaCompiles compiles every schema, including unused ones.
 func TestEachSchemaCompiles(t *testing.T) {
 	t.Parallel()
 	d := loadDocument(t)
@@ -103,7 +103,8 @@ func TestEachSchemaCompiles(t *testing.T) {
 	}
 }
 
-// TestEachCodeIsInTheDocument: a client generated from the document knows every problem.
+// TestEachCodeIsInTheDocument checks that the Problem schema lists every error code, so that generated clients know
+// them all.
 func TestEachCodeIsInTheDocument(t *testing.T) {
 	t.Parallel()
 	s, err := loadDocument(t).Schema("Problem")
@@ -121,7 +122,7 @@ func TestEachCodeIsInTheDocument(t *testing.T) {
 	}
 }
 
-// TestRequestsOfTheDocument: what the schemas accept and refuse is what the server does.
+// TestRequestsOfTheDocument checks that the schemas and the server accept and reject the same requests.
 func TestRequestsOfTheDocument(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -27,11 +27,11 @@ type operation struct {
 	token   string         // replaces the default credential
 	status  int            // 0 means 200
 
-	// then are requests that show the effect of the operation.
+	// then lists follow-up requests that show the effect of the operation.
 	then []string
-	// significant are fields of the body without which the response must be different.
+	// significant lists body fields whose omission must change the response.
 	significant []string
-	// random are fields of the responses that differ between runs, in addition to randomFields.
+	// random lists response fields that differ between runs, in addition to randomFields.
 	random []string
 	// contains replaces the golden response for a body that depends on the build or on a large table.
 	contains []string
@@ -125,7 +125,7 @@ func (f *fixture) mustRun(requests ...string) {
 	}
 }
 
-// setUp brings a fixture into the state that the operation needs. It returns what adds the operation's credential.
+// setUp prepares the fixture for the operation and returns a function that adds its credential to a request.
 func (op *operation) setUp(f *fixture) (authenticate func(*http.Request)) {
 	f.tb.Helper()
 	if op.prepare != nil {
@@ -155,8 +155,8 @@ func TestEachOperationHasARequest(t *testing.T) {
 
 const goldenFile = "testdata/operations.golden"
 
-// TestOperations calls each operation and compares its response, its audit records, what it asked of other nodes and
-// its effect with the golden file. To update the file, run: go test ./api -run 'TestOperations$' -args -update
+// TestOperations calls each operation and compares its response, audit records, peer RPCs and effect with the golden
+// file. To update the file, run: go test ./api -run 'TestOperations$' -args -update
 func TestOperations(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(goldenFile)

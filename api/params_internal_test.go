@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// FuzzRange: whatever the header says, a range is refused or has the bytes that it names.
+// FuzzRange checks that a Range header is either rejected or parsed to exactly the bytes it specifies.
 func FuzzRange(f *testing.F) {
 	for _, seed := range []string{
 		"bytes=0-", "bytes=0-0", "Bytes=1-2", "bytes=2-1", "bytes=-1", "bytes=", "bytes", "=", "-", "", "bytes=1-2,3-4", "bytes=+1-",

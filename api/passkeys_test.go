@@ -63,7 +63,7 @@ func (f *fixture) createAssertion() {
 	f.vars["assertion"] = toJSON(f.tb, authenticator.Show(f.tb, f.vars[".options"]))
 }
 
-// TestPasskeyRoutes: a passkey gives a session as a password does, and a page of another site cannot have its visitor signed in.
+// TestPasskeyRoutes checks that a passkey sign-in creates a session and that a cross-site sign-in is rejected.
 func TestPasskeyRoutes(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -95,7 +95,7 @@ func TestPasskeyRoutes(t *testing.T) {
 	}
 }
 
-// TestWithoutPasskeys: a node without a name says what it lacks.
+// TestWithoutPasskeys checks that the error names the missing setting when passkeys are not configured.
 func TestWithoutPasskeys(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Passkeys = nil })

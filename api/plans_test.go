@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestPlanHeader: a change whose caller has seen another plan is refused with the new one, before anything is done.
+// TestPlanHeader checks that a write with an outdated plan is rejected without effect and returns the current plan.
 func TestPlanHeader(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -44,7 +44,7 @@ func TestPlanHeader(t *testing.T) {
 	}
 }
 
-// TestDocumentedPlanActions: the document names the acts that have a plan.
+// TestDocumentedPlanActions checks that the OpenAPI document lists the operations that support plans.
 func TestDocumentedPlanActions(t *testing.T) {
 	t.Parallel()
 	document, err := apitest.Load()

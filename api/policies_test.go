@@ -13,7 +13,7 @@ const (
 		`"contexts":["user-pii"],` +
 		`"operations":["protect"],"enabled":false`
 	createPolicy  = `POST /api/v1/policies {"name":"strong",` + policyFields + "}"
-	replayPolicy  = `POST /api/v1/policies/replay {"expression":"true","from":"2025-01-01T00:00:00Z"` // not closed
+	replayPolicy  = `POST /api/v1/policies/replay {"expression":"true","from":"2025-01-01T00:00:00Z"` // closing brace omitted
 	enforcePolicy = `POST /api/v1/policies {"name":"strong","expression":"true","enforcement":"enforce"}`
 )
 
@@ -51,7 +51,7 @@ var policyOperations = map[string]operation{
 	},
 }
 
-// TestPolicyBodies sends values that no type excludes.
+// TestPolicyBodies sends values that have the right type but are invalid.
 func TestPolicyBodies(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -80,7 +80,7 @@ func TestPolicyBodies(t *testing.T) {
 	}
 }
 
-// TestLongestTexts: what is as long as it may be is taken.
+// TestLongestTexts checks that strings of the maximum length are accepted.
 func TestLongestTexts(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -15,13 +15,13 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// paddedEncrypt is a good request of so many bytes.
+// paddedEncrypt returns a valid encrypt body padded to size bytes.
 func paddedEncrypt(size int) string {
 	return validEncryptBody + strings.Repeat(" ", size-len(validEncryptBody))
 }
 
-// TestRequestsShareTheMemory holds a request inside the engine that takes all that one subject may have: a large one of his has no
-// room beside it and is refused before it is sent, those of others have.
+// TestRequestsShareTheMemory blocks a request that holds a subject's whole memory quota. Another large request from
+// that subject is rejected before its body is sent, while other subjects are served.
 func TestRequestsShareTheMemory(t *testing.T) {
 	t.Parallel()
 	const all, large = 4 << 20, 1 << 20
@@ -66,8 +66,8 @@ func TestRequestsShareTheMemory(t *testing.T) {
 		t.Errorf("the large request: %d", status)
 	}
 
-	// However a request ends, what it held is free again: each of these needs most of what there is. They come over one connection,
-	// where a request begins when the one before has ended on the server too.
+	// Memory must be released however a request ends; each of these needs most of the total. They share one connection,
+	// so each starts only after the server has finished the previous one.
 	client, most := f.newClient(t, false), 3<<20
 	for _, c := range []struct {
 		id     string
@@ -87,9 +87,8 @@ func TestRequestsShareTheMemory(t *testing.T) {
 	}
 }
 
-// TestStalledBodyIsEvicted has one address send parts of bodies without a credential until there is no more room for
-// it. The
-// next sign-in from there is served all the same.
+// TestStalledBodyIsEvicted fills the memory quota of one address with stalled, unauthenticated bodies. A later sign-in
+// from that address must still be served.
 func TestStalledBodyIsEvicted(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -111,7 +110,7 @@ func TestStalledBodyIsEvicted(t *testing.T) {
 			statuses <- resp.StatusCode
 		}()
 	}
-	// On a busy machine the first of them have stood still for too long before the last one comes, and end instead of it.
+	// On a busy host, the first bodies may stall long enough to be evicted in favor of the last one.
 	if status := <-statuses; status != http.StatusTooManyRequests && status != http.StatusServiceUnavailable {
 		t.Errorf("more bodies than there is room for: %d", status)
 	}
@@ -131,7 +130,7 @@ func (f *fixture) dial(t *testing.T) *tls.Conn {
 	return c
 }
 
-// probeLive sends a request over a connection and reads the answer.
+// probeLive sends a liveness request over c and reads the response.
 func probeLive(c *tls.Conn) error {
 	if _, err := c.Write([]byte("GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
 		return err
@@ -144,13 +143,13 @@ func probeLive(c *tls.Conn) error {
 	return errors.Join(err, resp.Body.Close())
 }
 
-// TestLongestIdleConnectionIsEvicted opens one connection more than the server may have, from one address.
+// TestLongestIdleConnectionIsEvicted exceeds the connection limit by one, from a single address.
 func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(t *testing.T, f *fixture) {
 		ask := func(c *tls.Conn) error {
 			err := probeLive(c)
-			time.Sleep(time.Millisecond) // until the server waits for this connection
+			time.Sleep(time.Millisecond) // let the connection become idle on the server
 			return err
 		}
 		var open []*tls.Conn
@@ -170,7 +169,8 @@ func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 	}, twoConnections)
 }
 
-// TestAuthorizationPrecedesLargeBody has somebody who may do nothing wait to be asked for his body.
+// TestAuthorizationPrecedesLargeBody checks that an unauthorized caller using Expect: 100-continue is denied before
+// sending the body.
 func TestAuthorizationPrecedesLargeBody(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -200,8 +200,8 @@ func TestHeadersThatAreTooLargeGetAProblem(t *testing.T) {
 	})
 }
 
-// asNewTenant creates a tenant with a context user-pii, and returns what adds the token of its application to a
-// request.
+// asNewTenant creates a tenant with the context user-pii, and returns a function that adds its application's access
+// token to a request.
 func (f *fixture) asNewTenant(name string) func(*http.Request) {
 	f.tb.Helper()
 	tenant, err := f.Engine.CreateInitialTenant(f.tb.Context(), f.Call(), name)

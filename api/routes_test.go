@@ -22,17 +22,17 @@ import (
 
 const batchPath = "/api/v1/crypto/batch/"
 
-// bodyField is a field of a good body, or of an object in it.
+// bodyField is a possibly nested field of a valid request body.
 type bodyField struct {
-	place  string // as a refusal names it
+	place  string // the field path used in errors
 	schema *jsonschema.Schema
-	// with returns the body with another text in the place of the field's name and value.
+	// with returns the body with the field's name and value replaced by the given text.
 	with func(instead string) string
 	name string
 	is   jsontext.Value
 }
 
-// bodyFieldsOf finds the fields of an object and of the objects in it.
+// bodyFieldsOf returns the fields of an object, recursively.
 func bodyFieldsOf(tb testing.TB, s *jsonschema.Schema, place string, object jsontext.Value,
 	whole func(string) string) []bodyField {
 	tb.Helper()
@@ -91,7 +91,7 @@ func (m *bodyField) binary() bool {
 	return s.ContentEncoding != nil
 }
 
-// wrong returns texts that stand for no value of the member, and what a refusal says of each.
+// wrong maps invalid JSON values for the field to the expected error text.
 func (m *bodyField) wrong() map[string]string {
 	list := map[string]string{}
 	for _, other := range []string{`"s3cret"`, `7`, `true`, `{}`, `[]`} {
@@ -101,7 +101,7 @@ func (m *bodyField) wrong() map[string]string {
 		}
 	}
 	switch {
-	case m.is.Kind() == '0' && strings.Contains(m.place, "budget.") && m.name != "seconds": // longer than all others
+	case m.is.Kind() == '0' && strings.Contains(m.place, "budget.") && m.name != "seconds": // wider than the other integers
 		list["1.0"], list["-1"], list["99999999999999999999"] = "an integer", "out of range", "out of range"
 	case m.is.Kind() == '0':
 		list["1.0"], list["1e2"], list["99999999999"], list["99999999999999999999"] = "an integer", "an integer", "out of range", "out of range"
@@ -120,7 +120,7 @@ func (m *bodyField) wrong() map[string]string {
 	return list
 }
 
-// TestBadBodiesOfEachRoute: every route is as strict as encrypt, in every field.
+// TestBadBodiesOfEachRoute checks that every field of every route is parsed as strictly as those of encrypt.
 func TestBadBodiesOfEachRoute(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex // guards d
@@ -142,7 +142,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 			f.Clock.Advance(time.Second / 10) // anonymous rejections are recorded at this rate
 			return f.do(t, method, path, body, authenticate)
 		}
-		// parseOnly makes the engine fail as early as possible, so that only the API judges the body.
+		// parseOnly makes the engine fail as early as possible, so that only the API layer validates the body.
 		parseOnly := func(body string) response {
 			f.State.SetStale(true)
 			defer f.State.SetStale(false)
@@ -182,7 +182,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 			`{"a":` + "\x01": "", "{'a':1}": "invalid JSON", `{"` + "\xff" + `":1}`: "invalid JSON", `{"a":"\ud800"}`: "",
 		} {
 			switch says {
-			case "": // an unknown name comes before what is wrong with its value
+			case "": // an unknown name is reported before its invalid value
 				refused(body, "", "field")
 			default:
 				refused(body, "", says)
@@ -203,7 +203,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 			refused(m.with(plain+fmt.Sprintf(`,"\u%04x%s":%s`, m.name[0], m.name[1:], m.is)), m.place, "more than once")
 			upper := strings.ToUpper(m.name)
 			refused(m.with(fmt.Sprintf("%q:%s", upper, m.is)), strings.TrimSuffix(m.place, m.name)+upper, "not recognized")
-			// What the document requires is required, and a null is as good as nothing.
+			// The server requires the same fields as the schema, and treats null as absent.
 			without := m.with("")
 			absent := parseOnly(without)
 			if missing := reportsMissingField(absent); missing == validates(schema, without) {
@@ -226,7 +226,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 	})
 }
 
-// reportsMissingField reports whether an answer says that a member is required.
+// reportsMissingField reports whether the response is an error for a missing required field.
 func reportsMissingField(a response) bool {
 	return a.StatusCode == http.StatusBadRequest && strings.Contains(string(a.body), `"detail":"is required"`)
 }
@@ -236,7 +236,7 @@ func validates(s *jsonschema.Schema, body string) bool {
 	return err == nil && s.Validate(v) == nil
 }
 
-// TestEachRouteRejectsBadRequests what no route takes: a query, another media type, a body that is too long, and no
+// TestEachRouteRejectsBadRequests sends each route an unexpected query, a wrong media type, an oversized body and no
 // credential.
 func TestEachRouteRejectsBadRequests(t *testing.T) {
 	testenv.Slow(t)
@@ -274,7 +274,7 @@ func TestEachRouteRejectsBadRequests(t *testing.T) {
 		if r.BodyBytes > 0 {
 			body = "{}"
 		}
-		// An identity provider may add to the query what it likes.
+		// An identity provider may add arbitrary query parameters to the callback.
 		if r.Path != api.CallbackPath+":provider" {
 			check("a query", 400, "malformed-request", body, func(q *http.Request) { q.URL.RawQuery = "a=b" })
 		}

@@ -14,13 +14,14 @@ import (
 	"cryptoserve/api/client"
 )
 
-// forBrowsers are operations that a browser follows. A program has nothing to do with them.
+// forBrowsers lists the browser-only operations, which the SDKs omit.
 var forBrowsers = map[string]bool{"beginSignIn": true, "finishSignIn": true}
 
-// toldByState are operations in whose place the Go SDK has State, which says more. The document itself is for people and generators.
+// toldByState lists operations that the Go SDK omits: State covers the health checks, and the OpenAPI document is meant
+// for readers and code generators.
 var toldByState = map[string]bool{"live": true, "ready": true, "openapi": true}
 
-// TestEachOperationIsInBothSDKs calls all that the Go SDK can do, and looks for each operation of the document among it and in the Python SDK.
+// TestEachOperationIsInBothSDKs checks that the Go and Python SDKs cover every operation in the OpenAPI document.
 func TestEachOperationIsInBothSDKs(t *testing.T) {
 	t.Parallel()
 	asked := clientRequests(t)
@@ -64,7 +65,7 @@ func clientRequests(t *testing.T) []string {
 	return asked
 }
 
-// callMethod calls a method that takes a context, and reads the list that it may give.
+// callMethod calls a method that takes a context and drains any iterator it returns.
 func callMethod(ctx context.Context, method reflect.Value, flags bool) {
 	of := method.Type()
 	if of.NumIn() == 0 || of.In(0) != reflect.TypeFor[context.Context]() {
@@ -79,7 +80,7 @@ func callMethod(ctx context.Context, method reflect.Value, flags bool) {
 	}
 	for _, result := range method.Call(arguments) {
 		if result.Type().CanSeq2() {
-			for range result.Seq2() { // it asks when it is read
+			for range result.Seq2() { // iterating sends the request
 			}
 		}
 	}
@@ -89,7 +90,7 @@ type roundTripFunc func(*http.Request) (*http.Response, error)
 
 func (c roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return c(r) }
 
-// someValue returns an argument that names something where one is needed.
+// someValue returns a placeholder argument of the given type.
 func someValue(of reflect.Type, flags bool) reflect.Value {
 	switch {
 	case of.Kind() == reflect.String:

@@ -31,7 +31,7 @@ var update = flag.Bool("update", false, "write the test vectors of all SDKs anew
 
 const vectorsFile = "testdata/vectors.json"
 
-// vectors are what all SDKs and the server agree on. The server's own code makes them.
+// vectors holds the test vectors shared by the server and all SDKs. The server code generates them.
 type vectors struct {
 	About       []string      `json:"about"`
 	MessageKeys []keyVector   `json:"message_keys"`
@@ -92,7 +92,7 @@ func readVectors(t *testing.T) vectors {
 	return v
 }
 
-// TestVectorsOfTheServer: the server derives the keys of the file and opens its frames, and has its digests.
+// TestVectorsOfTheServer checks the server's key derivation, decryption and digests against the vector file.
 func TestVectorsOfTheServer(t *testing.T) {
 	if *update {
 		writeVectors(t)
@@ -138,7 +138,7 @@ func TestVectorsOfTheServer(t *testing.T) {
 	}
 }
 
-// sealedBySDK has the SDK seal a message with a key that a node gives out.
+// sealedBySDK encrypts a message with the SDK, using a message key from a fake node.
 func sealedBySDK(t *testing.T, k *keyVector, m *messageVector) []byte {
 	t.Helper()
 	answer, err := json.Marshal(wire.MessageKeyResponse{Head: k.Head, Key: k.Key, Messages: 1, Seconds: 60})
@@ -163,7 +163,7 @@ func sealedBySDK(t *testing.T, k *keyVector, m *messageVector) []byte {
 	return frame
 }
 
-// TestKindsOfTheSDK: each kind of failure of the server has its own in the SDK, which says what to do.
+// TestKindsOfTheSDK checks that every server error kind has an SDK error kind with advice.
 func TestKindsOfTheSDK(t *testing.T) {
 	for _, kind := range fault.Kinds() {
 		e := &client.Error{Code: kind.Code()}

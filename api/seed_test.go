@@ -26,7 +26,7 @@ const (
 	alice = "user_1" // may do everything
 	bob   = "user_2" // the second approver
 	carol = "user_3" // a viewer
-	dave  = "user_4" // a developer without the passkey that the role requires, who may therefore do almost nothing
+	dave  = "user_4" // a developer who lacks the required passkey and is denied most operations
 )
 
 const (
@@ -135,10 +135,10 @@ func (f *fixture) appCall() *usecase.Call {
 	}}
 }
 
-// signedLogs replaces the notaries of the nodes. It returns what it was asked for.
+// signedLogs is a stub for the nodes' notaries. Its results echo the request.
 type signedLogs struct{}
 
-// cachedCheckpoint is a file that a notary keeps and returns again. Its capacity would hold other responses.
+// cachedCheckpoint simulates a file cached by a notary. It has enough spare capacity to be misused as a response buffer.
 var cachedCheckpoint = append(make([]byte, 0, 1024), "checkpoint"...)
 
 var errNoLog = fault.New(fault.NotFound, "test", "there is no such log")
@@ -161,7 +161,7 @@ func (signedLogs) File(_ context.Context, node, path string) ([]byte, error) {
 	}
 }
 
-// stubProvider replaces an identity provider in tests of the routes. Every user who returns from it is Erin.
+// stubProvider is a stub identity provider that signs everyone in as Erin.
 type stubProvider struct{}
 
 func (stubProvider) Providers() []signin.Info {

@@ -67,7 +67,7 @@ func TestEncryptDecrypt(t *testing.T) {
 	}
 }
 
-// TestPlainCurl sends what `curl -d` sends when it is told no media type.
+// TestPlainCurl covers the media types sent by `curl -d` without an explicit Content-Type.
 func TestPlainCurl(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -152,7 +152,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// TestHead: load balancers ask with HEAD, which is answered as GET without the body (RFC 9110 section 9.3.2).
+// TestHead checks that HEAD, which load balancers use, behaves like GET without the body (RFC 9110 section 9.3.2).
 func TestHead(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -223,7 +223,7 @@ func TestRequestID(t *testing.T) {
 	}
 }
 
-// TestSourceIsThePeer makes sure that no header moves the blame.
+// TestSourceIsThePeer checks that forwarding headers cannot spoof the audited source address.
 func TestSourceIsThePeer(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -237,7 +237,8 @@ func TestSourceIsThePeer(t *testing.T) {
 	}
 }
 
-// TestSourceBehindProxies: a proxy that the configuration names says who asks, and what the client wrote before it is not believed.
+// TestSourceBehindProxies checks that the source address comes from a trusted proxy and that entries supplied by the
+// client are ignored.
 func TestSourceBehindProxies(t *testing.T) {
 	t.Parallel()
 	_, loopback, err := net.ParseCIDR("127.0.0.0/8")
@@ -274,7 +275,7 @@ func TestSourceBehindProxies(t *testing.T) {
 	}
 }
 
-// TestOutageDoesNotFloodTheLog sends many requests while the node has no lease: the log tells it, in a few lines.
+// TestOutageDoesNotFloodTheLog checks that many requests to a node without a lease produce only a few log lines.
 func TestOutageDoesNotFloodTheLog(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -301,7 +302,7 @@ func TestPanicReturnsProblem(t *testing.T) {
 				if v != nil {
 					panic(v)
 				}
-				_ = []byte(name)[1<<20] // out of range: the panic is the point
+				_ = []byte(name)[1<<20] // deliberate out-of-range panic
 			})
 			a := f.do(t, "POST", encryptPath, `{"plaintext":"`+b64("s3cret")+`","context":"user-pii"}`)
 			p := a.problem(t)
@@ -461,7 +462,7 @@ func (f *fixture) encrypt(plaintext, associatedData string) string {
 	return string(result.Ciphertext)
 }
 
-// TestFenceHeader: a change tells how long it waited until no node honoured what it took away, and nothing else does.
+// TestFenceHeader checks that only writes that waited for a revocation to reach all nodes report the wait.
 func TestFenceHeader(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

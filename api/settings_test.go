@@ -37,7 +37,7 @@ func (f *fixture) requestApproval() {
 	f.mustRun(destroyVersion)
 }
 
-// TestSettingsWithoutApproval: what needs none answers with the settings that hold now.
+// TestSettingsWithoutApproval checks that a change that needs no approval returns the new settings.
 func TestSettingsWithoutApproval(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

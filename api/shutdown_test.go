@@ -16,7 +16,7 @@ import (
 
 const validEncryptBody = `{"plaintext":"aGVsbG8=","context":"user-pii"}`
 
-// TestShutdownFinishesWhatRuns holds a request inside the engine while the server is told to go.
+// TestShutdownFinishesWhatRuns checks that Shutdown waits for an in-flight request.
 func TestShutdownFinishesWhatRuns(t *testing.T) {
 	t.Parallel()
 	for _, http2 := range []bool{false, true} {
@@ -48,7 +48,7 @@ func TestShutdownFinishesWhatRuns(t *testing.T) {
 		go func() { done <- f.server.Shutdown(t.Context()) }()
 		waitUntilRefused(t, f.address)
 
-		// The idle connection may bring one more request; its answer says that the node is going.
+		// The idle connection can send one more request, whose response reports that the node is draining.
 		a := send(t, idle, f.request(t, "GET", "/health/ready", ""))
 		if a.StatusCode != http.StatusServiceUnavailable || (!http2 && !a.Close) {
 			t.Errorf("while draining: %s, close %v", a.Status, a.Close)
@@ -66,7 +66,7 @@ func TestShutdownFinishesWhatRuns(t *testing.T) {
 		}
 		idle.CloseIdleConnections()
 		busy.CloseIdleConnections()
-		// The last connection ends the grace of an hour.
+		// Shutdown returns when the last connection closes, without waiting out the one-hour grace period.
 		if err := <-done; err != nil {
 			t.Errorf("Shutdown: %v", err)
 		}
@@ -79,7 +79,7 @@ func TestShutdownFinishesWhatRuns(t *testing.T) {
 	}
 }
 
-// waitUntilRefused returns once nobody listens at the address.
+// waitUntilRefused returns once connections to address are refused.
 func waitUntilRefused(t *testing.T, address string) {
 	t.Helper()
 	for t.Context().Err() == nil {
@@ -91,7 +91,7 @@ func waitUntilRefused(t *testing.T, address string) {
 	}
 }
 
-// TestShutdownUnderLoad: each request either is answered or never reached the node.
+// TestShutdownUnderLoad checks that each request either gets a response or never reaches the node.
 func TestShutdownUnderLoad(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -135,7 +135,7 @@ func TestShutdownUnderLoad(t *testing.T) {
 	}
 }
 
-// TestShutdownGivesUp: with its context over, Shutdown cuts off what still runs and says so.
+// TestShutdownGivesUp checks that Shutdown aborts in-flight requests and returns an error when its context is canceled.
 func TestShutdownGivesUp(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.ShutdownGrace = time.Nanosecond })
@@ -183,7 +183,7 @@ func TestServeAfterShutdown(t *testing.T) {
 	}
 }
 
-// TestServeReportsADeadListener: only Shutdown ends Serve without an error.
+// TestServeReportsADeadListener checks that Serve returns an error unless it was stopped by Shutdown.
 func TestServeReportsADeadListener(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -24,7 +24,7 @@ import (
 
 const loginBody = `{"tenant":"default","username":"alice","password":"` + userPassword + `"}`
 
-// withSessionCookie makes a request as one that has a session: with its cookie, and without a token.
+// withSessionCookie authenticates a request with a session cookie instead of a bearer token.
 func withSessionCookie(token string) func(*http.Request) {
 	return func(r *http.Request) {
 		r.Header.Del("Authorization")
@@ -34,7 +34,7 @@ func withSessionCookie(token string) func(*http.Request) {
 
 func anonymously(r *http.Request) { r.Header.Del("Authorization") }
 
-// sessionCookieOf returns the session cookie of an answer.
+// sessionCookieOf returns the session cookie set by a response.
 func sessionCookieOf(t *testing.T, a response) *http.Cookie {
 	t.Helper()
 	for _, c := range a.Cookies() {
@@ -46,7 +46,7 @@ func sessionCookieOf(t *testing.T, a response) *http.Cookie {
 	return nil
 }
 
-// TestLoginMakesANewSession, whatever the request brings: a token that somebody planted in the browser stays what it was.
+// TestLoginMakesANewSession checks that login always issues a new token, which prevents session fixation.
 func TestLoginMakesANewSession(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -81,7 +81,7 @@ func TestLoginMakesANewSession(t *testing.T) {
 	}
 }
 
-// TestCookie: it is a credential where there is no Authorization header, for this site's pages.
+// TestCookie checks that the session cookie authenticates only same-site requests without an Authorization header.
 func TestCookie(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -152,7 +152,7 @@ func TestCookie(t *testing.T) {
 	}
 }
 
-// TestLoginOfAnotherSite: a page of another site must not sign its visitor in as somebody else.
+// TestLoginOfAnotherSite checks that cross-site login requests are rejected (login CSRF).
 func TestLoginOfAnotherSite(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -170,7 +170,7 @@ func TestLoginOfAnotherSite(t *testing.T) {
 	}
 }
 
-// TestRetryAfter rounds up, and a refusal that is only counted has no record.
+// TestRetryAfter checks that Retry-After is rounded up and that a throttled login has no audit record of its own.
 func TestRetryAfter(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -206,7 +206,7 @@ func (f *fixture) exhaustLogins(user string) uint64 {
 	return 0
 }
 
-// TestDeviceProblems gives each stage of a sign-in its code.
+// TestDeviceProblems checks the error code for each stage of a device login.
 func TestDeviceProblems(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -242,7 +242,7 @@ func TestDeviceProblems(t *testing.T) {
 	}
 }
 
-// TestInvitationCodeIsShownOnce looks at what else holds the code of an invitation: nothing.
+// TestInvitationCodeIsShownOnce checks that an invitation code appears only in the response that creates it.
 func TestInvitationCodeIsShownOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -269,7 +269,7 @@ func TestInvitationCodeIsShownOnce(t *testing.T) {
 	}
 }
 
-// newGitHubFixture is a server whose people come from GitHub, or what stands for it.
+// newGitHubFixture returns a server that uses a fake GitHub as its identity provider.
 func newGitHubFixture(t *testing.T) (*fixture, *signintest.GitHub, *http.Client) {
 	t.Helper()
 	g := signintest.NewGitHub(t)
@@ -301,8 +301,7 @@ func newGitHubFixture(t *testing.T) (*fixture, *signintest.GitHub, *http.Client)
 	return f, g, &http.Client{Transport: transport, Jar: jar}
 }
 
-// authorizeAtProvider goes to the provider and returns what the browser brings back: the path with its query, and the
-// cookie.
+// authorizeAtProvider logs in at the provider and returns the callback path, with its query, and the state cookie.
 func authorizeAtProvider(t *testing.T, f *fixture, g *http.Client, query string) (path, cookie string) {
 	t.Helper()
 	begun := f.do(t, "GET", "/auth/login/hub"+query, "", anonymously)
@@ -318,7 +317,7 @@ func authorizeAtProvider(t *testing.T, f *fixture, g *http.Client, query string)
 	return back.RequestURI(), cookie
 }
 
-// TestSignInAtAProvider walks the whole way, and then the ways that are none.
+// TestSignInAtAProvider runs a successful sign-in and then several invalid callbacks.
 func TestSignInAtAProvider(t *testing.T) {
 	t.Parallel()
 	f, _, g := newGitHubFixture(t)
@@ -386,7 +385,7 @@ func TestSignInAtAProvider(t *testing.T) {
 	}
 }
 
-// TestWithoutProviders: a node without any says so.
+// TestWithoutProviders checks the sign-in routes of a node with no identity providers.
 func TestWithoutProviders(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.SignIn, c.Passkeys = nil, nil })

@@ -29,7 +29,7 @@ type statusTest struct {
 	*fixture
 	documented apitest.Operation
 	template   string // the successful request
-	undo       func() // ends a fault that resetting the hooks does not
+	undo       func() // clears a fault that resetting the hooks does not
 	// failProbe makes the next call of Config.State or Config.Ready panic, and notReady makes Config.Ready fail.
 	failProbe, notReady atomic.Bool
 }
@@ -144,7 +144,7 @@ var specialTriggers = map[string]map[int]trigger{
 
 // unreachable lists the documented statuses that the engine does not return for an operation.
 var unreachable = map[string][]int{
-	"rewrapBatch":    {409}, // the state of a key is an error of each item
+	"rewrapBatch":    {409}, // key state errors are reported per item
 	"openMessageKey": {409}, // it fails like any decryption
 	"seal":           {409},
 	"confirmClock":   {404},

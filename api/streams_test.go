@@ -53,7 +53,7 @@ func writeTo(w io.Writer) engine.Begin {
 	return func(engine.StreamInfo) (io.Writer, error) { return w, nil }
 }
 
-// stream makes a request that brings a stream. Its length is announced unless it is negative.
+// stream creates a streaming request. A negative length omits Content-Length.
 func (f *fixture) stream(tb testing.TB, path string, body io.Reader, length int64, edit ...func(*http.Request)) *http.Request {
 	tb.Helper()
 	r := f.request(tb, "POST", path+"?context=user-pii", "")
@@ -72,13 +72,14 @@ func (f *fixture) stream(tb testing.TB, path string, body io.Reader, length int6
 	return r
 }
 
-// streamOf creates a request that brings a stream of a known length.
+// streamOf creates a streaming request with a known length.
 func (f *fixture) streamOf(tb testing.TB, path, body string, edit ...func(*http.Request)) *http.Request {
 	tb.Helper()
 	return f.stream(tb, path, strings.NewReader(body), int64(len(body)), edit...)
 }
 
-// pipeBody is a body that begins with some bytes and goes on with a pipe. A client that gives it up closes it.
+// pipeBody is a request body made of a fixed prefix followed by a pipe. The client closes it when it abandons the
+// request.
 type pipeBody struct {
 	io.Reader
 	*io.PipeReader
@@ -86,7 +87,7 @@ type pipeBody struct {
 
 func (o pipeBody) Read(p []byte) (int, error) { return o.Reader.Read(p) }
 
-// openBody returns such a body, and where the rest of it is written to.
+// openBody returns a pipeBody and the writer for the rest of it.
 func openBody(t *testing.T, first string) (io.ReadCloser, *io.PipeWriter) {
 	t.Helper()
 	r, w := io.Pipe()
@@ -143,7 +144,7 @@ func TestStreams(t *testing.T) {
 	})
 }
 
-// checkStreamHeaders looks at what each whole stream carries.
+// checkStreamHeaders checks the headers and trailers of a complete stream.
 func (f *fixture) checkStreamHeaders(t *testing.T, a response) {
 	t.Helper()
 	for name, want := range map[string]string{
@@ -155,13 +156,13 @@ func (f *fixture) checkStreamHeaders(t *testing.T, a response) {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}
-	receipt := f.Audit.Last(t).Receipt.String() // the newest: that of the end
+	receipt := f.Audit.Last(t).Receipt.String() // the record for the end of the stream
 	if a.Trailer.Get("X-Stream-Status") != "complete" || a.Trailer.Get("Audit-Receipt") != receipt {
 		t.Errorf("the trailer is %v", a.Trailer)
 	}
 }
 
-// TestStreamsAreFullDuplex: what was sent comes back before the rest is sent.
+// TestStreamsAreFullDuplex checks that output is returned before the whole input has been sent.
 func TestStreamsAreFullDuplex(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
@@ -179,7 +180,7 @@ func TestStreamsAreFullDuplex(t *testing.T) {
 			if _, err := io.WriteString(writer, ciphertext[len(ciphertext)-(3-i)*piece:][:piece]); err != nil {
 				t.Fatal(err)
 			}
-			// All but what waits to fill a buffer.
+			// Read the segment except for the part that may still be buffered.
 			if _, err := io.CopyN(io.Discard, resp.Body, segment-8<<10); err != nil {
 				t.Fatalf("piece %d: %v", i, err)
 			}
@@ -192,8 +193,8 @@ func TestStreamsAreFullDuplex(t *testing.T) {
 	})
 }
 
-// TestWriteAllThenRead: the clients of many standard libraries take nothing before they have sent everything, which is more than buffers
-// on the way hold.
+// TestWriteAllThenRead simulates the many HTTP clients that read nothing until they have sent the whole body, with more
+// data than the network buffers hold.
 func TestWriteAllThenRead(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -287,7 +288,7 @@ func TestRanges(t *testing.T) {
 				}
 			})
 		}
-		// Of nothing there is no range.
+		// An empty plaintext has no satisfiable range.
 		a := send(t, client, f.streamOf(t, decryptPath, f.encryptStream(""), withHeader("Range", "bytes=0-")))
 		if a.StatusCode != http.StatusRequestedRangeNotSatisfiable {
 			t.Errorf("a range of nothing: %s", a.Status)
@@ -394,15 +395,15 @@ func TestBadStreams(t *testing.T) {
 	})
 }
 
-// TestStreamsThatFailEarly: before its first byte a stream fails like any other request, and what the client still sends is
-// not waited for: the limits would have that take an hour.
+// TestStreamsThatFailEarly checks that a stream that fails before its first output byte returns a normal error without
+// waiting for the rest of the body. Waiting would take an hour with these limits.
 func TestStreamsThatFailEarly(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t, func(c *api.Config) {
 			c.Limits.ReadTimeout, c.Limits.StreamIdle = time.Hour, time.Hour
-			c.Limits.LingerFor(time.Hour) // a busy machine takes long to send 32 MiB
+			c.Limits.LingerFor(time.Hour) // sending 32 MiB is slow on a busy host
 		})
 		client := f.newClient(t, http2)
 		client.Timeout = 10 * time.Minute
@@ -423,7 +424,7 @@ func TestStreamsThatFailEarly(t *testing.T) {
 				t.Errorf("%s: the connection stays open", name)
 			}
 		}
-		// A client that only reads the answer when all is sent gets it too, if it does not take long to send.
+		// A client that reads only after sending everything also gets the error, provided it finishes sending soon.
 		for range 5 {
 			if status := sendAllFirst(t, f, http2, "?"+strings.Repeat("x", 32<<20), "bytes=0-"); status != http.StatusBadRequest {
 				t.Errorf("a client that sends all first: status %d", status)
@@ -435,8 +436,8 @@ func TestStreamsThatFailEarly(t *testing.T) {
 	})
 }
 
-// sendAllFirst decrypts a range of a stream and returns the status of the answer. Over HTTP/1.1 it is a client that reads nothing before
-// it has sent all.
+// sendAllFirst decrypts a range of a stream and returns the response status. Over HTTP/1.1 it sends the whole body
+// before reading.
 func sendAllFirst(t *testing.T, f *fixture, http2 bool, body, part string) int {
 	t.Helper()
 	if http2 {
@@ -473,14 +474,15 @@ func (zeroReader) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// openPipe is a body of which nothing comes.
+// openPipe returns a body that never produces data.
 func openPipe(t *testing.T) io.ReadCloser {
 	r, w := io.Pipe()
 	t.Cleanup(func() { w.Close() })
 	return r
 }
 
-// TestRejectedStreamIsNotSent asks first, as curl does.
+// TestRejectedStreamIsNotSent checks that a client using Expect: 100-continue, as curl does, is denied before sending
+// the body.
 func TestRejectedStreamIsNotSent(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -496,7 +498,7 @@ func TestRejectedStreamIsNotSent(t *testing.T) {
 	}
 }
 
-// TestStreamWithExpectContinue is sent once it is wanted.
+// TestStreamWithExpectContinue checks that an accepted stream is sent after 100 Continue.
 func TestStreamWithExpectContinue(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
@@ -517,7 +519,7 @@ func TestStreamWithExpectContinue(t *testing.T) {
 	})
 }
 
-// TestTruncatedDownload: an answer that breaks off never looks whole, and no trailer says that it is.
+// TestTruncatedDownload checks that an aborted response never appears complete and has no completion trailer.
 func TestTruncatedDownload(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
@@ -562,7 +564,7 @@ func TestTruncatedDownload(t *testing.T) {
 	})
 }
 
-// waitFor waits until something is so.
+// waitFor polls until the condition is true, and fails the test after one minute.
 func waitFor(t *testing.T, what string, so func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !so(); time.Sleep(time.Millisecond) {
@@ -572,7 +574,7 @@ func waitFor(t *testing.T, what string, so func() bool) {
 	}
 }
 
-// TestInterruptedUpload: a client that goes away ends its stream, and the engine learns it.
+// TestInterruptedUpload checks that a client disconnect fails the stream in the engine.
 func TestInterruptedUpload(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
@@ -653,9 +655,8 @@ func TestStreamsAreBounded(t *testing.T) {
 	})
 }
 
-// TestUnsegmentedStreamsCountAgainstMemory: the engine holds a frame that is no stream in memory, so there is a bound
-// to all of
-// them together, as for other bodies.
+// TestUnsegmentedStreamsCountAgainstMemory checks that unsegmented frames, which the engine buffers in full, count
+// against the request memory limit.
 func TestUnsegmentedStreamsCountAgainstMemory(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -663,7 +664,7 @@ func TestUnsegmentedStreamsCountAgainstMemory(t *testing.T) {
 	frame := func(size int) response {
 		return send(t, f.client, f.streamOf(t, decryptPath, f.encrypt("", "")+zeros(size)))
 	}
-	for range 3 { // what is held comes back
+	for range 3 { // repeat to check that memory is released
 		if a := frame(4 << 20); a.StatusCode != http.StatusBadRequest || a.problem(t).Code != "decrypt-failed" {
 			t.Errorf("a frame of 4 MiB: %s: %s", a.Status, a.body)
 		}
@@ -677,14 +678,15 @@ func TestUnsegmentedStreamsCountAgainstMemory(t *testing.T) {
 	}
 }
 
-// TestStreamsTakeNoMemory moves 256 MiB both ways and looks at the heap meanwhile: of the client and of the server.
+// TestStreamsTakeNoMemory checks that the combined client and server heap stays bounded while 256 MiB is streamed in
+// both directions.
 func TestStreamsTakeNoMemory(t *testing.T) {
 	testenv.Slow(t)
 	const size, most = 256 << 20, 24 << 20
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
 		client := f.rawClient(t, http2)
-		// Once before, for what is kept.
+		// Warm up so that long-lived allocations are part of the baseline.
 		warmUp := send(t, client, f.stream(t, encryptPath, io.LimitReader(zeroReader{}, 4<<20), -1))
 		if warmUp.StatusCode != http.StatusOK {
 			t.Fatal(warmUp.Status)
@@ -717,8 +719,8 @@ func TestStreamsTakeNoMemory(t *testing.T) {
 	})
 }
 
-// TestShutdownDuringAStream lets a stream end that moves, and cuts one off when the time is over; the engine learns it before
-// Shutdown returns.
+// TestShutdownDuringAStream checks that Shutdown lets an active stream finish or aborts it at the deadline. Either way,
+// the engine records the outcome before Shutdown returns.
 func TestShutdownDuringAStream(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
@@ -766,7 +768,7 @@ func TestShutdownDuringAStream(t *testing.T) {
 			writer.Close()
 			cancel()
 			if ends {
-				// It may have been told to stop by now.
+				// The Shutdown context may already be canceled.
 				if err := <-done; err != nil && !errors.Is(err, context.Canceled) {
 					t.Errorf("Shutdown: %v", err)
 				}
@@ -775,7 +777,7 @@ func TestShutdownDuringAStream(t *testing.T) {
 	})
 }
 
-// unreadableBody is a body that nobody may read.
+// unreadableBody fails the test if it is read.
 type unreadableBody struct{ t *testing.T }
 
 func (u unreadableBody) Read([]byte) (int, error) {

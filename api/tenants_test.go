@@ -35,7 +35,7 @@ var tenantOperations = map[string]operation{
 	"restoreTenant": {setup: deletedTenant, request: "POST " + tenantPath + "/restore {}"},
 }
 
-// TestInvitationsOfOwners: the engine gets the hash of the code that the operator gets, and never the code.
+// TestInvitationsOfOwners checks that the engine stores the hash of the invitation code returned to the operator.
 func TestInvitationsOfOwners(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -52,7 +52,7 @@ func TestInvitationsOfOwners(t *testing.T) {
 	}
 }
 
-// TestTenantDeletionNeedsApproval for approval. Without a waiting period in the request, the default applies.
+// TestTenantDeletionNeedsApproval checks tenant deletion under dual control, and that the waiting period has a default.
 func TestTenantDeletionNeedsApproval(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -52,13 +52,14 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// TestKeyExchange has clients get the post-quantum key exchange where they know it, and only approved ones in the FIPS mode of the Go module.
+// TestKeyExchange checks that post-quantum key exchange is used when the client supports it, and that FIPS mode allows
+// only approved groups.
 func TestKeyExchange(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for name, c := range map[string]struct {
 		offers []tls.CurveID
-		want   tls.CurveID // 0 for a refusal
+		want   tls.CurveID // 0 if the handshake must fail
 	}{
 		"what Go offers":      {nil, tls.X25519MLKEM768},
 		"an older client":     {[]tls.CurveID{tls.CurveP256}, tls.CurveP256},

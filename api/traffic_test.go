@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// TestSignIns counts sign-ins by way and result, and no program that only asks again.
+// TestSignIns checks that sign-ins are counted by method and result, and that device login polling is not counted.
 func TestSignIns(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -10,9 +10,9 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// These requests are what clients of the public original send. They must go on working as they are.
+// The tests in this file send the requests of upstream CryptoServe clients, which must keep working unchanged.
 
-// serveDirectly sends one past the client of the fixture, which knows the paths of the document only.
+// serveDirectly calls the handler directly, because the fixture's client accepts only paths in the OpenAPI document.
 func serveDirectly(f *fixture, method, path, body string, edit ...func(*http.Request)) response {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.Header.Set("Authorization", "Bearer "+f.token)
@@ -62,7 +62,8 @@ func TestUpstreamPaths(t *testing.T) {
 	}
 }
 
-// TestUpstreamSessionCookie: it registers applications and does nothing else, and no browser can be made to send it.
+// TestUpstreamSessionCookie checks that the upstream cookie is valid only for registering applications and is not
+// accepted from a browser.
 func TestUpstreamSessionCookie(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -31,7 +31,7 @@ import (
 
 func TestMain(m *testing.M) { enginetest.Main(m) }
 
-// joinID is the request of node_2 in a cluster of newCluster.
+// joinID identifies the join request of node_2 that newCluster creates.
 const joinID = "join_2"
 
 // newCluster returns a cluster in which a node with the secret of testSecret waits for approval.
@@ -70,10 +70,10 @@ func serve(t *testing.T, c *enginetest.Node) (*httptest.Server, *Client) {
 
 func testSecret() Secret { return Secret(bytes.Repeat([]byte{7}, 32)) }
 
-// secretText is the secret as it travels.
+// secretText is the wire encoding of testSecret.
 const secretText = "BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="
 
-// TestRequest: all that the node says arrives, and it is signed.
+// TestRequest checks that a join request is signed and that all its fields reach the cluster.
 func TestRequest(t *testing.T) {
 	t.Parallel()
 	c := enginetest.New(t)
@@ -167,7 +167,7 @@ func TestComplete(t *testing.T) {
 	}
 }
 
-// TestErrors: the new node learns the kind of each failure, and in the same words what is wrong with a code.
+// TestErrors checks that error kinds reach the joining node and that all invalid join codes get the same message.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	c, j := newCluster(t)
@@ -199,7 +199,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestClientTriesNextAddress to the next node when one does not answer or cannot, and not when one has decided.
+// TestClientTriesNextAddress checks that the client fails over when a node is unreachable or unavailable, but not after
+// a definitive response.
 func TestClientTriesNextAddress(t *testing.T) {
 	good, _ := newCluster(t)
 	server, client := serve(t, good)
@@ -240,7 +241,8 @@ func TestClientTriesNextAddress(t *testing.T) {
 	}
 }
 
-// TestUnexpectedResponses: what is no answer of a cluster is none, and the secret follows no redirect.
+// TestUnexpectedResponses checks that the client rejects responses that are not from a cluster and never sends the
+// secret to a redirect target.
 func TestUnexpectedResponses(t *testing.T) {
 	var status int
 	var header, body string
@@ -283,7 +285,7 @@ func TestUnexpectedResponses(t *testing.T) {
 	}
 }
 
-// TestBadRequests: the handler is strict, and says so in a problem document that quotes nothing.
+// TestBadRequests checks that invalid requests get a problem document that does not quote the input.
 func TestBadRequests(t *testing.T) {
 	c, j := newCluster(t)
 	decide(t, c, j, true)
@@ -349,7 +351,7 @@ func TestBadRequests(t *testing.T) {
 			}
 		})
 	}
-	// A secret of another length is none, whatever its hash.
+	// A secret of the wrong length is rejected even if its hash matches.
 	for i, secret := range [][]byte{{}, {0}, bytes.Repeat([]byte{7}, 41)} {
 		c.Clock.Advance(time.Minute) // wrong secrets are throttled
 		j := c.RequestJoin(4+i, sha256.Sum256(secret), directory.JoinShared)
@@ -365,7 +367,7 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// FuzzRequest sends bodies of any kind. The handler never panics, and answers each with JSON.
+// FuzzRequest checks that the handler never panics and always responds with JSON.
 func FuzzRequest(f *testing.F) {
 	c, _ := newCluster(f)
 	h := Handler(c.Engine, nil)
@@ -386,7 +388,7 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// TestClockSkew: a node learns how far its clock is off, and nothing of how slow the answer was.
+// TestClockSkew checks that response latency is not mistaken for clock skew.
 func TestClockSkew(t *testing.T) {
 	remote := time.Unix(1_800_000_000, 0)
 	for name, c := range map[string]struct{ from, to, want time.Duration }{
@@ -403,8 +405,8 @@ func TestClockSkew(t *testing.T) {
 	}
 }
 
-// TestConnectionErrorsAreExplained: whoever sets a node up reads what is wrong, also in the answer of an API that shows
-// no causes.
+// TestConnectionErrorsAreExplained checks that the error detail names the connection problem, because the setup API
+// does not return wrapped causes.
 func TestConnectionErrorsAreExplained(t *testing.T) {
 	_, client := serve(t, enginetest.New(t))
 	client.HTTP = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{Time: func() time.Time { return time.Unix(0, 0) }}}}

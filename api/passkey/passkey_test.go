@@ -25,7 +25,7 @@ var (
 	session = [32]byte{1}
 )
 
-// site is a relying party with a clock that can be moved.
+// site is a relying party with an adjustable clock.
 type site struct {
 	*passkey.RelyingParty
 
@@ -47,7 +47,7 @@ func (s *site) owner() iam.PasskeyOwner {
 	return iam.PasskeyOwner{User: alice, Algorithms: []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048}}
 }
 
-// make has an authenticator make a passkey, and returns the record.
+// make registers a passkey with the authenticator and returns its record.
 func (s *site) make(t *testing.T, a *passkeytest.Authenticator) directory.Passkey {
 	t.Helper()
 	c, err := s.BeginRegistration(s.owner(), session)
@@ -70,7 +70,7 @@ func wantCause(t *testing.T, err error, want fault.Cause) {
 	}
 }
 
-// TestMakeRefuses bends what comes back when a passkey is made.
+// TestMakeRefuses checks that tampered registration responses are rejected.
 func TestMakeRefuses(t *testing.T) {
 	s, other := newSite(t, 'k'), newSite(t, 'x')
 	for name, c := range map[string]struct {
@@ -147,7 +147,7 @@ func TestMakeRefuses(t *testing.T) {
 	}
 }
 
-// TestShowRefuses bends what comes back when a passkey is shown.
+// TestShowRefuses checks that tampered assertions are rejected.
 func TestShowRefuses(t *testing.T) {
 	s := newSite(t, 'k')
 	for name, c := range map[string]struct {
@@ -214,7 +214,8 @@ func TestShowRefuses(t *testing.T) {
 	}
 }
 
-// TestOptions: only verified users, only passkeys that the browser finds by itself, and none that the user has already.
+// TestOptions checks that the options require user verification and discoverable credentials, and exclude the user's
+// existing passkeys.
 func TestOptions(t *testing.T) {
 	s := newSite(t, 'k')
 	k := s.make(t, passkeytest.New(t, origin))
@@ -243,7 +244,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// TestID: passkeys need a name.
+// TestID checks that a relying party ID requires an HTTPS origin with a hostname.
 func TestID(t *testing.T) {
 	for of, want := range map[string]string{
 		"https://keys.example.org": "keys.example.org", "https://keys.example.org:8443": "keys.example.org", "https://localhost:8443": "localhost",

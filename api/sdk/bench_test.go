@@ -10,8 +10,8 @@ import (
 	"cryptoserve/api/client"
 )
 
-// BenchmarkEncrypt measures what this package adds to a request: "sdk" less "raw", which sends the same bytes and reads the answer. There is no
-// network in either.
+// BenchmarkEncrypt measures the SDK's overhead as the difference between "sdk" and "raw", which sends the same bytes
+// and reads the response. Neither uses the network.
 func BenchmarkEncrypt(b *testing.B) {
 	const resp = `{"ciphertext":"AAECAwQFBgcICQ==","algorithm":"AES-256-GCM","key_id":"key_user-pii_0123456789abcdef","format":4,"warnings":[]}`
 	node := roundTrip(func(r *http.Request) (*http.Response, error) {

@@ -23,7 +23,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// fakeNode registers programs and refreshes their tokens as a node does, and encrypts to what it is given.
+// fakeNode registers applications and refreshes their tokens like a real node. Its encrypt route returns the plaintext
+// unchanged.
 type fakeNode struct {
 	t      *testing.T
 	server *httptest.Server
@@ -31,9 +32,9 @@ type fakeNode struct {
 	mu         sync.Mutex
 	registered int
 	refreshed  int
-	life       time.Duration // of access tokens
-	ended      bool          // refresh tokens before the last registration count no more
-	apiErr     func()        // before an ended refresh token is refused
+	life       time.Duration // access token lifetime
+	ended      bool          // refresh tokens from earlier registrations are revoked
+	apiErr     func()        // called before a revoked refresh token is rejected
 	nodes      []string
 }
 
@@ -53,7 +54,7 @@ func (n *fakeNode) ca() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: n.server.Certificate().Raw}))
 }
 
-// login leaves what 'cryptoserve login' does.
+// login writes a session file like 'cryptoserve login'.
 func (n *fakeNode) login(edit func(*credentials.Session)) {
 	n.t.Helper()
 	s := credentials.Session{Server: n.server.URL, CA: n.ca(), Token: "session", ExpiresAt: time.Now().Add(time.Hour).Format(time.RFC3339)}
@@ -103,7 +104,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, wire.RefreshResponse{AccessToken: n.access(1000 + n.refreshed), RefreshToken: fmt.Sprintf("next-%d", n.refreshed)})
 	case "/api/v1/crypto/encrypt":
 		var in wire.EncryptRequest
-		_ = json.NewDecoder(r.Body).Decode(&in) // of this package
+		_ = json.NewDecoder(r.Body).Decode(&in) // sent by this package, so always valid
 		if in.Context != "user-pii" {
 			writeProblem(w, http.StatusForbidden, "forbidden")
 			return
@@ -116,13 +117,13 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func writeJSON(w http.ResponseWriter, body any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(body) // the client notices
+	_ = json.NewEncoder(w).Encode(body) // the client reports any failure
 }
 
 func writeProblem(w http.ResponseWriter, status int, code string) {
 	w.Header().Set("Content-Type", client.ProblemType)
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(wire.Problem{Status: status, Code: code, Title: code}) // likewise
+	_ = json.NewEncoder(w).Encode(wire.Problem{Status: status, Code: code, Title: code}) // the client reports any failure
 }
 
 var shop = Config{Name: "shop", Contexts: []string{"user-pii"}}
@@ -140,7 +141,8 @@ func encrypts(t *testing.T, cfg Config) error {
 	return err
 }
 
-// TestOpenRegistersOnce: ten processes of a new program register it once, and find its tokens from then on, without the session.
+// TestOpenRegistersOnce checks that ten concurrent Opens register a new application once, and that later ones use the
+// saved tokens without a session.
 func TestOpenRegistersOnce(t *testing.T) {
 	n := newFakeNode(t)
 	n.nodes = []string{n.server.URL}
@@ -174,11 +176,12 @@ func TestOpenRegistersOnce(t *testing.T) {
 	}
 }
 
-// TestOpenAfterTokensExpire: tokens whose life is over are renewed; a program whose tokens were revoked is registered again, if somebody is signed in.
+// TestOpenAfterTokensExpire checks that expired tokens are refreshed, and that an application with revoked tokens is
+// registered again if a user is signed in.
 func TestOpenAfterTokensExpire(t *testing.T) {
 	n := newFakeNode(t)
 	n.login(nil)
-	n.life = time.Minute // less than is left when tokens are renewed
+	n.life = time.Minute // below the refresh threshold
 	for range 2 {
 		if err := encrypts(t, shop); err != nil {
 			t.Fatal(err)
@@ -206,7 +209,7 @@ func TestOpenAfterTokensExpire(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.ended = true
-	n.apiErr = func() { // another process is faster
+	n.apiErr = func() { // another process registers first
 		ended.AccessToken = n.access(1)
 		if _, err := saveTokens(defaultStore(), &ended); err != nil {
 			t.Error(err)
@@ -217,7 +220,7 @@ func TestOpenAfterTokensExpire(t *testing.T) {
 	}
 }
 
-// TestOpenAfterANewLogin: a saved CA of the appliance that stood there before is in nobody's way.
+// TestOpenAfterANewLogin checks that the saved CA of a previous appliance does not block Open.
 func TestOpenAfterANewLogin(t *testing.T) {
 	n := newFakeNode(t)
 	n.login(nil)
@@ -252,7 +255,7 @@ func otherCA(t *testing.T) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))
 }
 
-// TestNoHome: without a home folder, files of the working folder are nobody's tokens.
+// TestNoHome checks that token files are not read from the working directory when there is no home directory.
 func TestNoHome(t *testing.T) {
 	newFakeNode(t)
 	s := &credentials.App{AppID: "app_1", AppName: "shop"}
@@ -270,7 +273,7 @@ func TestNoHome(t *testing.T) {
 	}
 }
 
-// TestOpenErrors: each says what to do.
+// TestOpenErrors checks that each error suggests a fix.
 func TestOpenErrors(t *testing.T) {
 	n := newFakeNode(t)
 	if err := encrypts(t, Config{}); err == nil || !strings.Contains(err.Error(), "Config.Name") {
@@ -296,7 +299,7 @@ func TestOpenErrors(t *testing.T) {
 		}
 	}
 	n.login(nil)
-	if err := os.Chmod(defaultStore().SessionPath(), 0o644); err != nil { // that is the mistake
+	if err := os.Chmod(defaultStore().SessionPath(), 0o644); err != nil { // deliberately too permissive
 		t.Fatal(err)
 	}
 	if err := encrypts(t, shop); err == nil || !strings.Contains(err.Error(), "chmod 600") {
@@ -317,7 +320,7 @@ func TestOpenErrors(t *testing.T) {
 	}
 }
 
-// TestOpenWithoutServer: what does not answer is to be looked at.
+// TestOpenWithoutServer checks the advice given for an unreachable server.
 func TestOpenWithoutServer(t *testing.T) {
 	newFakeNode(t).login(nil)
 	cfg := shop
@@ -328,7 +331,8 @@ func TestOpenWithoutServer(t *testing.T) {
 	}
 }
 
-// TestOpenBehindAProxy: a proxy that lets nobody through is named as the cause, whether it refuses the connection or answers itself.
+// TestOpenBehindAProxy checks that the error names the proxy, whether it refuses the connection or returns its own
+// response.
 func TestOpenBehindAProxy(t *testing.T) {
 	n := newFakeNode(t)
 	n.login(nil)

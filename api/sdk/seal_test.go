@@ -16,16 +16,16 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// keyServer gives out the message key of the first vector.
+// keyServer is a fake node that issues the message key of the first test vector.
 type keyServer struct {
 	t   *testing.T
 	key keyVector
 
 	mu            sync.Mutex
-	sessionClient []int  // for how many messages keys were asked for
-	worked        int    // messages that it encrypted or decrypted itself
-	refuse        string // code
-	delay         func() // before a key is given out
+	sessionClient []int  // message count of each key request
+	worked        int    // messages encrypted or decrypted on the server
+	refuse        string // error code to return
+	delay         func() // called before a key is issued
 }
 
 func (l *keyServer) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -81,7 +81,7 @@ func newKeyApp(t *testing.T) (*App, *keyServer, *time.Time) {
 	return app, l, &now
 }
 
-// TestSealUsesAKeyAsAllowed: for no more messages, and no longer, than the node has said.
+// TestSealUsesAKeyAsAllowed checks that Seal honors the message limit and lifetime of a key.
 func TestSealUsesAKeyAsAllowed(t *testing.T) {
 	app, l, now := newKeyApp(t)
 	seal := func(n int) {
@@ -93,9 +93,9 @@ func TestSealUsesAKeyAsAllowed(t *testing.T) {
 		}
 	}
 	seal(initialMessages)
-	seal(1) // more than it was for
+	seal(1) // exceeds the message limit
 	*now = now.Add(time.Minute)
-	seal(1) // too late
+	seal(1) // the key has expired
 	if len(l.sessionClient) != 3 || l.sessionClient[0] != 1000 || l.sessionClient[1] != 2000 || l.sessionClient[2] != 2000 || l.worked != 0 {
 		t.Errorf("keys for %v messages; the node encrypted %d", l.sessionClient, l.worked)
 	}
@@ -104,7 +104,7 @@ func TestSealUsesAKeyAsAllowed(t *testing.T) {
 	}
 }
 
-// TestSealWithALateKey: the life of a key began when it was asked for.
+// TestSealWithALateKey checks that a key's lifetime is measured from when it was requested.
 func TestSealWithALateKey(t *testing.T) {
 	app, l, now := newKeyApp(t)
 	l.delay = func() { *now = now.Add(time.Minute) }
@@ -113,7 +113,7 @@ func TestSealWithALateKey(t *testing.T) {
 	}
 }
 
-// TestExpiredKeyIsDropped: it does not stay in the memory of a program that seals no more.
+// TestExpiredKeyIsDropped checks that an expired key is dropped even if Seal is not called again.
 func TestExpiredKeyIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		app, _, _ := newKeyApp(t)
@@ -128,7 +128,8 @@ func TestExpiredKeyIsDropped(t *testing.T) {
 	})
 }
 
-// TestSealFallsBackWithoutMessageKeys: the node does the work, and is not asked for a key each time.
+// TestSealFallsBackWithoutMessageKeys checks that Seal encrypts on the node when message keys are denied, and backs off
+// before requesting one again.
 func TestSealFallsBackWithoutMessageKeys(t *testing.T) {
 	for _, code := range []string{"forbidden", "algorithm-disallowed", "not-found"} {
 		app, l, now := newKeyApp(t)
@@ -146,7 +147,8 @@ func TestSealFallsBackWithoutMessageKeys(t *testing.T) {
 	}
 }
 
-// TestOpenDecryptsLocally: the first message of a head goes to the node, and the others are opened here.
+// TestOpenDecryptsLocally checks that the node decrypts the first message with a given header and later ones are
+// decrypted locally.
 func TestOpenDecryptsLocally(t *testing.T) {
 	app, l, _ := newKeyApp(t)
 	for i, m := range l.key.Messages {
@@ -162,14 +164,14 @@ func TestOpenDecryptsLocally(t *testing.T) {
 	if got, err := app.Open(t.Context(), "user-pii", frame, Bind([]byte("other"))); !errors.Is(err, client.ErrDecryptFailed) || got != nil {
 		t.Errorf("with other associated data: %q, %v", got, err)
 	}
-	for _, r := range [][]byte{nil, []byte("text where bytes belong"), frame[:20]} { // whatever it is, the node says so
+	for _, r := range [][]byte{nil, []byte("text where bytes belong"), frame[:20]} { // malformed frames go to the node
 		if got, err := app.Open(t.Context(), "user-pii", r); err != nil || string(got) != "by the node" {
 			t.Errorf("%q: %q, %v", r, got, err)
 		}
 	}
 }
 
-// TestSealConcurrently: goroutines share a key, and count together.
+// TestSealConcurrently checks that goroutines share one key and its message count.
 func TestSealConcurrently(t *testing.T) {
 	app, l, _ := newKeyApp(t)
 	var wait sync.WaitGroup

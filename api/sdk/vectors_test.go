@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// vectors are what all SDKs and the server agree on. The server's own code makes them.
+// vectors holds the test vectors shared by the server and all SDKs. The server code generates them.
 type vectors struct {
 	About       []string      `json:"about"`
 	MessageKeys []keyVector   `json:"message_keys"`
@@ -65,8 +65,9 @@ func readVectors(t testing.TB) vectors {
 	return v
 }
 
-// TestVectors: this package opens the frames of the server, makes such frames, and has the same digests. Package api has the test that the server opens
-// what is made here. It cannot be in this one, whose tests must do with the standard library: 'go mod tidy' looks for what they import.
+// TestVectors checks the SDK's decryption, encryption and digests against the server's vectors. The test that the
+// server decrypts SDK output is in package api: tests here may only use the standard library, because 'go mod tidy'
+// resolves their imports.
 func TestVectors(t *testing.T) {
 	v := readVectors(t)
 	for _, k := range v.MessageKeys {
@@ -91,7 +92,7 @@ func TestVectors(t *testing.T) {
 	for _, r := range v.Refused {
 		head, body, ok := splitFrame(r.Ciphertext)
 		if !ok {
-			continue // no key is asked for
+			continue // rejected before a key is requested
 		}
 		key, err := newMessageKey(head, r.Key, 1, time.Time{})
 		if err != nil {
@@ -104,7 +105,7 @@ func TestVectors(t *testing.T) {
 	for _, h := range v.Hashes {
 		got, err := Hash(h.Data, strings.ToUpper(h.Algorithm))
 		if h.Algorithm == "blake2b" {
-			if !errors.Is(err, errNotLinked) { // the test of package api links it
+			if !errors.Is(err, errNotLinked) { // covered by the test in package api
 				t.Errorf("%s, %v", got, err)
 			}
 			continue

@@ -11,7 +11,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestGroupsWhereProvidersPutThem: as a list, under a path, as names of members, or elsewhere, which is not the same as none.
+// TestGroupsWhereProvidersPutThem covers groups given as a list, under a nested path, as object keys, or outside the
+// token, which differs from having no groups.
 func TestGroupsWhereProvidersPutThem(t *testing.T) {
 	testenv.Slow(t)
 	type object = map[string]any
@@ -56,7 +57,8 @@ func TestGroupsWhereProvidersPutThem(t *testing.T) {
 	}
 }
 
-// TestUserInfo: Okta and Zitadel put groups and addresses at the UserInfo endpoint alone.
+// TestUserInfo covers providers such as Okta and Zitadel that return groups and email addresses only from the UserInfo
+// endpoint.
 func TestUserInfo(t *testing.T) {
 	p, config := newOIDCProvider(t)
 	config.AllowedDomains = []string{"corp.example"}

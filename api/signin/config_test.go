@@ -38,7 +38,7 @@ func TestNew(t *testing.T) {
 	tests := []struct {
 		name string
 		edit func(*signin.Config)
-		want string // part of the error, empty when it is good
+		want string // error substring; empty if valid
 	}{
 		{"oidc", func(*signin.Config) {}, ""},
 		{"no providers", func(c *signin.Config) { c.Providers = nil }, ""},
@@ -137,7 +137,7 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// TestNewTellsAllProblems joins them, so that an operator mends a file once.
+// TestNewTellsAllProblems checks that New reports all configuration errors together.
 func TestNewTellsAllProblems(t *testing.T) {
 	c := goodConfig()
 	c.Key = secret.Bytes{}

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// githubUser is a GitHub account with all that a sign-in looks at.
+// githubUser returns a GitHub account with every field that sign-in uses.
 func githubUser() signintest.GitHubUser {
 	return signintest.GitHubUser{
 		ID: 583231, Login: "octo", Password: password, Name: "Octo Cat",
@@ -43,7 +43,7 @@ func githubNode(t *testing.T, u signintest.GitHubUser, edit func(*signin.Provide
 	return n, g
 }
 
-// TestGitHubSignIn goes the whole way through a browser with cookies.
+// TestGitHubSignIn runs the full flow through a browser with cookies.
 func TestGitHubSignIn(t *testing.T) {
 	n, g := githubNode(t, githubUser(), func(c *signin.ProviderConfig) {
 		c.GitHubOrganizations = []string{"ACME"}
@@ -116,7 +116,7 @@ func TestGitHubAdmission(t *testing.T) {
 	}
 }
 
-// TestGitHubScopes asks for organisations only where they matter.
+// TestGitHubScopes checks that organizations are requested only when the configuration uses them.
 func TestGitHubScopes(t *testing.T) {
 	n, _ := githubNode(t, githubUser(), nil)
 	who, _, err := n.finish(t, "hub", n.attempt(t, "hub", "octo"))
@@ -128,7 +128,7 @@ func TestGitHubScopes(t *testing.T) {
 	}
 }
 
-// TestGitHubNameFallsBack uses the login where there is no name.
+// TestGitHubNameFallsBack checks that the login is used when the account has no name.
 func TestGitHubNameFallsBack(t *testing.T) {
 	u := githubUser()
 	u.Name = ""
@@ -148,7 +148,8 @@ func TestGitHubAttacks(t *testing.T) {
 		}
 		who, _, err := n.finish(t, "hub", a)
 		wantDenied(t, who, err, signin.CauseReplay, a)
-		// The same code in another sign-in: GitHub has spent it, and it is bound to another verifier.
+		// Replay the code in another sign-in. GitHub has already redeemed it, and it is bound to a different PKCE
+		// verifier.
 		b := n.attempt(t, "hub", "octo")
 		b.query.Set("code", a.query.Get("code"))
 		who, _, err = n.finish(t, "hub", b)
@@ -182,7 +183,7 @@ func TestGitHubAttacks(t *testing.T) {
 	}
 }
 
-// TestGitHubDefaults goes to github.com unless told otherwise.
+// TestGitHubDefaults checks that the preset defaults to github.com.
 func TestGitHubDefaults(t *testing.T) {
 	n := newNode(t, signin.ProviderConfig{
 		Name: "hub", Preset: signin.GitHub, ClientID: "id", ClientSecret: secret.Copy([]byte("s")), Tenant: "acme",
@@ -200,7 +201,7 @@ func TestGitHubDefaults(t *testing.T) {
 	}
 }
 
-// TestGitHubEnterprise: an Enterprise server is named by its address, and its people are not those of github.com.
+// TestGitHubEnterprise checks that the issuer selects a GitHub Enterprise server instead of github.com.
 func TestGitHubEnterprise(t *testing.T) {
 	for issuer, want := range map[string]string{
 		"":                          "https://github.com/login/oauth/authorize?",

@@ -23,7 +23,7 @@ import (
 
 const password = "correct horse battery staple"
 
-// node is a server that uses a SignIn as the API's handlers will, and a browser with its cookies.
+// node is a server that uses SignIn like the API handlers do, plus a browser with a cookie jar.
 type node struct {
 	*signin.SignIn
 	url     string
@@ -32,7 +32,7 @@ type node struct {
 	clock   *clock
 }
 
-// clock is the real one, moved.
+// clock is the real clock plus an adjustable offset.
 type clock struct {
 	mu    sync.Mutex
 	moved time.Duration
@@ -50,7 +50,7 @@ func (c *clock) move(d time.Duration) {
 	c.moved += d
 }
 
-// callbackResult is what a node answers to a callback that holds.
+// callbackResult is the node's response to a successful callback.
 type callbackResult struct {
 	Who      signin.Identity
 	Redirect string
@@ -106,7 +106,7 @@ func (n *node) config(providers ...signin.ProviderConfig) signin.Config {
 
 func (n *node) callback(provider string) string { return n.url + "/callback/" + provider }
 
-// newBrowser returns a client with no cookies. All test servers have one certificate.
+// newBrowser returns a client with an empty cookie jar. All test servers share one certificate.
 func (n *node) newBrowser(t *testing.T) *http.Client {
 	t.Helper()
 	jar, err := cookiejar.New(nil)
@@ -135,7 +135,7 @@ func (n *node) begin(t *testing.T, browser *http.Client, path string) string {
 	return target.String()
 }
 
-// arrive follows the provider's redirect back to the node. The cause is that of a refusal.
+// arrive follows the provider's redirect back to the node. If the sign-in is denied, it returns the cause.
 func (n *node) arrive(t *testing.T, browser *http.Client, callback *url.URL) (a callbackResult, cause string) {
 	t.Helper()
 	resp, err := browser.Get(callback.String())
@@ -156,20 +156,20 @@ func (n *node) arrive(t *testing.T, browser *http.Client, callback *url.URL) (a 
 	return a, ""
 }
 
-// signIn goes the whole way with the node's browser.
+// signIn runs the full flow with the node's browser.
 func (n *node) signIn(t *testing.T, path, user string) (callbackResult, string) {
 	t.Helper()
 	callback := signintest.Authorize(t, n.browser, n.begin(t, n.browser, path), user, password)
 	return n.arrive(t, n.browser, callback)
 }
 
-// attempt is a sign-in that stands right before Finish.
+// attempt holds the inputs to Finish for one sign-in.
 type attempt struct {
 	query  url.Values
 	cookie string
 }
 
-// attempt begins with a provider, passes its login page and returns what the browser would bring back.
+// attempt starts a sign-in, logs in at the provider and returns the callback query and cookie.
 func (n *node) attempt(t *testing.T, provider, user string) attempt {
 	t.Helper()
 	target, state, err := n.Begin(t.Context(), provider, signin.BeginOptions{Redirect: "/console"})
@@ -179,13 +179,14 @@ func (n *node) attempt(t *testing.T, provider, user string) attempt {
 	return attempt{query: signintest.Authorize(t, n.newBrowser(t), target, user, password).Query(), cookie: state.Value()}
 }
 
-// finish hands an attempt to the node.
+// finish calls Finish with the attempt.
 func (n *node) finish(t *testing.T, provider string, a attempt) (signin.Identity, string, error) {
 	t.Helper()
 	return n.Finish(t.Context(), provider, a.query, a.cookie)
 }
 
-// wantDenied fails unless err is the one refusal, with this cause and without the words of the attempt.
+// wantDenied fails the test unless err is the generic denial with the given cause and contains no secrets from the
+// attempt.
 func wantDenied(t *testing.T, who signin.Identity, err error, cause fault.Cause, a attempt) {
 	t.Helper()
 	if !errors.Is(err, fault.Unauthenticated) {
@@ -214,7 +215,8 @@ func wantNoSecrets(t *testing.T, err error, a attempt) {
 	}
 }
 
-// newOIDCProvider returns a provider with the person ann, and the configuration for it. The node allows the callback afterwards.
+// newOIDCProvider returns a provider with the user ann, and its configuration. The caller must allow the node's
+// callback URL.
 func newOIDCProvider(t *testing.T) (*signintest.Provider, signin.ProviderConfig) {
 	t.Helper()
 	p := signintest.NewProvider(t)
@@ -233,7 +235,7 @@ func configFor(name string, p *signintest.Provider) signin.ProviderConfig {
 	}
 }
 
-// newOIDCNode is a node with one provider, ready to sign ann in.
+// newOIDCNode returns a node with one provider at which ann can sign in.
 func newOIDCNode(t *testing.T, edit func(*signin.ProviderConfig)) (*node, *signintest.Provider) {
 	t.Helper()
 	p, c := newOIDCProvider(t)

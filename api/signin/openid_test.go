@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestSignIn goes the whole way, through a browser with cookies, with each algorithm that a provider may sign with.
+// TestSignIn runs the full flow through a browser with each ID token signature algorithm.
 func TestSignIn(t *testing.T) {
 	testenv.Slow(t)
 	for _, alg := range []jose.SignatureAlgorithm{
@@ -135,7 +135,7 @@ func TestForgedIDTokens(t *testing.T) {
 	})
 }
 
-// TestEmails shows when an address counts.
+// TestEmails checks which email addresses are accepted as verified.
 func TestEmails(t *testing.T) {
 	testenv.Slow(t)
 	open, p := newOIDCNode(t, nil)
@@ -147,8 +147,8 @@ func TestEmails(t *testing.T) {
 		name     string
 		email    any
 		verified any
-		counts   string      // the address of the identity where no domain is asked for
-		cause    fault.Cause // of the refusal where one is
+		counts   string      // expected address without AllowedDomains
+		cause    fault.Cause // expected denial with AllowedDomains
 	}{
 		{"verified", "ann@corp.example", true, "ann@corp.example", ""},
 		{"capitals", "ann@CORP.example", true, "ann@CORP.example", ""},
@@ -186,7 +186,7 @@ func TestEmails(t *testing.T) {
 				if tt.verified != nil {
 					i.Claims["email_verified"] = tt.verified
 				}
-				i.Claims["hd"] = "corp.example" // Google's word for the domain is not proof
+				i.Claims["hd"] = "corp.example" // Google's hosted domain claim is not trusted
 			}
 			p.Edit(edit)
 			defer p.Edit(nil)
@@ -208,7 +208,7 @@ func TestEmails(t *testing.T) {
 	}
 }
 
-// TestKelvinDomain tries a letter that Unicode's folding makes equal to k.
+// TestKelvinDomain checks that the Kelvin sign, which Unicode folds to k, does not match an allowed domain.
 func TestKelvinDomain(t *testing.T) {
 	n, p := newOIDCNode(t, func(c *signin.ProviderConfig) { c.AllowedDomains = []string{"bank.example"} })
 	p.Edit(func(i *signintest.IDToken) { i.Claims["email"] = "ann@ban\u212a.example" })
@@ -219,7 +219,7 @@ func TestKelvinDomain(t *testing.T) {
 
 const azureTenant = "11111111-2222-3333-4444-555555555555"
 
-// TestAzure uses Azure's preset: another claim vouches for the address, and the tenant must be the configured one.
+// TestAzure checks that the Azure preset verifies the address with xms_edov and requires the configured tenant.
 func TestAzure(t *testing.T) {
 	n, p := newOIDCNode(t, func(c *signin.ProviderConfig) {
 		c.Preset, c.TenantID, c.AllowedDomains = signin.Azure, azureTenant, []string{"corp.example"}

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestAuthorizationRequest looks at what the browser takes to the provider.
+// TestAuthorizationRequest checks the parameters of the redirect to the provider.
 func TestAuthorizationRequest(t *testing.T) {
 	n, p := newOIDCNode(t, func(c *signin.ProviderConfig) { c.Scopes = []string{"groups", "email"} })
 	seen := map[string]bool{}
@@ -73,7 +73,7 @@ func TestCookie(t *testing.T) {
 	}
 }
 
-// TestStates bends what a browser brings back.
+// TestStates checks that tampered callback parameters and cookies are rejected.
 func TestStates(t *testing.T) {
 	testenv.Slow(t)
 	p, corpConfig := newOIDCProvider(t)
@@ -180,7 +180,7 @@ func TestStates(t *testing.T) {
 	})
 }
 
-// TestBrowserWithoutTheCookie sends a good callback to another person's browser: login CSRF.
+// TestBrowserWithoutTheCookie simulates login CSRF by sending a valid callback to another user's browser.
 func TestBrowserWithoutTheCookie(t *testing.T) {
 	n, _ := newOIDCNode(t, nil)
 	callback := signintest.Authorize(t, n.browser, n.begin(t, n.browser, "/login/corp"), "ann", password)
@@ -227,7 +227,7 @@ func TestStateExpires(t *testing.T) {
 	}
 }
 
-// TestIssuerPromised refuses an answer without "iss" from a provider that says it sends one.
+// TestIssuerPromised checks that a callback without "iss" is rejected if the provider advertises that parameter.
 func TestIssuerPromised(t *testing.T) {
 	n, p := newOIDCNode(t, nil)
 	p.EditDiscovery(func(d map[string]any) { d["authorization_response_iss_parameter_supported"] = true })
@@ -241,7 +241,7 @@ func TestIssuerPromised(t *testing.T) {
 	}
 }
 
-// TestWrongSecret shows that the provider's refusal of the client is told from that of a code.
+// TestWrongSecret checks that a rejected client secret is distinguished from a rejected code.
 func TestWrongSecret(t *testing.T) {
 	n, _ := newOIDCNode(t, func(c *signin.ProviderConfig) { c.ClientSecret = secret.Copy([]byte("wrong")) })
 	a := n.attempt(t, "corp", "ann")
@@ -249,7 +249,7 @@ func TestWrongSecret(t *testing.T) {
 	wantDenied(t, who, err, signin.CauseClient, a)
 }
 
-// TestOneStateOneUse races many callbacks with one state: one of them wins.
+// TestOneStateOneUse checks that exactly one of several concurrent callbacks with the same state succeeds.
 func TestOneStateOneUse(t *testing.T) {
 	n, _ := newOIDCNode(t, nil)
 	a := n.attempt(t, "corp", "ann")
@@ -272,7 +272,7 @@ func TestOneStateOneUse(t *testing.T) {
 	}
 }
 
-// TestUsedStatesAreBounded fills the memory: no used state is forgotten before it expires, and none after.
+// TestUsedStatesAreBounded fills the set of used states and checks that each is retained exactly until it expires.
 func TestUsedStatesAreBounded(t *testing.T) {
 	p, c := newOIDCProvider(t)
 	n := newNode(t, c)
@@ -303,7 +303,7 @@ func TestUsedStatesAreBounded(t *testing.T) {
 	}
 }
 
-// TestRedirects carries each target through a whole sign-in's cookie.
+// TestRedirects passes each redirect target through the cookie of a full sign-in.
 func TestRedirects(t *testing.T) {
 	testenv.Slow(t)
 	n, _ := newOIDCNode(t, nil)

@@ -22,7 +22,7 @@ func wantUnavailable(t *testing.T, err error, cause fault.Cause) {
 	}
 }
 
-// TestProviderDownAtStart starts a node without its provider, and signs in once it is there.
+// TestProviderDownAtStart checks that a node starts while its provider is down and that sign-in works once it recovers.
 func TestProviderDownAtStart(t *testing.T) {
 	n, p := newOIDCNode(t, nil)
 	if got := p.Requests("/.well-known/openid-configuration"); got != 0 {
@@ -43,12 +43,13 @@ func TestProviderDownAtStart(t *testing.T) {
 	}
 }
 
-// TestProviderGoesDown keeps the addresses it knows, and tells that the provider does not answer.
+// TestProviderGoesDown checks that cached endpoints are kept during an outage and that the provider is reported as
+// unavailable.
 func TestProviderGoesDown(t *testing.T) {
 	n, p := newOIDCNode(t, nil)
 	a := n.attempt(t, "corp", "ann")
 	p.Stop()
-	n.clock.move(2 * time.Hour) // past the life of the discovery document
+	n.clock.move(2 * time.Hour) // the cached discovery document expires
 	if _, _, err := n.Begin(t.Context(), "corp", signin.BeginOptions{}); err != nil {
 		t.Errorf("the addresses are forgotten: %v", err)
 	}
@@ -87,7 +88,7 @@ func TestUntrustedCertificate(t *testing.T) {
 	}
 }
 
-// TestDiscoveryDocuments bends what the provider says of itself.
+// TestDiscoveryDocuments checks that invalid discovery documents are rejected.
 func TestDiscoveryDocuments(t *testing.T) {
 	tests := []struct {
 		name, member string
@@ -112,7 +113,7 @@ func TestDiscoveryDocuments(t *testing.T) {
 	}
 }
 
-// TestEndpoints replaces an endpoint of a good provider by a bad one.
+// TestEndpoints replaces one endpoint of a working provider with a faulty one.
 func TestEndpoints(t *testing.T) {
 	testenv.Slow(t)
 	var wandered atomic.Int32
@@ -178,7 +179,7 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// TestSilentProvider takes the connection and never answers. The limit ends the wait.
+// TestSilentProvider checks the timeout for a provider that accepts connections but never responds.
 func TestSilentProvider(t *testing.T) {
 	release := make(chan struct{})
 	silent := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -202,7 +203,7 @@ func TestSilentProvider(t *testing.T) {
 	wantUnavailable(t, err, signin.CauseDiscovery)
 }
 
-// TestGitHubGoesDown tells that GitHub does not answer.
+// TestGitHubGoesDown checks that an unreachable GitHub is reported as unavailable.
 func TestGitHubGoesDown(t *testing.T) {
 	n, g := githubNode(t, githubUser(), nil)
 	a := n.attempt(t, "hub", "octo")
@@ -212,7 +213,7 @@ func TestGitHubGoesDown(t *testing.T) {
 	wantNoSecrets(t, err, a)
 }
 
-// TestGitHubAPIFails answers the code and nothing after it.
+// TestGitHubAPIFails covers API errors after a successful code exchange.
 func TestGitHubAPIFails(t *testing.T) {
 	testenv.Slow(t)
 	for code, want := range map[int]fault.Kind{
@@ -229,7 +230,7 @@ func TestGitHubAPIFails(t *testing.T) {
 	}
 }
 
-// TestProviderSaysTemporarily makes the provider's own words for trouble retryable.
+// TestProviderSaysTemporarily checks that the provider's transient OAuth errors are retryable.
 func TestProviderSaysTemporarily(t *testing.T) {
 	n, _ := newOIDCNode(t, nil)
 	for _, word := range []string{"server_error", "temporarily_unavailable"} {
@@ -240,7 +241,7 @@ func TestProviderSaysTemporarily(t *testing.T) {
 	}
 }
 
-// TestPostedSecret sends the client secret as the provider wants it.
+// TestPostedSecret checks that the client secret is sent in the form body when the provider requires it.
 func TestPostedSecret(t *testing.T) {
 	var seen atomic.Int32
 	n, p := newOIDCNode(t, nil)

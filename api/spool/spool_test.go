@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// fakeQuota is what queues are told to stay in.
+// fakeQuota limits the size of a queue.
 type fakeQuota struct{ limit, used int64 }
 
 func (r *fakeQuota) resize(n int64) error {
@@ -37,7 +37,7 @@ func newQueue(t *testing.T, limit int64) (*fakeQuota, *Queue) {
 	return r, q
 }
 
-// TestInOrder: what two goroutines write and read at their own pace comes out as it went in, and gives its room back.
+// TestInOrder checks that data written and read concurrently arrives in order and that its quota is released.
 func TestInOrder(t *testing.T) {
 	r, q := newQueue(t, 1<<30)
 	total := 8 << 20
@@ -72,7 +72,7 @@ func TestInOrder(t *testing.T) {
 	}
 }
 
-// TestFull: what does not fit is refused whole, and fits once the reader has made room.
+// TestFull checks that a write that does not fit is rejected entirely and succeeds once the reader frees space.
 func TestFull(t *testing.T) {
 	r, q := newQueue(t, 3*BlockBytes)
 	block := bytes.Repeat([]byte{7}, BlockBytes)
@@ -102,7 +102,7 @@ func TestFull(t *testing.T) {
 	}
 }
 
-// TestFileIsEncrypted: no name, and no plaintext, is left in the folder or in the file.
+// TestFileIsEncrypted checks that the spool file is unlinked and contains no plaintext.
 func TestFileIsEncrypted(t *testing.T) {
 	_, q := newQueue(t, 1<<20)
 	secret := []byte("a patient's record")
@@ -125,7 +125,7 @@ func TestFileIsEncrypted(t *testing.T) {
 	}
 }
 
-// TestCloseWakesWaiters: a request that breaks off leaves nobody behind.
+// TestCloseWakesWaiters checks that Close unblocks waiting goroutines.
 func TestCloseWakesWaiters(t *testing.T) {
 	_, q := newQueue(t, 1<<20)
 	done := make(chan error)

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// referenceDecode reads an encrypt body by other means: the strict decoder of the JSON library into text fields, and a
-// comparison of base64 with its own encoding.
+// referenceDecode is an independent decoder for encrypt requests. It uses the JSON library in strict mode and checks
+// base64 by re-encoding it.
 func referenceDecode(body []byte) (want wire.EncryptRequest, ok bool) {
 	var in struct {
 		Plaintext      *string `json:"plaintext"`
@@ -53,7 +53,7 @@ func referenceDecode(body []byte) (want wire.EncryptRequest, ok bool) {
 	return want, ok
 }
 
-// FuzzDecode compares the decoder with the reference, on a decoder that was used before.
+// FuzzDecode compares a reused Decoder with referenceDecode.
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{
 		`{"plaintext":"aGVsbG8=","context":"user-pii"}`,
@@ -94,7 +94,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// referenceDecodeBatch reads a batch to encrypt by other means, as referenceDecode does a single request.
+// referenceDecodeBatch is like referenceDecode for a batch encrypt request.
 func referenceDecodeBatch(body []byte) (want wire.BatchEncryptRequest, ok bool) {
 	type item struct {
 		Reference      *string `json:"reference"`
@@ -138,8 +138,7 @@ func referenceDecodeBatch(body []byte) (want wire.BatchEncryptRequest, ok bool) 
 	return want, ok && len(want.Items) <= engine.MaxBatch
 }
 
-// FuzzBatch compares the decoder of batches with the reference, on a decoder that was used before; and the decoder of wire
-// types with both.
+// FuzzBatch compares a reused batch decoder, the wire type decoder and referenceDecodeBatch.
 func FuzzBatch(f *testing.F) {
 	for _, seed := range []string{
 		`{"context":"a","items":[{"plaintext":"aGVsbG8="}]}`,
@@ -170,7 +169,8 @@ func FuzzBatch(f *testing.F) {
 			if kind := fault.Of(err); kind != fault.Malformed && kind != fault.TooLarge {
 				t.Fatalf("%q: %v", body, err)
 			}
-			// References are longer than the names of things that into takes, and it neither counts nor compares members.
+			// The wire type decoder has a shorter length limit for references, and does not count items or check for
+			// conflicting members.
 			if wireErr == nil && fault.Of(err) == fault.Malformed && !strings.Contains(fmt.Sprint(problem.Of(err).Errors), "together") {
 				t.Fatalf("%q: %v, and yet into takes it", body, err)
 			}
@@ -197,7 +197,7 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// normalizeBatch makes absent and empty alike.
+// normalizeBatch makes nil and empty slices compare equal.
 func normalizeBatch(r wire.BatchEncryptRequest) wire.BatchEncryptRequest {
 	list := make([]wire.BatchEncryptItem, 0, len(r.Items))
 	for _, item := range r.Items {
@@ -208,7 +208,7 @@ func normalizeBatch(r wire.BatchEncryptRequest) wire.BatchEncryptRequest {
 	return r
 }
 
-// FuzzAnswer: whatever the engine says in its strings, the answer is JSON that says the same.
+// FuzzAnswer checks that AppendQuoted produces JSON that decodes to the original strings.
 func FuzzAnswer(f *testing.F) {
 	f.Add("AES-256-GCM", "warning")
 	f.Add(`"`, "\\\x00\u2028é")

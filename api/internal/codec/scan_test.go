@@ -2,7 +2,8 @@ package codec
 
 import "testing"
 
-// TestUsualBodiesAreScanned has bodies as programs write them: the strict reader would read them, too, and takes several times as long.
+// TestUsualBodiesAreScanned checks that typical client bodies take the fast path. The strict parser accepts them too,
+// but is several times slower.
 func TestUsualBodiesAreScanned(t *testing.T) {
 	var d Decoder
 	for _, tt := range []struct {

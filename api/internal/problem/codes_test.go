@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestProblemCodes holds the list of codes to the errors that only HTTP knows: a code without a place would be counted as another one.
+// TestProblemCodes checks that the code list includes every HTTP-only error. A missing code would be counted under
+// another one.
 func TestProblemCodes(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {
