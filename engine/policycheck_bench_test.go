@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// BenchmarkDecide measures what policies add to a use of a key: none, those that are decided once, and one that each call
-// decides anew.
+// BenchmarkDecide measures the policy overhead of a key operation with no policies, with static policies, and with a
+// policy that is evaluated on every call.
 func BenchmarkDecide(b *testing.B) {
 	const fixed = "context.sensitivity != 'critical' || algorithm.key_bits >= 256"
 	const dynamic = "data.size <= 1048576 || algorithm.key_bits >= 256"

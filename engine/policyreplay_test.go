@@ -31,7 +31,7 @@ func searchOwnLog(c *engine.Config) {
 	}
 }
 
-// newFixtureWithHistory returns a fixture in which applications did one of each kind of call.
+// newFixtureWithHistory returns a fixture whose audit log has one application call of each kind.
 func newFixtureWithHistory(t *testing.T) *fixture {
 	t.Helper()
 	w := newFixture(t, searchOwnLog)
@@ -55,7 +55,7 @@ func newFixtureWithHistory(t *testing.T) *fixture {
 	if _, err := w.engine.MessageKey(ctx, w.call(), &engine.MessageKeyRequest{Context: "user-pii"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.engine.Encrypt(ctx, w.call(), &engine.EncryptRequest{Context: "closed"}); err == nil { // it was refused, and is no matter
+	if _, err := w.engine.Encrypt(ctx, w.call(), &engine.EncryptRequest{Context: "closed"}); err == nil { // denied calls are not replayed
 		t.Fatal("an application encrypts where it may not")
 	}
 	return w
@@ -110,13 +110,14 @@ func TestReplayPolicy(t *testing.T) {
 	}
 }
 
-// TestReplayMatchesEnforcement tries rules on each use of a key that the log has, then saves them and does the same again.
+// TestReplayMatchesEnforcement replays rules against the logged key operations, then saves the rules, repeats the
+// operations, and compares the results.
 func TestReplayMatchesEnforcement(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, searchOwnLog)
 	auditor := w.userNamed("ann", directory.Auditor)
 	uses := w.keyUses()
-	// refused does all of them and counts by action what was refused.
+	// refused runs all operations and counts the denials by action.
 	refused := func() map[string]int {
 		counts := map[string]int{}
 		for _, u := range uses {
@@ -163,7 +164,7 @@ func TestReplayMatchesEnforcement(t *testing.T) {
 	}
 }
 
-// TestReplayBesideSavedPolicies: what those refuse by now is no news, but for the one that would be replaced.
+// Calls that saved policies already deny are not reported as new denials, except for the policy being replaced.
 func TestReplayBesideSavedPolicies(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWithHistory(t)
@@ -180,7 +181,7 @@ func TestReplayBesideSavedPolicies(t *testing.T) {
 		{engine.PolicyReplay{Expression: "false", Operations: []string{"crypto.decrypt"}, Name: "no-decrypt"}, 2, 0},
 		{engine.PolicyReplay{Expression: "true", Operations: []string{"crypto.decrypt"}}, 0, 0},
 		{engine.PolicyReplay{Expression: "data.size != 50", Contexts: []string{"payment-data"}}, 0, 1},
-		{engine.PolicyReplay{Expression: "data.size != 5", Contexts: []string{"payment-data"}}, 1, 0}, // another item than the one that is refused already
+		{engine.PolicyReplay{Expression: "data.size != 5", Contexts: []string{"payment-data"}}, 1, 0}, // not the item that is already denied
 	} {
 		out, err := w.engine.ReplayPolicy(t.Context(), auditor, &c.in)
 		judged := 1
@@ -193,7 +194,7 @@ func TestReplayBesideSavedPolicies(t *testing.T) {
 	}
 }
 
-// TestReplaySeesItsTenantAlone: the calls of others are in the same log.
+// Replay ignores other tenants' calls in the same audit log.
 func TestReplaySeesItsTenantAlone(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWithHistory(t)
@@ -211,14 +212,14 @@ func TestReplaySeesItsTenantAlone(t *testing.T) {
 	}
 }
 
-// TestReplayWithoutANode: what the others have is judged, and the one that does not answer is named once.
+// Replay evaluates the logs of reachable nodes and reports the unreachable node once.
 func TestReplayWithoutANode(t *testing.T) {
 	testenv.Sequential(t) // and not parallel: a search that reaches its time limit would add a page
 	w := newFixture(t, searchOwnLog, func(c *engine.Config) {
 		own := c.Trails
 		c.Trails = func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult {
 			parts := own(ctx, q, only, from)
-			if from["node_2"] != 1 { // the beginning of its log: it is not asked
+			if from["node_2"] != 1 { // a node is not queried once its log is exhausted
 				parts = append(parts, auditquery.NodeResult{Node: "node_2", Problem: "it does not answer"})
 			}
 			return parts
@@ -241,7 +242,7 @@ func TestReplayWithoutANode(t *testing.T) {
 	}
 }
 
-// TestReplayOfDeletedApplication: the team of an application that was deleted is not known, its calls are.
+// Calls by a deleted application are replayed even though its team is unknown.
 func TestReplayOfDeletedApplication(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWithHistory(t)
@@ -277,7 +278,7 @@ func TestReplayRefuses(t *testing.T) {
 	}
 }
 
-// TestReplayPaginates reads more calls than a search gives at once.
+// TestReplayPaginates replays more calls than fit in one page of search results.
 func TestReplayPaginates(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, searchOwnLog)
@@ -287,7 +288,7 @@ func TestReplayPaginates(t *testing.T) {
 	}
 	auditor := w.userNamed("ann", directory.Auditor)
 	judged, in := 0, engine.PolicyReplay{Expression: "false"}
-	for first := true; first || in.After != ""; first = false { // a busy machine may need several
+	for first := true; first || in.After != ""; first = false { // a loaded host may need several requests
 		out, err := w.engine.ReplayPolicy(t.Context(), auditor, &in)
 		if err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// noticeOf returns the notice with a code, now.
+// noticeOf returns the current notice with the given code.
 func (w *fixture) noticeOf(code string) *fleet.Notice {
 	w.skipAhead(noticeAge)
 	list := w.engine.Notices()
@@ -28,10 +28,10 @@ func (w *fixture) noticeOf(code string) *fleet.Notice {
 	return nil
 }
 
-// noticeAge is after how long notices are found anew whatever happens.
+// noticeAge is how long notices are cached at most.
 const noticeAge = time.Minute
 
-// TestRecoverAccess: only the appliance lets somebody in without an administrator, as operator and owner, and everybody is told.
+// Only the appliance can admit a new operator and owner without an administrator, and all users are notified.
 func TestRecoverAccess(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -82,7 +82,7 @@ func TestRecoverAccess(t *testing.T) {
 	}
 }
 
-// TestNoticesForSoleOperatorAndOwner: the product asks for a second operator, and for a second owner of each tenant.
+// Notices recommend a second operator, and a second owner for each tenant.
 func TestNoticesForSoleOperatorAndOwner(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -103,7 +103,7 @@ func TestNoticesForSoleOperatorAndOwner(t *testing.T) {
 	}
 }
 
-// version2Store is the ledger of a cluster that an older program made.
+// version2Store creates the cluster at protocol version 2.
 type version2Store struct{ usecase.Store }
 
 func (l *version2Store) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
@@ -114,7 +114,7 @@ func (l *version2Store) Propose(ctx context.Context, c command.Command) (command
 	return l.Store.Propose(ctx, c)
 }
 
-// TestRecoverAccessAfterAnUpgrade: the new user is marked although nobody finalised the upgrade, which only an operator could.
+// The recovered user is flagged even if the upgrade is not finalized, which only an operator could do.
 func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -152,7 +152,7 @@ func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 	}
 }
 
-// recoverAccess recovers access to a tenant and returns a call of the new user.
+// recoverAccess recovers access to a tenant and returns a call by the new user.
 func (w *fixture) recoverAccess(tenant, name string) *usecase.Call {
 	w.t.Helper()
 	hash := randomHash()
@@ -168,8 +168,8 @@ func (w *fixture) recoverAccess(tenant, name string) *usecase.Call {
 	return callOf(w.engine.SessionSubject(info.Record.Hash))
 }
 
-// TestIntruderByRecovery: any operator ends whoever came in by a recovery that nobody knows of, in whatever tenant, even if they are its
-// last owner by now, and nobody else.
+// Any operator can lock out a user created by an unauthorized recovery, in any tenant, even if that user is now the
+// last owner. Other users cannot be locked out this way.
 func TestIntruderByRecovery(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

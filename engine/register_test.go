@@ -96,7 +96,7 @@ func TestRegisterRefuses(t *testing.T) {
 	}
 }
 
-// TestRegisterIsBounded: ten times at once, and then one every six seconds; each user by himself.
+// Each user can register a burst of ten times, then once every six seconds.
 func TestRegisterIsBounded(t *testing.T) {
 	a := newAppFixture(t)
 	register := func(c *usecase.Call) error {
@@ -120,7 +120,7 @@ func TestRegisterIsBounded(t *testing.T) {
 	}
 }
 
-// TestConcurrentRegistration: copies of a program that start at the same time are one application.
+// Replicas that register concurrently get the same application.
 func TestConcurrentRegistration(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
@@ -129,7 +129,7 @@ func TestConcurrentRegistration(t *testing.T) {
 	arrived.Add(copies)
 	a.store.onPropose = func(c command.Command) error {
 		arrived.Done()
-		arrived.Wait() // nobody has made it when the last wants to
+		arrived.Wait() // all replicas propose before any commits
 		return nil
 	}
 	ids, isNew := make([]string, copies), make([]bool, copies)
@@ -156,8 +156,8 @@ func TestConcurrentRegistration(t *testing.T) {
 	}
 }
 
-// TestRegisterReturnsNodeAddresses: a program learns where the other nodes are, so that it can go on when one dies. One that listens on every address is reached as the
-// cluster reaches it.
+// Registration returns the other nodes' addresses for failover. A node that listens on all addresses is listed with the
+// host that its peers use.
 func TestRegisterReturnsNodeAddresses(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)

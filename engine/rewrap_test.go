@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// TestRewrapBatchRechecksItems: what changes while a batch is worked on counts for each of its items.
+// A change made while a batch is in progress applies to every item.
 func TestRewrapBatchRechecksItems(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
@@ -27,7 +27,7 @@ func TestRewrapBatchRechecksItems(t *testing.T) {
 	if _, err := rewrap(); err != nil {
 		t.Fatal(err)
 	}
-	last := l.leases // the look after the work
+	last := l.leases // the check after the work
 
 	l.reset()
 	rotated := ""

@@ -13,7 +13,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// Replacing the master key together with the keys replaces, exactly once, the stored keys that are out of use then.
+// Rotating the master key together with the keys also replaces, exactly once, the stored keys that are not in use at
+// the time.
 func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

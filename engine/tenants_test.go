@@ -91,7 +91,7 @@ func TestTenantPermissions(t *testing.T) {
 	}
 }
 
-// TestFirstOwner comes in by the invitation that the operator gave him.
+// TestFirstOwner checks that a tenant's first owner joins through an operator's invitation.
 func TestFirstOwner(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -104,7 +104,7 @@ func TestFirstOwner(t *testing.T) {
 		time.UnixMilli(invitation.ExpiresAt).Sub(time.UnixMilli(invitation.CreatedAt)) != 7*testDay {
 		t.Errorf("the invitation is %+v", invitation)
 	}
-	// A second one, because the first was lost.
+	// Issue a second invitation, as if the first was lost.
 	if _, _, err := w.engine.InviteOwner(t.Context(), operator, "acme", iam.OwnerInvitation{Hash: [32]byte{2}}); err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func TestOwnTenantIsSafe(t *testing.T) {
 	}
 }
 
-// TestDisabledTenant has no rights, and gets them back.
+// TestDisabledTenant checks that a disabled tenant loses all access until it is re-enabled.
 func TestDisabledTenant(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -170,7 +170,8 @@ func TestDisabledTenant(t *testing.T) {
 	w.mustEncrypt("user-pii", "p", "")
 }
 
-// TestDeletionOfATenant waits, can be taken back, and in the end leaves nothing, in memory neither.
+// TestDeletionOfATenant checks that tenant deletion has a waiting period, can be canceled, and finally removes all
+// data, including cached keys.
 func TestDeletionOfATenant(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.DestroyMinimum = 7 * testDay })
@@ -250,7 +251,7 @@ func TestDeletionOfATenant(t *testing.T) {
 	}
 }
 
-// TestDeletionWithApproval: the tenant's own users decide, where its settings say so.
+// Deletion needs approval from the tenant's own users if its settings require it.
 func TestDeletionWithApproval(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

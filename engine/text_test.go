@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestStoredTextReadsAsItIs puts the same texts into everything that a caller can describe.
+// TestStoredTextReadsAsItIs submits the same strings to every description field that a caller can set.
 func TestStoredTextReadsAsItIs(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -54,7 +54,7 @@ func TestStoredTextReadsAsItIs(t *testing.T) {
 	}
 }
 
-// TestTextThatIsStoredStays changes something else about a context whose description would be refused today.
+// TestTextThatIsStoredStays updates another field of a context whose stored description would no longer pass validation.
 func TestTextThatIsStoredStays(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

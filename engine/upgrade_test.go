@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// TestMayRestart: a node that says that it is leaving may go when the others have a majority without it.
+// A node that announces a restart can proceed if the other nodes keep quorum without it.
 func TestMayRestart(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
@@ -41,7 +41,7 @@ func TestMayRestart(t *testing.T) {
 	}
 }
 
-// TestUpgradeNode: an operator names a member, or nobody for the node that they ask.
+// An operator can upgrade a named member or, by default, the node that serves the request.
 func TestUpgradeNode(t *testing.T) {
 	t.Parallel()
 	var asked []string

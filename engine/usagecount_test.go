@@ -21,7 +21,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// committedUsage returns what the ledger knows of a version's use, without what identifies it.
+// committedUsage returns a version's usage from the replicated state, with the identifying fields cleared.
 func (w *fixture) committedUsage(id string) keys.Usage {
 	u := w.store.View().Tenant(w.tenant).Usage(id)
 	if u == nil {
@@ -37,7 +37,7 @@ func (w *fixture) flush() {
 	}
 }
 
-// TestUsageCounts every kind of use once, and nothing that failed.
+// TestUsageCounts checks that each kind of key use is counted once, and failures are not counted.
 func TestUsageCounts(t *testing.T) {
 	w := newFixture(t)
 	ctx := t.Context()
@@ -86,7 +86,7 @@ func TestUsageCounts(t *testing.T) {
 	if r := w.audit.last.Load(); r.Action != string(rbac.MergeUsage) || r.Kind != "appliance" || r.Administrative {
 		t.Errorf("recorded %+v", r)
 	}
-	// A key object: what signs, and the version that verifies.
+	// For a named key, usage is counted on the version that signs and the version that verifies.
 	name := w.newKey(algs.Ed25519, keys.Host)
 	sign := engine.SignRequest{Key: name, Message: []byte("m")}
 	signed, err := w.engine.Sign(ctx, w.call(), &sign)
@@ -102,13 +102,13 @@ func TestUsageCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	list, err := listAllOf(w.engine.KeyVersions)(ctx, w.owner(), name) // before the ledger is told
+	list, err := listAllOf(w.engine.KeyVersions)(ctx, w.owner(), name) // before the counts are flushed
 	if err != nil || list[1].Usage.Protected != 1 || list[1].Usage.Processed != 1 || list[0].Usage.Processed != 0 {
 		t.Errorf("got %+v, %v", list, err)
 	}
 }
 
-// TestUsageIsFlushedOnce, nor anything when there is nothing, nor lost when the ledger does not take it.
+// Usage is flushed once, only when there is any, and is kept if the write fails.
 func TestUsageIsFlushedOnce(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -138,7 +138,7 @@ func TestUsageIsFlushedOnce(t *testing.T) {
 	}
 }
 
-// TestUsageOfManyVersions: no command grows without bound, and what is gone is not counted any more.
+// Usage commands are bounded in size, and counters of deleted versions are dropped.
 func TestUsageOfManyVersions(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -178,7 +178,8 @@ func TestUsageOfManyVersions(t *testing.T) {
 	}
 }
 
-// TestConcurrentUsageCounts counts from many goroutines while the ledger is told: no use is lost and none told twice.
+// TestConcurrentUsageCounts checks that usage is neither lost nor double-counted when flushes run concurrently with
+// requests.
 func TestConcurrentUsageCounts(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -220,7 +221,7 @@ func TestUseJustAfterRotation(t *testing.T) {
 	}
 }
 
-// TestOldVersionsInUse names what processed something after it was replaced, and only that.
+// TestOldVersionsInUse checks that the report lists only versions that were used after being replaced.
 func TestOldVersionsInUse(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -281,7 +282,7 @@ func TestOldVersionsInUse(t *testing.T) {
 	}
 }
 
-// BenchmarkCountUse is what counting adds to a request: at most 50 ns.
+// BenchmarkCountUse measures the per-request cost of usage counting. The target is at most 50 ns.
 func BenchmarkCountUse(b *testing.B) {
 	e, err := engine.New(engine.Config{Vault: &spyHSM{Token: sharedHSM}, Ledger: benchStore{}, Audit: &spyAuditLog{}})
 	if err != nil {
@@ -303,7 +304,7 @@ func BenchmarkCountUse(b *testing.B) {
 	})
 }
 
-// benchStore is never asked.
+// benchStore is a stub store that is never read.
 type benchStore struct{ usecase.Store }
 
 func (benchStore) Epoch() uint64                 { return 0 }

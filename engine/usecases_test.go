@@ -20,16 +20,16 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// useCase is something that an application does with a key, or without one.
+// useCase is an operation that an application can perform, with or without a key.
 type useCase struct {
 	name              string
-	protects, process bool // the grants that it needs; neither means either, or none where free
+	protects, process bool // required grants; if neither is set, either one suffices
 	free              bool // needs no grant at all
-	// run returns what came out, which must be nothing when it fails.
+	// run returns the operation's output, which must be nil on failure.
 	run func() (any, error)
 }
 
-// useCases are all of them but encrypt and decrypt, which have tests of their own, made so that they succeed again and again.
+// useCases returns repeatable versions of all operations except encrypt and decrypt, which have their own tests.
 func (w *fixture) useCases(t testing.TB, s *rbac.Subject) []useCase {
 	t.Helper()
 	ctx := t.Context()
@@ -179,7 +179,7 @@ func (w *fixture) useCases(t testing.TB, s *rbac.Subject) []useCase {
 			return nothing(out == nil, out, err)
 		}},
 		{name: "hash a password", free: true, run: func() (any, error) {
-			// The quickest that FIPS mode has too.
+			// Use the fastest algorithm that FIPS mode also allows.
 			out, err := w.engine.HashPassword(ctx, call(), "PBKDF2-SHA512", []byte("correct horse"))
 			return nothing(out.Hash == "", out, err)
 		}},
@@ -212,8 +212,8 @@ func TestInvariant03NoUseCaseAnswersWithoutItsRecord(t *testing.T) {
 	}
 }
 
-// TestInvariant04EveryUseCaseLosesItsRight takes each right of an application away, before a use case looks at the records and
-// between its early look and the one after its work.
+// TestInvariant04EveryUseCaseLosesItsRight revokes each permission of an application either before an operation starts
+// or between its first and final authorization checks.
 func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -237,7 +237,7 @@ func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 			switch {
 			case u.free:
 				return fault.Unknown
-			case u.name == "read a key": // nobody is told that there is one
+			case u.name == "read a key": // the key's existence is not revealed
 				return fault.NotFound
 			default:
 				return fault.Forbidden
@@ -267,7 +267,7 @@ func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 		for _, u := range useCases {
 			for _, when := range []editTrigger{early, late} {
 				if when == late && (u.free || u.name == "read a key") {
-					continue // one look, and nothing of the appliance is used after it
+					continue // checked only once, and uses no appliance state afterward
 				}
 				t.Run(right.name+"/"+u.name+"/"+string(when), func(t *testing.T) {
 					if _, err := u.run(); err != nil {
@@ -285,14 +285,14 @@ func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 	}
 }
 
-// versionCondition is what a key version or its owner is in, and whether it then protects and processes.
+// versionCondition is a state of a key version or its owner, and whether the version can then protect and process data.
 type versionCondition struct {
 	name                string
 	edits               edits
 	protects, processes bool
 }
 
-// versionConditions are all states, and what else closes a version or opens it to few.
+// versionConditions returns every key state and the other conditions that restrict a version.
 func versionConditions() []versionCondition {
 	state := func(s keys.State) func(*keys.Version) { return func(v *keys.Version) { v.State = s } }
 	waiting := func(s keys.State) func(*keys.Version) {
@@ -320,12 +320,12 @@ func versionConditions() []versionCondition {
 		{"destroyed, with the permission", with(state(keys.Destroyed)), false, false},
 		{"deactivated and waiting", edits{version: waiting(keys.Deactivated)}, false, false},
 		{"compromised and waiting, with the permission", with(waiting(keys.Compromised)), false, false},
-		{"active and waiting", edits{version: waiting(keys.Active)}, false, false}, // which no command leads to
+		{"active and waiting", edits{version: waiting(keys.Active)}, false, false}, // not reachable through commands
 		{"below the minimum", minimum, true, false},
 	}
 }
 
-// TestInvariant05KeyObjectStates puts the version of key objects into each condition, before a use and during its work.
+// TestInvariant05KeyObjectStates puts a named key's version into each condition, both before and during an operation.
 func TestInvariant05KeyObjectStates(t *testing.T) {
 	t.Parallel()
 	w, l := newEditedFixture(t)
@@ -360,7 +360,8 @@ func TestInvariant05KeyObjectStates(t *testing.T) {
 	}
 }
 
-// TestInvariant05ContextConditions does the same for every use of a context's own key, streams, batches and rewrap included.
+// TestInvariant05ContextConditions puts a context's key version into each condition for every operation, including
+// streams, batches, and rewrap.
 func TestInvariant05ContextConditions(t *testing.T) {
 	t.Parallel()
 	w, l := newEditedFixture(t)
@@ -379,8 +380,8 @@ func TestInvariant05ContextConditions(t *testing.T) {
 					l.applyEdits(&c.edits, when)
 					out, err := u.run()
 					l.restore()
-					// A stream that has begun goes on when its version was deactivated, as after a rotation; and one that may not
-					// process is cut off.
+					// A running stream continues if its version is deactivated, as after a rotation. It is aborted if
+					// the version can no longer process data.
 					if u.name == "encrypt a stream" && when == late {
 						allowed := c.processes
 						if (err == nil) != allowed {
@@ -403,7 +404,7 @@ func TestInvariant05ContextConditions(t *testing.T) {
 	}
 }
 
-// TestShortMACsOnlyWhenAskedFor: whoever verifies says how long the code has to be, not the code itself.
+// The verifier, not the MAC itself, determines the required MAC length.
 func TestShortMACsOnlyWhenAskedFor(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -428,7 +429,7 @@ func TestShortMACsOnlyWhenAskedFor(t *testing.T) {
 	}
 }
 
-// TestSlowComputationsTakeTurns: signing with SLH-DSA waits for its turn and ends with its caller; everything else goes on.
+// SLH-DSA signing queues for a slot and stops if the caller cancels. Other operations are not blocked.
 func TestSlowComputationsTakeTurns(t *testing.T) {
 	w := newFixture(t)
 	slow, quick := w.newKey(algs.SLHDSASHA2128f, keys.Host), w.newKey(algs.Ed25519, keys.Host)

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// recordedAgent encrypts as a program that sends this User-Agent, and returns what the audit record says of it.
+// recordedAgent encrypts with the given User-Agent and returns the value in the audit record.
 func (w *fixture) recordedAgent(agent string) string {
 	w.t.Helper()
 	c := w.call()
@@ -39,21 +39,21 @@ func TestUserAgentIsRecorded(t *testing.T) {
 		"a long word and nothing":    {strings.Repeat("a", 10_000), "…"},
 		"a token longer than a look": {strings.Repeat(token, 10), "…"},
 	} {
-		for range 2 { // the second time it is known
+		for range 2 { // the second call hits the cache
 			if got := w.recordedAgent(c.sent); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" || strings.Contains(got, token[:40]) {
 				t.Errorf("%s: recorded as %q", name, got)
 			}
 		}
 	}
-	for i := range 1000 { // more programs than are remembered
+	for i := range 1000 { // more agents than the cache holds
 		if name := fmt.Sprint("program-", i); w.recordedAgent(name) != name {
 			t.Fatalf("%s was recorded as another", name)
 		}
 	}
 }
 
-// TestUserAgentNeedsVersion3: the program before does not open a log that has the field, and until an upgrade is finalised each node
-// can go back to it.
+// The user agent is not recorded until the upgrade is finalized, because a node can still roll back to a version that
+// cannot open a log with this field.
 func TestUserAgentNeedsVersion3(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
