@@ -1,4 +1,4 @@
-"""One node for all tests, and a home folder of its own for each."""
+"""Shared fixtures: one node for all tests, and a separate home directory for each."""
 
 import json
 import os
@@ -17,29 +17,29 @@ PROGRAMS = Path(os.environ.get("CRYPTOSERVE_PROGRAMS", ROOT / "bin"))
 
 @dataclass
 class Node:
-    """A node for development, which runs."""
+    """A running development node."""
 
     url: str
     folder: Path
 
     @property
     def ca(self) -> str:
-        """The CA of its certificate."""
+        """The CA certificate, in PEM."""
         return (self.folder / "ca.pem").read_text()
 
     @property
     def session(self) -> str:
-        """The session of its owner."""
+        """The owner's session token."""
         return (self.folder / "owner.token").read_text().strip()
 
     def owner(self) -> Client:
-        """A client that may do everything."""
+        """Returns a client authenticated as the owner."""
         return Client(self.url, self.session, ca=self.ca)
 
 
 @pytest.fixture(scope="session")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    """The node."""
+    """Runs a development node for the test session."""
     folder = tmp_path_factory.mktemp("node")
     command = [str(PROGRAMS / "cryptoserved"), "dev", "--dir", str(folder), "--listen", "127.0.0.1:0"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
@@ -54,7 +54,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A home folder in which nobody has signed in."""
+    """A home directory without a session."""
     folder = tmp_path / "home"
     for name in [name for name in os.environ if name.startswith("CRYPTOSERVE_")]:
         monkeypatch.delenv(name)
@@ -64,7 +64,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.fixture
 def signed_in(node: Node, home: Path) -> Path:
-    """The home folder after 'cryptoserve login' of the owner."""
+    """A home directory with the owner's session, as written by 'cryptoserve login'."""
     home.mkdir(mode=0o700)
     file = home / "credentials.json"
     file.touch(mode=0o600)
@@ -75,7 +75,7 @@ def signed_in(node: Node, home: Path) -> Path:
 
 @pytest.fixture
 def crypto(node: Node, signed_in: Path) -> Iterator[CryptoServe]:
-    """An application that an administrator made, with its tokens where 'cryptoserve app create --save' leaves them."""
+    """An application whose tokens are saved as by 'cryptoserve app create --save'."""
     grants: List[wire.Grant] = [{"context": "user-pii", "encrypt": True, "decrypt": True}]
     with node.owner() as owner:
         made = owner.send(calls.create_application({"name": "shop", "environment": "test", "grants": grants}))

@@ -1,4 +1,4 @@
-"""The calls and errors are those of the document."""
+"""The calls and errors match the OpenAPI document."""
 
 import json
 
@@ -11,7 +11,7 @@ from .conftest import ROOT, Node
 
 
 def test_codes() -> None:
-    """Each code of a problem document has an error of its own, which says more than the code."""
+    """Each error code has its own documented exception class."""
     document = yaml.safe_load((ROOT / "api" / "openapi.yaml").read_text())
     codes = document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"]
     assert sorted(codes) == sorted(errors.CryptoServeError.by_code)
@@ -20,7 +20,7 @@ def test_codes() -> None:
 
 
 def test_answers_that_are_no_problem_documents() -> None:
-    """An answer of a proxy tells its status, and texts of others cannot steer a terminal."""
+    """A proxy error reports its status, and control characters are stripped from server messages."""
     error = errors.problem(502, {"content-type": "text/html"}, b"<html>")
     assert isinstance(error, ServerError) and error.retryable and "status 502" in str(error)
     headers = {"content-type": "application/problem+json", "retry-after": "7"}
@@ -31,7 +31,7 @@ def test_answers_that_are_no_problem_documents() -> None:
 
 
 def test_management(node: Node) -> None:
-    """Whatever an administrator does has a function, whose arguments and answer have types."""
+    """Management operations are available as typed functions."""
     with node.owner() as owner:
         made = owner.send(calls.create_key({"name": "orders", "algorithm": "Ed25519", "context": "user-pii"}))
         assert made["name"] == "orders"

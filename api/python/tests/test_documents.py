@@ -14,7 +14,7 @@ from .conftest import ROOT
 
 @pytest.mark.parametrize("page", ["README.md", "appliance/docs/develop/python-sdk.md"])
 def test_examples(page: str, signed_in: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each goes on where the one before it ended."""
+    """The examples on a page run in order and share state."""
     monkeypatch.chdir(tmp_path)
     with Client() as owner:
         if not owner.send(calls.list_keys(prefix="invoices"))["keys"]:

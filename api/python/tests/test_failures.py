@@ -1,4 +1,4 @@
-"""Nodes that die, lie or are somebody else."""
+"""Behavior with failing, misbehaving or untrusted nodes."""
 
 import asyncio
 import socket
@@ -29,7 +29,7 @@ from .conftest import Node
 
 
 class Relay:
-    """Passes connections on to a node, and cuts each when so many bytes have gone there or come back."""
+    """A TCP proxy to a node that drops each connection after a set number of bytes in either direction."""
 
     def __init__(self, node: Node) -> None:
         self.target = ("127.0.0.1", int(node.url.rsplit(":", 1)[1]))
@@ -40,8 +40,8 @@ class Relay:
         threading.Thread(target=self._accept, daemon=True).start()
 
     def close(self) -> None:
-        """Has nobody listen any more."""
-        self.listener.shutdown(socket.SHUT_RDWR)  # which ends accept, and so the port
+        """Stops listening."""
+        self.listener.shutdown(socket.SHUT_RDWR)  # unblocks accept, which releases the port
         self.listener.close()
 
     def _accept(self) -> None:
@@ -75,7 +75,7 @@ class Relay:
 
 @pytest.fixture
 def relay(node: Node) -> Iterator[Relay]:
-    """A way to the node that can break."""
+    """A relay to the node for injecting connection failures."""
     made = Relay(node)
     yield made
     if made.listener.fileno() >= 0:
@@ -83,26 +83,26 @@ def relay(node: Node) -> Iterator[Relay]:
 
 
 def saved(crypto: CryptoServe, servers: List[str]) -> CryptoServe:
-    """The same program, with other nodes."""
+    """Returns a client for the same application with different node addresses."""
     return CryptoServe("shop", "web", "test", server_url=servers, ca=files.home().joinpath("ca.pem").as_posix())
 
 
 @pytest.mark.parametrize("phase", ["no listener", "handshake", "request", "answer"])
 def test_node_dies(crypto: CryptoServe, node: Node, relay: Relay, phase: str) -> None:
-    """An encryption goes on with the other node, in whichever phase the first one dies."""
+    """Encryption fails over to the other node, regardless of the phase in which the first one fails."""
     both = saved(crypto, [relay.url, node.url])
-    both._protocol.nodes._probed = True  # the relay counts as the nearest
+    both._protocol.nodes._probed = True  # skip the probe so that the relay is tried first
     if phase == "no listener":
         relay.close()
     relay.there = {"handshake": 100, "request": 2000}.get(phase, relay.there)
     relay.back = {"answer": 3000}.get(phase, relay.back)
     sealed = both.encrypt(b"x" * 4000, "user-pii")
     assert both.decrypt(sealed, "user-pii") == b"x" * 4000
-    assert relay.connections == (phase != "no listener")  # it is left alone for a while
+    assert relay.connections == (phase != "no listener")  # the failed node is not retried immediately
 
 
 def test_nearest_is_asked(crypto: CryptoServe, node: Node, relay: Relay) -> None:
-    """At the start the first node that says it is ready is taken, with threads and with tasks."""
+    """Both the sync and async clients start with the first node that reports ready."""
     relay.there = 0
     nodes = [relay.url, node.url]
     both = saved(crypto, nodes)
@@ -119,10 +119,10 @@ def test_nearest_is_asked(crypto: CryptoServe, node: Node, relay: Relay) -> None
 
 
 def test_nothing_is_done_twice(node: Node, relay: Relay) -> None:
-    """A change whose answer was lost is not repeated. One that surely did not arrive is."""
+    """A write is not retried if its response was lost, only if it was never sent."""
     with Client(relay.url, node.session, ca=node.ca) as owner:
         owner.send(calls.live())
-    relay.back = relay.returned - 100  # in the middle of the answer
+    relay.back = relay.returned - 100  # in the middle of the response
     relay.connections = 0
     with Client([relay.url, node.url], node.session, ca=node.ca) as owner:
         owner._protocol.nodes._probed = True
@@ -136,11 +136,11 @@ def test_nothing_is_done_twice(node: Node, relay: Relay) -> None:
 
 
 def test_interrupted_stream(crypto: CryptoServe, relay: Relay) -> None:
-    """A stream that breaks off after its answer began is not whole."""
+    """A stream interrupted after the response has started raises StreamCutError."""
     data = b"x" * (1 << 20)
     through = saved(crypto, [relay.url])
     assert len(b"".join(through.encrypt_stream(data, "user-pii"))) > len(data)
-    relay.back = relay.returned - 20_000  # in the last segment, which is made when all of the data is there
+    relay.back = relay.returned - 20_000  # in the last segment, which is sent after all input is read
     through = saved(crypto, [relay.url])
     with pytest.raises(StreamCutError, match="discard the output"):
         for _ in through.encrypt_stream(data, "user-pii"):
@@ -148,7 +148,7 @@ def test_interrupted_stream(crypto: CryptoServe, relay: Relay) -> None:
 
 
 def test_wrong_ca(signed_in: Path, node: Node, tmp_path: Path) -> None:
-    """A server with another CA gets nothing, and the error names what to set."""
+    """An untrusted server is rejected, and the error names the setting to fix."""
     with pytest.raises(CertificateError, match="CRYPTOSERVE_CA"):
         Client(node.url, "token", ca=OTHER_CA).send(calls.live())
     (tmp_path / "ca.pem").write_text("no certificate")
@@ -159,7 +159,7 @@ def test_wrong_ca(signed_in: Path, node: Node, tmp_path: Path) -> None:
 
 
 def test_unreachable(node: Node, relay: Relay) -> None:
-    """Nobody listens."""
+    """A refused connection raises ConnectionFailed with advice."""
     relay.close()
     with pytest.raises(ConnectionFailed, match="cannot reach https://127.0.0.1.*cryptoserve status"):
         Client(relay.url, "token", ca=node.ca).send(calls.live())
@@ -173,7 +173,7 @@ def test_bad_address() -> None:
 
 
 def test_refusals(crypto: CryptoServe, node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each refusal has its type, and says what to do."""
+    """Each API error has its own exception type and suggests a fix."""
     sealed = crypto.encrypt(b"hello", "user-pii", b"row 7")
     with pytest.raises(DecryptionError, match="context and associated data") as caught:
         crypto.decrypt(sealed, "user-pii", b"row 8")
@@ -182,13 +182,13 @@ def test_refusals(crypto: CryptoServe, node: Node, monkeypatch: pytest.MonkeyPat
         crypto.encrypt(b"hello", "payment-data")
     with node.owner() as owner:
         owner.send(calls.change_application(str(crypto.app_id), {"team": "web", "description": "", "grants": GRANTS}))
-    monkeypatch.setattr(tokens, "JUST_MADE", 0)  # what was granted since works at once
+    monkeypatch.setattr(tokens, "JUST_MADE", 0)  # let a new grant take effect immediately
     with pytest.raises(ContextMismatchError):
         crypto.decrypt(sealed, "payment-data", b"row 7")
 
 
 def test_text_where_bytes_belong(crypto: CryptoServe) -> None:
-    """The error names the method for texts."""
+    """Confusing str and bytes raises an error that names the right method."""
     with pytest.raises(TypeError, match="encrypt_string"):
         crypto.encrypt("hello", "user-pii")  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="decrypt_string"):

@@ -20,7 +20,7 @@ from cryptoserve_appliance.fastapi import (
 
 @pytest.fixture(autouse=True)
 def configured(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The fields belong to an application, until the end of the test."""
+    """Configures the application that encrypted fields use, for the duration of the test."""
     monkeypatch.setattr(fastapi, "_configured", None)
     with pytest.raises(CryptoServeError, match="call configure"):
         fastapi.seal("hello", "user-pii")
@@ -28,11 +28,11 @@ def configured(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_column() -> None:
-    """The database holds a ciphertext, and the program sees the text."""
+    """The database stores ciphertext while the application sees plaintext."""
     base: Any = declarative_base()
 
     class User(base):  # type: ignore[misc]
-        """Somebody."""
+        """A table with encrypted columns."""
 
         __tablename__ = "users"
         id = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
@@ -53,10 +53,10 @@ def test_column() -> None:
 
 
 def test_model() -> None:
-    """A model holds ciphertexts, also of texts that look like one, and takes its own values again."""
+    """A model encrypts values, even those that look like ciphertext, and accepts its own output."""
 
     class User(pydantic.BaseModel):
-        """Somebody."""
+        """A model with encrypted fields."""
 
         name: str
         email: EncryptedStr["user-pii"]  # type: ignore[valid-type,type-arg]  # noqa: F821
@@ -73,11 +73,11 @@ def test_model() -> None:
 
 
 def test_decorated_model() -> None:
-    """The decorator does the same for a model whose fields are plain."""
+    """The encrypt_fields decorator encrypts fields declared as plain strings."""
 
     @encrypt_fields(email="user-pii", phone="user-pii")
     class User(pydantic.BaseModel):
-        """Somebody."""
+        """A model with fields encrypted by the decorator."""
 
         name: str
         email: str

@@ -17,7 +17,7 @@ Make = Callable[..., Any]
 
 
 class Stored(pydantic.BaseModel):
-    """A model that pickle can find."""
+    """A model defined at module level so that it can be pickled."""
 
     card: Card
 
@@ -51,7 +51,7 @@ def assert_encrypted(payment: Any) -> None:
 
 @pytest.fixture(params=["type", "decorator"])
 def make(request: Any) -> Make:
-    """Builds a model with an encrypted field, in either of the two ways."""
+    """Builds a model with an encrypted field, using either the field type or the decorator."""
     if request.param == "type":
         return lambda *default, **config: model(Optional[Card], *default, **config)
     return lambda *default, **config: encrypt_fields(card="user-pii")(model(Optional[str], *default, **config))

@@ -1,4 +1,4 @@
-"""Messages that are sealed and opened here: by the shared vectors, and on a real node."""
+"""Client-side encryption, tested against the shared vectors and a real node."""
 
 import base64
 import json
@@ -19,14 +19,14 @@ octets = base64.b64decode
 
 
 def key_of(vector: Dict[str, Any], head: bytes) -> sealing.MessageKey:
-    """A key as it would come from a node."""
+    """Builds a message key from a test vector."""
     answer: Any = {"key": vector["key"], "messages": 100}
     return sealing.MessageKey(head, answer, time.monotonic() + 60)
 
 
 @pytest.mark.parametrize("vector", VECTORS["message_keys"], ids=lambda vector: str(vector["algorithm"]))
 def test_vectors(vector: Dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
-    """The same key, nonce and message give the frame of the node, byte for byte."""
+    """The same key, nonce and message produce the same frame as the node."""
     key = key_of(vector, octets(vector["head"]))
     for message in vector["messages"]:
         frame, extra = octets(message["ciphertext"]), octets(message["associated_data"])
@@ -38,14 +38,14 @@ def test_vectors(vector: Dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> Non
 
 @pytest.mark.parametrize("vector", VECTORS["refused"], ids=lambda vector: str(vector["why"]))
 def test_refused_vectors(vector: Dict[str, Any]) -> None:
-    """What must not open does not."""
+    """Invalid frames fail to decrypt."""
     frame = octets(vector["ciphertext"])
     with pytest.raises(DecryptionError):
         key_of(vector, sealing.head_of(frame)).open(frame, octets(vector["associated_data"] or ""))
 
 
 def test_hash_and_mac_vectors() -> None:
-    """Hashes and MACs are those of the node."""
+    """Hashes and MACs match the node's."""
     for vector in VECTORS["hashes"]:
         assert CryptoServe.hash(octets(vector["data"]), vector["algorithm"]) == vector["hex"]
     for vector in VECTORS["macs"]:
@@ -57,19 +57,19 @@ def test_hash_and_mac_vectors() -> None:
 
 @pytest.fixture
 def allowed(node: Node, crypto: CryptoServe) -> CryptoServe:
-    """An application with a context that gives out message keys."""
+    """An application with a context that allows message keys."""
     with node.owner() as owner:
         if "sealed-here" not in [c["name"] for c in owner.send(calls.list_contexts())["contexts"]]:
             owner.send(calls.create_context({"name": "sealed-here", "client_key_seconds": 60}))
         grants: List[wire.Grant] = [{"context": "sealed-here", "encrypt": True, "decrypt": True}]
         change: wire.ChangeApplicationRequest = {"team": "", "description": "", "grants": grants}
         owner.send(calls.change_application(str(crypto.app_id), change))
-    crypto._tokens.refused(crypto._tokens._access, None)  # a token opens no context that was granted later
+    crypto._tokens.refused(crypto._tokens._access, None)  # refresh: the old token lacks the new grant
     return crypto
 
 
 def test_sealed_here(allowed: CryptoServe, node: Node) -> None:
-    """From the second message on no call is needed, and a node opens what was sealed here."""
+    """Messages after the first are encrypted locally, and the node can decrypt them."""
     sealed = [allowed.encrypt(str(n).encode(), "sealed-here", b"row") for n in range(50)]
     assert allowed.cache_stats()["hits"] == 48
     assert len({sealing.head_of(frame) for frame in sealed}) == 2
@@ -80,14 +80,14 @@ def test_sealed_here(allowed: CryptoServe, node: Node) -> None:
 
     hits = allowed.cache_stats()["hits"]
     assert [int(allowed.decrypt(frame, "sealed-here", b"row")) for frame in sealed] == list(range(50))
-    assert allowed.cache_stats()["hits"] - hits == 47  # without the first message, and the first two of the key
+    assert allowed.cache_stats()["hits"] - hits == 47  # excludes the first message and the first two under the key
     with pytest.raises(DecryptionError):
         allowed.decrypt(sealed[9], "sealed-here", b"another row")
     assert allowed.invalidate_cache("sealed-here") == 2
 
 
 def test_key_is_used_up(allowed: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A key seals as many messages as it may, also when threads share it, and the next one seals twice as many."""
+    """A key's message limit holds across threads, and doubles for the next key."""
     monkeypatch.setattr(sealing, "FIRST_MESSAGES", 10)
     allowed.encrypt(b"", "sealed-here")
     with ThreadPoolExecutor(8) as pool:
@@ -97,7 +97,7 @@ def test_key_is_used_up(allowed: CryptoServe, monkeypatch: pytest.MonkeyPatch) -
 
 
 def test_end_of_a_key(allowed: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A key is not used after its time, and the one after it is for as many messages."""
+    """An expired key is not used, and its replacement has the same message limit."""
     first = [sealing.head_of(allowed.encrypt(b"x", "sealed-here")) for _ in range(3)][1:]
     now = time.monotonic()
     monkeypatch.setattr(sealing, "time", SimpleNamespace(monotonic=lambda: now + 61))
@@ -107,7 +107,7 @@ def test_end_of_a_key(allowed: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> 
 
 
 def test_not_allowed(crypto: CryptoServe) -> None:
-    """Where no keys are given out the node does the work, and is not asked for one each time."""
+    """Without message keys, the node encrypts and the client backs off from requesting keys."""
     for _ in range(5):
         assert crypto.decrypt(crypto.encrypt(b"x", "user-pii"), "user-pii") == b"x"
     assert crypto.cache_stats()["hits"] == 0 and list(crypto._keys._not_before) == ["user-pii"]

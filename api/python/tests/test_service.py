@@ -1,4 +1,4 @@
-"""What programs do, on a real node."""
+"""Basic application usage against a real node."""
 
 import asyncio
 from pathlib import Path
@@ -7,14 +7,14 @@ from cryptoserve_appliance import AsyncCryptoServe, CryptoServe
 
 
 def test_round_trip(signed_in: Path) -> None:
-    """A program that is new registers, and works."""
+    """A new application registers itself, encrypts and decrypts."""
     crypto = CryptoServe(app_name="intake", team="web", environment="test", contexts=["user-pii"])
     sealed = crypto.encrypt(b"hello", context="user-pii", associated_data=b"row 7")
     assert crypto.decrypt(sealed, context="user-pii", associated_data=b"row 7") == b"hello"
 
 
 def test_round_trip_awaited(signed_in: Path) -> None:
-    """The same with asyncio, also in one event loop after another."""
+    """The async client completes a round trip and can be reused in successive event loops."""
     crypto = AsyncCryptoServe("intake", contexts=["user-pii"])
 
     async def program() -> None:

@@ -1,4 +1,4 @@
-"""Data of any size, on a real node."""
+"""Streaming encryption against a real node."""
 
 import asyncio
 import io
@@ -26,7 +26,7 @@ DATA = os.urandom(3 << 20)
 
 
 def test_file(crypto: CryptoServe, tmp_path: Path) -> None:
-    """A file goes there and back, and what cannot be opened leaves nothing."""
+    """A file round-trips, and a failed decryption leaves no output file."""
     plain, sealed, opened = tmp_path / "plain", tmp_path / "sealed", tmp_path / "opened"
     plain.write_bytes(DATA)
     crypto.encrypt_file(plain, sealed, "user-pii", b"row 7")
@@ -56,7 +56,7 @@ def test_sources(crypto: CryptoServe) -> None:
 
 
 def test_refused(crypto: CryptoServe) -> None:
-    """The reason comes through, although the node does not take the rest of the stream."""
+    """The API error is raised even though the node does not read the rest of the stream."""
     with pytest.raises(AuthorizationError):
         next(crypto.encrypt_stream(io.BytesIO(DATA * 5), "payment-data"))
     with pytest.raises(DecryptionError):
@@ -64,28 +64,28 @@ def test_refused(crypto: CryptoServe) -> None:
 
 
 def test_new_token(crypto: CryptoServe) -> None:
-    """A stream whose token was refused is sent again from its beginning."""
+    """A stream is resent from the start after its access token is rejected."""
     crypto.send(calls.revoke_token({"token": crypto._tokens._access}))
     sealed = b"".join(crypto.encrypt_stream(io.BytesIO(DATA[:5000]), "user-pii"))
     assert b"".join(crypto.decrypt_stream(sealed, "user-pii")) == DATA[:5000]
 
 
 def test_long_message(crypto: CryptoServe) -> None:
-    """What does not fit into JSON goes as a stream, by itself."""
+    """A message too large for a JSON request is streamed automatically."""
     data = DATA * 3
     sealed = crypto.encrypt(data, "user-pii", b"x")
     assert is_stream(sealed) and crypto.decrypt(sealed, "user-pii", b"x") == data
 
 
 def test_sent_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    """After a broken connection a file is sent again from where it stood, and a source that cannot is not."""
+    """After a connection failure, only a seekable source is resent, from its original offset."""
     received: List[bytes] = []
 
     def node(todo: Any) -> Any:
         if isinstance(todo, Exchange) and todo.content:
             received.append(b"".join(todo.content))
             raise ConnectionFailed("it broke", sent=True)
-        # The reason comes only when there is nothing to send.
+        # The error response arrives only for a request without a body.
         return Answer(403, {"content-type": "application/problem+json"}, b'{"code": "forbidden"}')
 
     runner = Blocking(None, 1)
@@ -101,7 +101,7 @@ def test_sent_again(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_awaited(crypto: CryptoServe, tmp_path: Path) -> None:
-    """The same with asyncio."""
+    """The async client supports streams and files."""
     (tmp_path / "plain").write_bytes(DATA)
 
     async def pieces() -> AsyncIterator[bytes]:

@@ -1,4 +1,4 @@
-"""Tokens that are new, old, gone or shared, on a real node."""
+"""Token storage, refresh, revocation and sharing against a real node."""
 
 import asyncio
 import base64
@@ -35,13 +35,13 @@ from .test_failures import OTHER_CA
 
 
 def file_of(crypto: CryptoServe) -> Path:
-    """The file with the tokens of an application."""
+    """Returns the path of an application's token file."""
     assert crypto.app_id
     return Path(crypto._tokens.file or "")
 
 
 def members(file: Path) -> Dict[str, Any]:
-    """What it holds."""
+    """Returns the parsed token file."""
     found: Dict[str, Any] = json.loads(file.read_text())
     return found
 
@@ -58,7 +58,7 @@ def age(file: Path, seconds: float = -1) -> str:
 
 
 def works(crypto: CryptoServe) -> None:
-    """Sends something there and back."""
+    """Asserts that an encrypt and decrypt round trip succeeds."""
     assert crypto.decrypt(crypto.encrypt(b"hello", "user-pii"), "user-pii") == b"hello"
 
 
@@ -68,7 +68,7 @@ def again() -> CryptoServe:
 
 
 def test_saved(signed_in: Path) -> None:
-    """The tokens are for the owner of the file only, and serve the next program without a session."""
+    """The token file is readable only by its owner, and later runs use it without a session."""
     crypto = CryptoServe("saved", contexts=["user-pii"])
     file = file_of(crypto)
     assert file.parent == signed_in / "apps" and file.name == f"{crypto.app_id}.json"
@@ -80,13 +80,13 @@ def test_saved(signed_in: Path) -> None:
 
 
 def test_renewal(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Five minutes before its end a token is renewed, and the rest of the file stays."""
+    """A token is refreshed five minutes before expiry, and the file's other members are preserved."""
     file = file_of(crypto)
     file.write_text(json.dumps(members(file) | {"note": "mine"}))
     old = members(file)["access_token"]
     works(again())
     assert members(file)["access_token"] == old and tokens.RENEW_BEFORE == 300
-    monkeypatch.setattr(tokens, "RENEW_BEFORE", 3600)  # as in its last minutes
+    monkeypatch.setattr(tokens, "RENEW_BEFORE", 3600)  # treat the token as about to expire
     works(again())
     assert members(file)["access_token"] != old and members(file)["note"] == "mine"
 
@@ -98,7 +98,7 @@ def _access_token(_: int) -> str:
 
 
 def test_many_renew_at_once(crypto: CryptoServe) -> None:
-    """Of ten processes, twenty threads or twenty tasks that find an old token, one renews it."""
+    """Only one of many concurrent processes, threads or tasks refreshes an expired token."""
     old = age(file_of(crypto))
     with multiprocessing.get_context("fork").Pool(10) as pool:
         found = set(pool.map(_access_token, range(10), chunksize=1))
@@ -121,7 +121,7 @@ def test_many_renew_at_once(crypto: CryptoServe) -> None:
 
 
 def test_revoked(crypto: CryptoServe, node: Node, signed_in: Path) -> None:
-    """After a revocation a program registers again while its developer is signed in. Else it says what to do."""
+    """A revoked application registers again if a user is signed in; otherwise the error suggests a fix."""
     with node.owner() as owner:
         owner.send(calls.revoke_tokens(str(crypto.app_id)))
         works(crypto)
@@ -132,13 +132,13 @@ def test_revoked(crypto: CryptoServe, node: Node, signed_in: Path) -> None:
 
 
 def test_foreign(crypto: CryptoServe) -> None:
-    """A token of another appliance looks good here, and is refused there."""
+    """A token from another appliance passes local checks but is rejected by the server."""
     age(file_of(crypto), 3000)
     works(again())
 
 
 def test_nobody_signed_in(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without tokens or a session there is nothing to begin with."""
+    """An application cannot start without tokens or a session."""
     with pytest.raises(CryptoServeError, match="no server is configured.*cryptoserve login"):
         CryptoServe("shop")
     with pytest.raises(CryptoServeNotLoggedInError, match="run 'cryptoserve login' once"):
@@ -149,7 +149,7 @@ def test_nobody_signed_in(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_session_of_another_server(signed_in: Path) -> None:
-    """A session goes to nobody but the server that gave it."""
+    """A session token is sent only to the server that issued it."""
     with pytest.raises(CryptoServeNotLoggedInError, match="login --server https://other:8443"):
         CryptoServe("shop", server_url="https://other:8443")
     with Client("https://other:8443") as client:
@@ -157,7 +157,7 @@ def test_session_of_another_server(signed_in: Path) -> None:
 
 
 def test_open_session(signed_in: Path) -> None:
-    """A session that others may read is not used."""
+    """A session file that other users can read is rejected."""
     (signed_in / "credentials.json").chmod(0o644)
     with pytest.raises(CryptoServeError, match="chmod 600"):
         CryptoServe("shop")
@@ -170,7 +170,7 @@ def test_unwritable(crypto: CryptoServe, caplog: pytest.LogCaptureFixture) -> No
     other = again()
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     with caplog.at_level(logging.WARNING):
-        resource.setrlimit(resource.RLIMIT_FSIZE, (0, limits[1]))  # as a full disk
+        resource.setrlimit(resource.RLIMIT_FSIZE, (0, limits[1]))  # simulate a full disk
         try:
             sealed = other.encrypt(b"hello", "user-pii")
         finally:
@@ -182,13 +182,13 @@ def test_unwritable(crypto: CryptoServe, caplog: pytest.LogCaptureFixture) -> No
 
 
 def test_folder_that_cannot_be(signed_in: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A program whose tokens have no place works, too."""
+    """An application works even if its tokens cannot be stored."""
     monkeypatch.setenv("CRYPTOSERVE_TOKEN_FILE", str(signed_in / "credentials.json" / "app.json"))
     works(CryptoServe("nowhere", contexts=["user-pii"]))
 
 
 def test_token_alone(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The file may hold an access token alone, as that of 'make run'."""
+    """The token file may contain only an access token, like the one from 'make run'."""
     monkeypatch.setenv("CRYPTOSERVE_TOKEN_FILE", str(node.folder / "app.token"))
     monkeypatch.setenv("CRYPTOSERVE_SERVER", node.url)
     monkeypatch.setenv("CRYPTOSERVE_CA", str(node.folder / "ca.pem"))
@@ -196,7 +196,7 @@ def test_token_alone(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_context_of_a_wrong_name(crypto: CryptoServe, signed_in: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A context that a token does not open takes nothing from the others, also when the token cannot be renewed."""
+    """A denied context does not affect other contexts, even if the token cannot be refreshed."""
     monkeypatch.setattr(tokens, "JUST_MADE", 0)
     (signed_in / "credentials.json").unlink()
     file = file_of(crypto)
@@ -207,7 +207,7 @@ def test_context_of_a_wrong_name(crypto: CryptoServe, signed_in: Path, monkeypat
 
 
 def test_two_appliances(crypto: CryptoServe, node: Node, signed_in: Path) -> None:
-    """The tokens of one appliance are not shown to another one."""
+    """Tokens for one appliance are never sent to another."""
     other = signed_in / "apps" / "app_other.json"
     other.write_text(json.dumps(members(file_of(crypto)) | {"server": "https://other:8443"}))
     os.utime(other, (time.time() + 60,) * 2)
@@ -225,7 +225,7 @@ def test_set_up_anew(crypto: CryptoServe, node: Node) -> None:
 
 
 def test_link(crypto: CryptoServe, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Programs that find the same file through links wait for each other."""
+    """Processes that reach the same token file through links share one lock."""
     file, link = file_of(crypto), tmp_path / "link.json"
     link.symlink_to(file)
     monkeypatch.setenv("CRYPTOSERVE_TOKEN_FILE", str(link))
@@ -235,7 +235,7 @@ def test_link(crypto: CryptoServe, tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 
 def test_fork_while_renewing(crypto: CryptoServe) -> None:
-    """A process that was forked while its parent renewed does so by itself."""
+    """A process forked while its parent is refreshing can refresh independently."""
     age(file_of(crypto))
     parent = again()
     renewal = parent._tokens.token(parent._protocol)
@@ -249,7 +249,7 @@ def test_fork_while_renewing(crypto: CryptoServe) -> None:
 
 
 def test_lock_of_a_forked_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A process that was forked meanwhile does not keep the lock. Where there are no locks the program goes on."""
+    """A forked child does not keep the file lock, and refresh works without lock support."""
     path = tmp_path / "lock"
 
     def lock() -> Callable[[], None]:
@@ -271,7 +271,7 @@ def test_lock_of_a_forked_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 
 
 def test_secrets_in_errors(crypto: CryptoServe, node: Node) -> None:
-    """What a log or a tracker of errors could take up has neither plaintexts nor tokens."""
+    """Text that may reach logs or error trackers contains no plaintext or tokens."""
     for opened, data in ((crypto.decrypt_string, b"\xff4111"), (crypto.decrypt_json, b"4111, 1111")):
         with pytest.raises(CryptoServeError, match="the plaintext is not valid") as caught:
             opened(base64.b64encode(crypto.encrypt(data, "user-pii")).decode(), "user-pii")
