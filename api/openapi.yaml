@@ -648,7 +648,7 @@ paths:
             schema: { $ref: "#/components/schemas/AgreeRequest" }
       responses:
         "200":
-          description: The key.
+          description: The derived key.
           headers: *audited
           content:
             application/json:
@@ -780,7 +780,7 @@ paths:
             schema: { $ref: "#/components/schemas/KDFRequest" }
       responses:
         "200":
-          description: The key.
+          description: The derived key.
           headers: *audited
           content:
             application/json:
@@ -1297,7 +1297,7 @@ paths:
         - { name: hash, in: path, required: true, description: "The record's hash, 64 hex digits.", schema: { type: string } }
       responses:
         "200":
-          description: The proof.
+          description: The record's inclusion proof.
           headers: *audited
           content:
             text/plain: {}
@@ -1324,7 +1324,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
       responses:
         "200":
-          description: The policy.
+          description: The policy for verifying signed audit logs.
           headers: *audited
           content:
             text/plain: {}
@@ -1351,7 +1351,7 @@ paths:
         - { name: path, in: query, required: true, description: "The file path, such as tile/0/000.", schema: { type: string } }
       responses:
         "200":
-          description: The file.
+          description: The requested file of the signed audit log.
           headers: *audited
           content:
             application/octet-stream: {}
@@ -1411,7 +1411,7 @@ paths:
         - { name: last, in: query, description: The last sequence number to return. The default is the newest record., schema: { type: integer, minimum: 0 } }
       responses:
         "200":
-          description: The lines.
+          description: The audit records as stored with one JSON object per line.
           headers: *audited
           content:
             application/x-ndjson: {}
@@ -3766,7 +3766,7 @@ paths:
         - $ref: "#/components/parameters/Context"
       responses:
         "200":
-          description: The object is deleted.
+          description: The context is deleted.
           headers: *audited
           content:
             application/json:
@@ -4080,7 +4080,7 @@ paths:
           schema: { $ref: "#/components/schemas/PolicyName" }
       responses:
         "200":
-          description: The object is deleted.
+          description: The policy is deleted.
           headers: *audited
           content:
             application/json:
@@ -5494,7 +5494,7 @@ paths:
         - $ref: "#/components/parameters/BackupID"
       responses:
         "200":
-          description: The file.
+          description: The backup file.
           headers:
             X-Stream-Status: { $ref: "#/components/headers/StreamStatus" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
@@ -5682,7 +5682,7 @@ paths:
       security: []
       responses:
         "200":
-          description: The state.
+          description: The node's state.
           headers: *plain
           content:
             application/json:
