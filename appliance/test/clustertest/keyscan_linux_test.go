@@ -32,10 +32,10 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestInvariant01JoinShowsNoMasterKey has a cluster made with a token whose keys this test knows, and joins two nodes to it. All that
-// crosses the network meanwhile is captured, and all memory of every daemon is looked at, stopped for it: at work during the joins, and
-// idle between and after them; and so is the child that works as the security officer, and every file. None of it holds the master key or
-// a wrapping key, in any form, but for what the token's library has outside of the Go heap while it computes with them.
+// TestInvariant01JoinShowsNoMasterKey creates a cluster on an HSM with known keys and joins two nodes to it. It
+// searches the captured network traffic, every file, the security officer child process, and the memory of each daemon,
+// both during the joins and when idle. None may contain the master key or a wrapping key in any encoding. The only
+// exception is memory outside the Go heap that the PKCS#11 library uses during a computation.
 func TestInvariant01JoinShowsNoMasterKey(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -43,7 +43,7 @@ func TestInvariant01JoinShowsNoMasterKey(t *testing.T) {
 	planted := make([]byte, 32)
 	rand.Read(planted)
 	for i := range planted {
-		planted[i] |= 1 // an environment has no zero bytes
+		planted[i] |= 1 // environment variables cannot contain NUL
 	}
 	w := &keyScanner{planted: keyEncodings(planted)}
 	var env []string
@@ -75,7 +75,7 @@ func TestInvariant01JoinShowsNoMasterKey(t *testing.T) {
 	w.scanIdle(t, "used", len(c.nodes))
 	w.scanFiles(t, planted)
 
-	// In two pieces, so that it is found only by whoever puts streams together.
+	// Split the value so that the scan finds it only if it reassembles TCP streams.
 	sendInPieces(t, c.nodes[0].Host.Addr.String()+":8444", planted)
 	if err := capture.Close(); err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func TestInvariant01JoinShowsNoMasterKey(t *testing.T) {
 	t.Log(w)
 }
 
-// keyScanner looks for keys.
+// keyScanner searches memory, files and network traffic for keys.
 type keyScanner struct {
 	cluster *realCluster
 	keys    []keyEncoding
@@ -100,7 +100,8 @@ func (w *keyScanner) String() string {
 		w.memories, w.working, w.officers, w.scanned>>20, w.inLibrary, strings.Join(w.text, "; "))
 }
 
-// scanMemory searches a memory dump for keys. What the token's library holds for the moment of a computation is returned.
+// scanMemory searches a memory dump for keys and returns the matches that may be temporary copies in the PKCS#11
+// library.
 func (w *keyScanner) scanMemory(t *testing.T, when string, m *memory) (library []memoryLocation) {
 	t.Helper()
 	w.memories++
@@ -117,11 +118,11 @@ func (w *keyScanner) scanMemory(t *testing.T, when string, m *memory) (library [
 	return library
 }
 
-// scanIdle looks at each daemon while it has nothing to do. Each asks its token now and then whether it is well, so a copy counts when it is
-// there three times.
+// scanIdle scans each idle daemon. Daemons probe their HSM periodically, so a key counts as leaked only if three scans
+// find it.
 func (w *keyScanner) scanIdle(t *testing.T, when string, nodes int) {
 	t.Helper()
-	time.Sleep(200 * time.Millisecond) // the answers to the last requests are through
+	time.Sleep(200 * time.Millisecond) // let the last requests finish
 	for _, n := range w.cluster.nodes[:nodes] {
 		for try := 1; ; try++ {
 			m, err := pausedMemory(n)
@@ -162,7 +163,7 @@ func pausedMemory(n *Node) (*memory, error) {
 	return m, errors.Join(err, n.Process.Resume())
 }
 
-// scanDuring looks at the daemons in turn while something happens, and at each process that they start.
+// scanDuring scans the daemons and their child processes in turn while f runs.
 func (w *keyScanner) scanDuring(t *testing.T, f func()) {
 	t.Helper()
 	stop := make(chan struct{})
@@ -170,7 +171,7 @@ func (w *keyScanner) scanDuring(t *testing.T, f func()) {
 	var failed error
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		// As often as it does not keep the nodes from their work.
+		// Scan as often as possible without starving the nodes.
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
 		for i := 0; ; i++ {
@@ -208,7 +209,7 @@ func (w *keyScanner) scanDuring(t *testing.T, f func()) {
 		for _, m := range working {
 			w.inLibrary += len(w.scanMemory(t, "during the join", m))
 		}
-		control := len(officers) == 0 // it lives for a moment, and a busy machine may miss it
+		control := len(officers) == 0 // the child is short-lived and may be missed on a busy host
 		for _, m := range officers {
 			if library := w.scanMemory(t, "the security officer's child", m); len(library) > 0 {
 				t.Errorf("the security officer's child holds a key: %v", library)
@@ -223,7 +224,7 @@ func (w *keyScanner) scanDuring(t *testing.T, f func()) {
 	f()
 }
 
-// stoppedMemory is the memory of a process that may end at any moment, nil if it did.
+// stoppedMemory stops a process and dumps its memory. It returns nil if the process has exited.
 func stoppedMemory(pid int) *memory {
 	if unix.Kill(pid, unix.SIGSTOP) != nil {
 		return nil
@@ -242,7 +243,7 @@ func stoppedMemory(pid int) *memory {
 	return m
 }
 
-// scanFiles looks at every file of the nodes, with their logs.
+// scanFiles searches all files of the nodes, including their logs.
 func (w *keyScanner) scanFiles(t *testing.T, planted []byte) {
 	t.Helper()
 	control := filepath.Join(w.cluster.dirs[2], "planted")
@@ -257,7 +258,7 @@ func (w *keyScanner) scanFiles(t *testing.T, planted []byte) {
 			}
 			raw, err := os.ReadFile(path)
 			if errors.Is(err, fs.ErrNotExist) {
-				return nil // the daemons run
+				return nil // a running daemon may remove files
 			}
 			count++
 			for _, h := range find(raw, w.keys) {
@@ -279,7 +280,7 @@ func (w *keyScanner) scanFiles(t *testing.T, planted []byte) {
 	w.text = append(w.text, fmt.Sprintf("%d files", count))
 }
 
-// scanTraffic looks at what was captured: nothing but hellos was in clear, and no key is in it.
+// scanTraffic checks that the captured traffic contains no key and that only the TLS hellos were unencrypted.
 func (w *keyScanner) scanTraffic(t *testing.T, c *Capture) {
 	t.Helper()
 	var shown []byte
@@ -314,7 +315,7 @@ func (w *keyScanner) scanTraffic(t *testing.T, c *Capture) {
 		c.packets, len(c.streams), total>>10, sealed>>10, len(shown)))
 }
 
-// sendInPieces opens a connection and sends a text, in two segments.
+// sendInPieces connects to address and sends text in two TCP segments.
 func sendInPieces(t *testing.T, address string, text []byte) {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
@@ -326,7 +327,7 @@ func sendInPieces(t *testing.T, address string, text []byte) {
 		if _, err := conn.Write(piece); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(20 * time.Millisecond) // Go sends without delay
+		time.Sleep(20 * time.Millisecond) // Go sets TCP_NODELAY
 	}
 }
 
@@ -348,15 +349,15 @@ func useEveryNode(t *testing.T, c *realCluster) {
 			if a.Outcome == OK && a.Detail != WrongPlaintext {
 				break
 			}
-			if err := sleep(ctx, 50*time.Millisecond); err != nil { // it may not have the application yet
+			if err := sleep(ctx, 50*time.Millisecond); err != nil { // the node may not have replicated the application yet
 				t.Fatalf("encrypt at %s, decrypt at %s: %+v", n.Name, other.Name, a)
 			}
 		}
 	}
 }
 
-// createKnownHSM makes the provisioned token of a dev directory whose master key and wrapping keys, in this order, the caller knows: it
-// receives them as a token that joins does.
+// createKnownHSM provisions the SoftHSM2 token of a development directory and returns its master key followed by its
+// wrapping keys. It obtains them by acting as a joining HSM.
 func createKnownHSM(t *testing.T, dir string) [3][]byte {
 	t.Helper()
 	library, err := softhsm.Library()
@@ -437,7 +438,7 @@ func wrappingKCV(t *testing.T, key []byte) []byte {
 	return sum[:8]
 }
 
-// TestKeyEncodingsAreFound puts a key into longer texts at every place.
+// TestKeyEncodingsAreFound checks that an encoded key is found at any offset within a longer text.
 func TestKeyEncodingsAreFound(t *testing.T) {
 	key := []byte("\xfb\xff\xfe0123456789abcdef0123456789\xfb\xff\xfe")
 	for before := range 7 {

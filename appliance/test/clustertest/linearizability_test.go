@@ -10,9 +10,10 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// CheckVersions says why the rotations and reads of keys are not linearisable, nil if they are. A key begins with version 1; each
-// rotation that took effect made the next version, exactly once. It is exact, and takes time in proportion to the history however
-// many outcomes are unknown: every version has one maker, so the order of all operations is known but for those outcomes.
+// CheckVersions returns an error if the key rotations and version reads are not linearizable. Each key starts at
+// version 1, and each rotation that took effect created exactly one new version. Because every version has a single
+// creator, the order of operations is fixed except for unknown outcomes, so the check is exact and its run time is
+// proportional to the length of the history.
 func CheckVersions(ops []Operation) error {
 	keys := byObject(ops, func(o Operation) bool { return (o.Kind == Rotate || o.Kind == ReadVersion) && o.Outcome != Refused })
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
@@ -47,10 +48,10 @@ func checkVersions(ops []Operation) error {
 		}
 		last = max(last, op.Value)
 	}
-	// A version that nobody got was made by a rotation of unknown outcome. None of those has an end, so the one that began first is
-	// as good as any.
+	// A version that no rotation returned was created by a rotation with an unknown outcome. Such rotations have no
+	// return time, so it is safe to pick the one that started first.
 	slices.SortFunc(unknown, func(a, b Operation) int { return cmp.Compare(a.Call, b.Call) })
-	now := int64(0) // the earliest time at which all before can have happened
+	now := int64(0) // earliest time by which all preceding operations can have happened
 	var latest Operation
 	for v := uint64(1); v <= last; v++ {
 		maker, got := made[v]
@@ -81,8 +82,8 @@ func checkVersions(ops []Operation) error {
 	return nil
 }
 
-// VersionModel is the model of key versions for porcupine: a counter with increment-and-get. What a version has encrypted opens from when
-// it was made on, on every node, and not before.
+// VersionModel is the porcupine model of key versions: a counter with increment-and-get. Data encrypted under a version
+// decrypts on every node once the version exists, and not before.
 var VersionModel = porcupine.Model{
 	Partition: partition,
 	Init:      func() any { return uint64(1) },
@@ -100,14 +101,14 @@ var VersionModel = porcupine.Model{
 	DescribeOperation: func(_, output any) string { return output.(Operation).String() },
 }
 
-// CheckVersionModel checks by the model what CheckVersions does, and where ciphertexts open: Ok, Illegal, or Unknown when the time was too short, as happens with
-// many unknown outcomes.
+// CheckVersionModel uses VersionModel to check the same property as CheckVersions, and also that ciphertexts decrypt.
+// It returns Ok, Illegal, or Unknown on timeout, which happens if many outcomes are unknown.
 func CheckVersionModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
 	return check(VersionModel, ops, timeout, Rotate, ReadVersion, Open)
 }
 
-// GrantModel is the model of rights as the replicated state knows them, for porcupine: a register that Grant and Revoke write. What
-// a use of the right meets on a node is another thing: see FenceModel.
+// GrantModel is the porcupine model of grants in the replicated state: a register written by Grant and Revoke.
+// FenceModel covers how nodes enforce a grant.
 var GrantModel = porcupine.Model{
 	Partition: partition,
 	Init:      func() any { return true },
@@ -124,13 +125,13 @@ var GrantModel = porcupine.Model{
 	DescribeOperation: func(_, output any) string { return output.(Operation).String() },
 }
 
-// CheckGrantModel checks that the rights are linearisable as strict reads find them.
+// CheckGrantModel checks that grant changes and strict reads are linearizable.
 func CheckGrantModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
 	return check(GrantModel, ops, timeout, Grant, Revoke, ReadGrant)
 }
 
-// check gives the operations of some kinds to porcupine. Those that were refused changed and told nothing, nor do reads that failed. That a
-// ciphertext does not open tells something.
+// check runs porcupine on the operations of the given kinds. It skips refused operations and failed reads, which carry
+// no information, but keeps failed decryptions.
 func check(model porcupine.Model, ops []Operation, timeout time.Duration, of ...Kind) porcupine.CheckResult {
 	var history []porcupine.Operation
 	for _, op := range ops {

@@ -15,13 +15,13 @@ import (
 	"strings"
 )
 
-// keyEncoding is a way to write a key.
+// keyEncoding is a key in one encoding.
 type keyEncoding struct {
 	name string
 	text []byte
 }
 
-// keyEncodings are the ways in which a key is looked for: also backwards, and in base64 wherever in a longer text it begins.
+// keyEncodings returns the encodings of key to search for, including reversed byte order and base64 at every alignment.
 func keyEncodings(key []byte) []keyEncoding {
 	backwards := slices.Clone(key)
 	slices.Reverse(backwards)
@@ -31,7 +31,7 @@ func keyEncodings(key []byte) []keyEncoding {
 		text := append(make([]byte, before), key...)
 		for name, encoding := range map[string]*base64.Encoding{"base64": base64.RawStdEncoding, "base64url": base64.RawURLEncoding} {
 			whole := []byte(encoding.EncodeToString(text))
-			// Only characters whose six bits are all of the key.
+			// Keep only the characters whose six bits all come from the key.
 			own := whole[(before*8+5)/6 : len(text)*8/6]
 			if !slices.ContainsFunc(list, func(f keyEncoding) bool { return bytes.Equal(f.text, own) }) {
 				list = append(list, keyEncoding{fmt.Sprintf("%s+%d", name, before), own})
@@ -47,9 +47,10 @@ type match struct {
 	at   int
 }
 
-// find looks for all forms in one pass: it compares where two bytes are those that a form begins with. A daemon has 100 MB.
+// find searches for all encodings in one pass, because a daemon has about 100 MB of memory. It compares only at offsets
+// where the first two bytes match an encoding.
 func find(b []byte, list []keyEncoding) (found []match) {
-	var begins [1 << 16 / 64]uint64 // a bit for each two bytes
+	var begins [1 << 16 / 64]uint64 // one bit per two-byte prefix
 	for _, f := range list {
 		pair := uint16(f.text[0])<<8 | uint16(f.text[1])
 		begins[pair/64] |= 1 << (pair % 64)
@@ -69,21 +70,21 @@ func find(b []byte, list []keyEncoding) (found []match) {
 	return found
 }
 
-// memory is what a process had in all memory that it may write, but for pages that it never touched or that are all zero.
+// memory is a dump of a process's writable memory, excluding untouched and all-zero pages.
 type memory struct {
 	pid  int
 	runs []pageRun
 	size int
 }
 
-// pageRun is pages that follow each other, of one mapping.
+// pageRun is a run of consecutive pages in one mapping.
 type pageRun struct {
 	begin   uint64
-	mapping string // its name in /proc/PID/maps, empty if it has none
+	mapping string // name in /proc/PID/maps; empty if anonymous
 	data    []byte
 }
 
-// dumpMemory reads it. What changes meanwhile is seen before or after: stop the process first.
+// dumpMemory dumps the memory of a process. Stop the process first to get a consistent dump.
 func dumpMemory(pid int) (*memory, error) {
 	dir := fmt.Sprintf("/proc/%d/", pid)
 	maps, err := os.ReadFile(dir + "maps")
@@ -94,16 +95,16 @@ func dumpMemory(pid int) (*memory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the memory of another process cannot be read: run the tests as root with CAP_SYS_PTRACE: %w", err)
 	}
-	defer func() { _ = mem.Close() }() // only read from
+	defer func() { _ = mem.Close() }() // read-only
 	pages, err := os.Open(dir + "pagemap")
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = pages.Close() }() // only read from
+	defer func() { _ = pages.Close() }() // read-only
 	m := &memory{pid: pid}
 	lines := bufio.NewScanner(bytes.NewReader(maps))
 	for lines.Scan() {
-		// proc_pid_maps(5): begin-end rights offset device inode name
+		// proc_pid_maps(5): begin-end perms offset device inode name
 		var begin, end uint64
 		fields := strings.Fields(lines.Text())
 		if _, err := fmt.Sscanf(fields[0], "%x-%x", &begin, &end); err != nil {
@@ -118,7 +119,7 @@ func dumpMemory(pid int) (*memory, error) {
 	return m, nil
 }
 
-// add reads the pages of a mapping that are there.
+// add reads the pages that are present in a mapping.
 func (m *memory) add(mem, pages *os.File, begin, end uint64, name string) error {
 	page := uint64(os.Getpagesize())
 	entries := make([]byte, (end-begin)/page*8)
@@ -136,7 +137,7 @@ func (m *memory) add(mem, pages *os.File, begin, end uint64, name string) error 
 		}
 		if _, err := mem.ReadAt(buffer, int64(at)); err != nil { // #nosec G115 -- below 2^47
 			last = nil
-			continue // of a device
+			continue // device memory
 		}
 		if bytes.Equal(buffer, zero) {
 			last = nil
@@ -175,11 +176,11 @@ func (m *memory) find(list []keyEncoding) (found []memoryLocation) {
 	return found
 }
 
-// heapSpan is more than the Go heap of a daemon spreads, and less than its distance from what the kernel places by itself.
+// heapSpan is larger than a daemon's Go heap and smaller than the heap's distance from kernel-placed mappings.
 const heapSpan = 64 << 30
 
-// heap says where the Go heap is: around the copy that Go's runtime makes of the environment, in which there is a planted text. The
-// kernel's copy of it is in the mapping [stack].
+// heap locates the Go heap by searching for the runtime's copy of the environment, which contains a planted value. The
+// kernel's copy is in the [stack] mapping.
 func (m *memory) heap(planted []keyEncoding) (uint64, error) {
 	var base uint64
 	for _, p := range m.find(planted) {
@@ -199,10 +200,10 @@ func (m *memory) heap(planted []keyEncoding) (uint64, error) {
 
 func within(heap, at uint64) bool { return max(heap, at)-min(heap, at) < heapSpan }
 
-// children are the processes that a process started, none when it does not run.
+// children returns the PIDs of a process's children, or nil if it is not running.
 func children(parent int) (list []int) {
 	if parent <= 0 {
-		return nil // 0 is the parent of the machine's own first processes
+		return nil // PID 0 is the parent of the host's initial processes
 	}
 	stats, err := filepath.Glob("/proc/[0-9]*/stat")
 	if err != nil {
@@ -211,9 +212,9 @@ func children(parent int) (list []int) {
 	for _, name := range stats {
 		raw, err := os.ReadFile(name)
 		if err != nil {
-			continue // it has ended
+			continue // the process has exited
 		}
-		// proc_pid_stat(5): pid (name) state ppid ...; the name may hold anything.
+		// proc_pid_stat(5): pid (name) state ppid ...; the name may contain any character.
 		fields := strings.Fields(string(raw[bytes.LastIndexByte(raw, ')')+1:]))
 		if len(fields) < 2 || fields[0] == "Z" || fields[1] != strconv.Itoa(parent) {
 			continue

@@ -22,22 +22,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Network is an Ethernet of its own: a bridge, and one network namespace for each host. The test itself stays outside, with an
-// address on the same bridge, and reaches every host whatever is cut between hosts. The namespaces have no names: they live
-// as long as this process or a process in them, so that nothing stays behind even after kill -9. Goroutines may share it.
+// Network is an isolated Ethernet that consists of a bridge and one network namespace per host. The test has its own
+// address on the bridge and can reach every host regardless of partitions. The namespaces are anonymous and exist only
+// while this process or a process inside them runs, so nothing leaks even after kill -9. Network is safe for concurrent
+// use.
 type Network struct {
 	iptables string
 	prefix   netip.Prefix
 	test     netip.Addr
-	link     string // the test's end of the cable to the bridge
+	link     string // the test's end of the link to the bridge
 	hub      *namespace
 	hosts    []*Host
 
 	mu  sync.Mutex
-	cut map[[2]string]bool // names of hosts: from, to
+	cut map[[2]string]bool // keyed by source and destination host name
 }
 
-// Host is one machine of a network.
+// Host is a host on a Network.
 type Host struct {
 	Name string
 	Addr netip.Addr
@@ -46,7 +47,7 @@ type Host struct {
 	space   *namespace
 }
 
-// Available says why networks cannot be made here, nil if they can.
+// Available returns nil if a Network can be created on this host, or an error with the reason.
 func Available() error {
 	if err := testenv.CanManageNetworks(); err != nil {
 		return err
@@ -64,7 +65,7 @@ func Available() error {
 	return nil
 }
 
-// iptablesPrograms returns the programs that can drop packets, the machine's choice first.
+// iptablesPrograms returns the installed iptables variants, starting with the system default.
 func iptablesPrograms() []string {
 	var found []string
 	for _, name := range []string{"iptables", "iptables-nft", "iptables-legacy"} {
@@ -75,7 +76,7 @@ func iptablesPrograms() []string {
 	return found
 }
 
-// NewNetwork makes a network with a host for each name, and removes it when the test ends. It fails the test when it cannot be made.
+// NewNetwork creates a network with one host per name and removes it when the test ends. It fails the test on error.
 func NewNetwork(tb testing.TB, names ...string) *Network {
 	tb.Helper()
 	n, err := newNetwork(names)
@@ -137,7 +138,7 @@ func newNetwork(names []string) (_ *Network, err error) {
 	return n, n.chooseFilter()
 }
 
-// chooseFilter takes the first program that works with this kernel.
+// chooseFilter selects the first iptables variant that works with this kernel.
 func (n *Network) chooseFilter() error {
 	var why []error
 	for _, path := range iptablesPrograms() {
@@ -151,7 +152,7 @@ func (n *Network) chooseFilter() error {
 	return fmt.Errorf("clustertest: no iptables works here, so that no partition can be made: %w", errors.Join(why...))
 }
 
-// freePrefix picks a random 10.x.y.0/24 that overlaps with no address of this machine.
+// freePrefix picks a random 10.x.y.0/24 prefix that does not overlap any local address.
 func freePrefix() (netip.Prefix, error) {
 	taken, err := net.InterfaceAddrs()
 	if err != nil {
@@ -174,7 +175,7 @@ func freePrefix() (netip.Prefix, error) {
 // Hosts returns the hosts in the order of their names in NewNetwork.
 func (n *Network) Hosts() []*Host { return slices.Clone(n.hosts) }
 
-// Host returns the host of a name, nil if there is none.
+// Host returns the named host, or nil if there is none.
 func (n *Network) Host(name string) *Host {
 	i := slices.IndexFunc(n.hosts, func(h *Host) bool { return h.Name == name })
 	if i < 0 {
@@ -183,15 +184,15 @@ func (n *Network) Host(name string) *Host {
 	return n.hosts[i]
 }
 
-// Addr is the address of the test on the network.
+// Addr returns the test's address on the network.
 func (n *Network) Addr() netip.Addr { return n.test }
 
-// Close removes the network. What still runs in it goes on without a cable.
+// Close removes the network. Processes still running in it lose connectivity.
 func (n *Network) Close() {
 	if n.hub == nil {
 		return
 	}
-	// Its link is gone with the other end, should somebody have removed that.
+	// Ignore errors: the link no longer exists if its peer was removed.
 	var outside *namespace
 	_ = outside.ip("link del " + n.link)
 	for _, h := range n.hosts {
@@ -201,7 +202,7 @@ func (n *Network) Close() {
 	n.hub = nil
 }
 
-// Partition cuts two hosts from each other. With oneWay, b does not hear a any more but a hears b.
+// Partition blocks traffic between two hosts. If oneWay is set, only traffic from a to b is blocked.
 func (n *Network) Partition(a, b *Host, oneWay bool) error {
 	if oneWay || a == b {
 		return n.change(map[[2]string]bool{{a.Name, b.Name}: true})
@@ -214,7 +215,7 @@ func (n *Network) Rejoin(a, b *Host) error {
 	return n.change(map[[2]string]bool{{a.Name, b.Name}: false, {b.Name, a.Name}: false})
 }
 
-// Isolate cuts a host from all others.
+// Isolate partitions a host from all other hosts.
 func (n *Network) Isolate(h *Host) error { return n.around(h, true) }
 
 // Reconnect undoes Isolate.
@@ -231,7 +232,7 @@ func (n *Network) around(h *Host, cut bool) error {
 	return n.change(want)
 }
 
-// Heal takes every cut away.
+// Heal removes all partitions.
 func (n *Network) Heal() error {
 	n.mu.Lock()
 	want := maps.Clone(n.cut)
@@ -242,8 +243,8 @@ func (n *Network) Heal() error {
 	return n.change(want)
 }
 
-// change brings the rules of all hosts to what is wanted. A cut is a rule of the host that shall not hear: it drops what comes from the
-// other one's address.
+// change updates the firewall rules of all hosts to match want. Each partition is a rule on the receiving host that
+// drops packets from the sender's address.
 func (n *Network) change(want map[[2]string]bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -266,7 +267,8 @@ func (n *Network) change(want map[[2]string]bool) error {
 	return nil
 }
 
-// Flap cuts a host from all others and joins it again, each for half of the period, until stop is called; it ends joined.
+// Flap alternately isolates and reconnects a host, each for half of period, until stop is called. The host ends up
+// connected.
 func (n *Network) Flap(h *Host, period time.Duration) (stop func() error) {
 	end, done := make(chan struct{}), make(chan error, 1)
 	go func() {
@@ -291,10 +293,10 @@ func (n *Network) Flap(h *Host, period time.Duration) (stop func() error) {
 	}
 }
 
-// Run runs a program on the host and returns its error with what it wrote to standard error.
+// Run runs a program on the host. A returned error includes the program's standard error.
 func (h *Host) Run(program string, args ...string) error { return h.space.run(nil, program, args...) }
 
-// namespace is a network namespace that this process holds open. Nil is the one that the test runs in.
+// namespace is a network namespace that this process holds open. A nil namespace is the test's own.
 type namespace struct {
 	fd int
 }
@@ -317,15 +319,15 @@ func newNamespace() (*namespace, error) {
 
 func (s *namespace) close() {
 	if s.fd >= 0 {
-		_ = unix.Close(s.fd) // a descriptor that only names the namespace: nothing can be lost
+		_ = unix.Close(s.fd) // a namespace descriptor has no data to lose
 		s.fd = -1
 	}
 }
 
-// path names the namespace to programs of others.
+// path returns a path by which other processes can refer to the namespace.
 func (s *namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), s.fd) }
 
-// enter moves the calling thread, which must be locked, for good.
+// enter permanently moves the calling thread, which must be locked, into the namespace.
 func (s *namespace) enter() error {
 	if s == nil {
 		return nil
@@ -336,7 +338,7 @@ func (s *namespace) enter() error {
 	return nil
 }
 
-// ip runs commands of ip(8), all or up to the first that fails.
+// ip runs ip(8) commands and stops at the first failure.
 func (s *namespace) ip(commands ...string) error {
 	return s.run([]byte(strings.Join(commands, "\n")+"\n"), "ip", "-batch", "-")
 }

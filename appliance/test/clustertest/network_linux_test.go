@@ -20,7 +20,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// startEchoServers starts a toy on each host of a network and returns them.
+// startEchoServers starts a toy server on each host of the network.
 func startEchoServers(t *testing.T, n *Network) []*Process {
 	t.Helper()
 	var list []*Process
@@ -37,7 +37,8 @@ func startEchoServers(t *testing.T, n *Network) []*Process {
 	return list
 }
 
-// canConnect tells whether a host, nil for the test itself, can open a connection to another one within a time, and bytes come back on it.
+// canConnect reports whether from can connect to to and receive a response within the timeout. A nil from means the
+// test process.
 func canConnect(t *testing.T, from, to *Host, within time.Duration) bool {
 	t.Helper()
 	var space *namespace
@@ -111,7 +112,8 @@ func TestPartitions(t *testing.T) {
 	want("healed", "ab", "ac", "ba", "bc", "ca", "cb")
 }
 
-// TestOneWayPartition sends datagrams, which need no answers: b does not hear a, but a hears b.
+// TestOneWayPartition checks that traffic from a to b is dropped while traffic from b to a arrives. It uses datagrams,
+// which need no replies.
 func TestOneWayPartition(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
@@ -193,7 +195,7 @@ func TestFlapEndsConnected(t *testing.T) {
 	}
 }
 
-// TestNetworkReportsMissingRequirements names what is missing.
+// TestNetworkReportsMissingRequirements checks that the error names the missing requirement.
 func TestNetworkReportsMissingRequirements(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
@@ -212,7 +214,7 @@ func TestNetworkReportsMissingRequirements(t *testing.T) {
 	for _, link := range []string{"ip", "iptables"} {
 		target := ip
 		if link == "iptables" {
-			target = "/bin/false" // there, but of no use with this kernel
+			target = "/bin/false" // installed, but unusable with this kernel
 		}
 		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
 			t.Fatal(err)
@@ -230,7 +232,8 @@ func TestNetworkReportsMissingRequirements(t *testing.T) {
 	}
 }
 
-// TestInterruptedTestLeavesNoResources ends a test with a network, a process and a mounted disk in the ways that leave it no time for cleanups.
+// TestInterruptedTestLeavesNoResources terminates a test before its cleanups can run, and checks that its network,
+// process and mounted disk do not leak.
 func TestInterruptedTestLeavesNoResources(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
@@ -272,7 +275,7 @@ func TestInterruptedTestLeavesNoResources(t *testing.T) {
 				return ""
 			}
 			if end == syscall.SIGKILL {
-				// The next one that needs a disk takes away what nobody uses any more.
+				// The next test that needs a disk unmounts the stale ones.
 				defer removeStaleDisks()
 				removeStaleDisks()
 			}

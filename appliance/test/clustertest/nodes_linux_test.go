@@ -19,8 +19,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// realCluster is three daemons, each with a token and a disk of its own in a network namespace of its own, joined as an operator
-// would.
+// realCluster is a cluster of three daemons, each with its own HSM, disk and network namespace, joined through the
+// normal operator procedure.
 type realCluster struct {
 	*REST
 	nodes  []*Node
@@ -41,7 +41,7 @@ func startCluster(t testing.TB, size int) *realCluster {
 	return c
 }
 
-// prepareCluster makes the machines and starts nothing. The environment is that of each daemon, besides the test's.
+// prepareCluster sets up the hosts without starting any daemon. env is added to each daemon's environment.
 func prepareCluster(t testing.TB, size int, env ...string) *realCluster {
 	t.Helper()
 	requireNetwork(t)
@@ -76,7 +76,6 @@ func prepareCluster(t testing.TB, size int, env ...string) *realCluster {
 	return c
 }
 
-// buildDaemon builds a daemon.
 func buildDaemon(t testing.TB) string {
 	t.Helper()
 	path, err := programs.Build(t.TempDir(), programs.Daemon)
@@ -97,7 +96,7 @@ func (c *realCluster) args(dir string, n *Node, code string) []string {
 	return args
 }
 
-// bootstrap starts the node that makes the cluster.
+// bootstrap starts the first node, which creates the cluster.
 func (c *realCluster) bootstrap(t testing.TB, more ...string) {
 	t.Helper()
 	c.nodes[0].Process.SetArgs(append(c.args(c.dirs[0], c.nodes[0], ""), more...)...)
@@ -115,7 +114,7 @@ func (c *realCluster) join(t testing.TB, i int) {
 	n, ctx := c.nodes[i], context.Background()
 	deadline := time.Now().Add(2 * time.Minute)
 	var invited wire.InvitedMember
-	for { // the leader may have lost its place on a busy machine
+	for { // retry, because leadership may change on a busy host
 		var a Result
 		if invited, a = created[wire.InvitedMember](ctx, c.REST, c.nodes[0], "/api/v1/cluster/invitations", wire.InviteMemberRequest{}); a.Outcome == OK {
 			break
@@ -139,7 +138,7 @@ func (c *realCluster) join(t testing.TB, i int) {
 		}
 		for _, j := range list.Joins {
 			if j.Name != n.Name || j.State != "waiting" {
-				approved = approved || j.Name == n.Name && (j.State == "approved" || j.State == "done") // by a call whose answer was lost
+				approved = approved || j.Name == n.Name && (j.State == "approved" || j.State == "done") // by a call whose response was lost
 				continue
 			}
 			_, a := created[wire.Join](ctx, c.REST, c.nodes[0], "/api/v1/cluster/joins/"+j.ID+"/approve",
@@ -175,10 +174,9 @@ func (c *realCluster) status(ctx context.Context, n *Node) (wire.Cluster, error)
 	return Read[wire.Cluster](c.send(ctx, n, http.MethodGet, "/api/v1/cluster", c.Admin, nil))
 }
 
-// Nodes are all nodes.
 func (c *realCluster) Nodes() []*Node { return c.nodes }
 
-// Leader asks the nodes in turn.
+// Leader queries the nodes in turn for the current leader.
 func (c *realCluster) Leader(ctx context.Context) (*Node, error) {
 	for _, asked := range c.nodes {
 		if asked.Process.Paused() {
@@ -202,7 +200,7 @@ func (c *realCluster) Leader(ctx context.Context) (*Node, error) {
 	return nil, errors.New("no node knows a leader")
 }
 
-// Settle waits until each node is ready and all vote.
+// Settle waits until every node is ready and a voter.
 func (c *realCluster) Settle(ctx context.Context) error {
 	for _, n := range c.nodes {
 		for {
@@ -218,7 +216,7 @@ func (c *realCluster) Settle(ctx context.Context) error {
 	return c.awaitHealthy(ctx, len(c.nodes))
 }
 
-// Digests has one node ask all.
+// Digests collects the digests of all nodes through the first node.
 func (c *realCluster) Digests(ctx context.Context) ([]Digest, error) {
 	d, err := Read[wire.ClusterDigest](c.send(ctx, c.nodes[0], http.MethodGet, "/api/v1/cluster/digest", c.Admin, nil))
 	if err != nil {
@@ -234,7 +232,7 @@ func (c *realCluster) Digests(ctx context.Context) ([]Digest, error) {
 	return all, nil
 }
 
-// VerifyAudit verifies the log of each node, stopped for it.
+// VerifyAudit stops each node and verifies its audit log.
 func (c *realCluster) VerifyAudit(ctx context.Context) error {
 	var errs []error
 	for i, n := range c.nodes {
@@ -252,7 +250,7 @@ func (c *realCluster) VerifyAudit(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// TestChaosOnARealCluster takes three daemons through every fault that the machine can make.
+// TestChaosOnARealCluster runs three daemons under every fault that this host can inject.
 func TestChaosOnARealCluster(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

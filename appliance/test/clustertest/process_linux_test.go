@@ -14,7 +14,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// startToy starts one toy outside of any network.
+// startToy starts a toy server in the test's own network namespace.
 func startToy(t *testing.T, spec Spec, more ...string) *Process {
 	t.Helper()
 	spec.Name, spec.Path, spec.Logs = "p", testBinary(t), t.TempDir()
@@ -26,7 +26,7 @@ func startToy(t *testing.T, spec Spec, more ...string) *Process {
 	return p
 }
 
-// ask tells whether a toy answers in a time.
+// responds reports whether a toy server responds within the timeout.
 func responds(p *Process, within time.Duration) bool {
 	c := NewCaller(nil, within)
 	defer c.Close()
@@ -47,7 +47,7 @@ func TestPauseAndResume(t *testing.T) {
 	if p.Paused() || !responds(p, time.Minute) {
 		t.Error("a resumed process does not work")
 	}
-	// What is paused can be killed.
+	// A paused process can be killed.
 	if err := errors.Join(p.Pause(), p.Kill()); err != nil || p.PID() != 0 || p.Paused() {
 		t.Errorf("killed while paused: %v, process %d", err, p.PID())
 	}
@@ -67,7 +67,7 @@ func TestStopIsClean(t *testing.T) {
 	}
 }
 
-// TestRestartsWithALimit kills a process behind the back of its manager.
+// TestRestartsWithALimit kills a process directly and checks that its supervisor restarts it only up to the limit.
 func TestRestartsWithALimit(t *testing.T) {
 	testenv.Slow(t)
 	p := startToy(t, Spec{Restarts: 2, Window: time.Hour})
@@ -92,7 +92,7 @@ func TestRestartsWithALimit(t *testing.T) {
 	if err := p.WaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), "3 times within") {
 		t.Errorf("after the last restart: %v", err)
 	}
-	// A person may start it again.
+	// A manual start still works.
 	if err := p.Start(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -118,7 +118,7 @@ func TestProcessThatNeverGetsReady(t *testing.T) {
 	}
 }
 
-// TestDiskFaults makes the syncs of a process slow, hang and fail, and lets them through again.
+// TestDiskFaults makes the syncs of a process slow, hang and fail, and then heals the disk.
 func TestDiskFaults(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
@@ -156,7 +156,7 @@ func TestDiskFaults(t *testing.T) {
 	select {
 	case status := <-answered:
 		t.Errorf("while the disk hangs: status %d", status)
-	case <-time.After(50 * time.Millisecond): // for whoever would answer
+	case <-time.After(50 * time.Millisecond): // allow time for an unexpected response
 	}
 	disk.Heal()
 	if status := <-answered; status != 200 {
@@ -207,7 +207,7 @@ func TestSmallDiskFills(t *testing.T) {
 	}
 }
 
-// BenchmarkSync compares a write that the disk makes durable with and without a Disk before it.
+// BenchmarkSync compares the cost of a durable write with and without a Disk.
 func BenchmarkSync(b *testing.B) {
 	for _, disk := range []*Disk{nil, {}} {
 		name := "bare"

@@ -13,37 +13,37 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Report is what a run found.
+// Report is the result of a chaos run.
 type Report struct {
 	Seed     uint64
 	Duration time.Duration
 	Nodes    int
 	Injected []Injected
-	Exits    int // of nodes, by themselves
+	Exits    int // unexpected node exits
 	Counts   map[Kind]*Count
-	// Checked is how many ciphertexts and rights were looked for on every node.
+	// Checked is the number of ciphertexts and grants that were verified on every node.
 	Checked int
 	Lost    []string
 	Stale   []StaleUse
-	// Fence, Denials, Versions and Rights are the verdicts of porcupine; Unknown when it found no answer in its time. NotLinearisable is that of
-	// the scan, which always finds one.
+	// Fence, Denials, Versions and Rights are porcupine's verdicts, or Unknown if it timed out. NotLinearisable is the
+	// verdict of CheckVersions, which always reaches one.
 	Fence, Denials, Versions, Rights porcupine.CheckResult
 	NotLinearisable                  error
-	// Failures are broken promises of other kinds: states that differ, audit chains that do not verify, wrong plaintexts.
+	// Failures lists other violations: diverged states, audit chains that fail verification, and wrong plaintexts.
 	Failures []error
 
 	possible []Fault
 }
 
-// Count counts the operations of one kind by outcome, with how long those took that succeeded.
+// Count counts the operations of one kind by outcome and records the latency of the successful ones.
 type Count struct {
 	OK, Refused, Unknown int
 	Median, Most         time.Duration
-	// Why counts the answers that were not OK: status and problem code, or what became of the connection.
+	// Why counts unsuccessful responses by status and problem code, or by connection error.
 	Why map[string]int
 }
 
-// verify checks the promises of a cluster that has settled.
+// verify checks the guarantees of a cluster that has settled.
 func (r *Report) verify(ctx context.Context, c Cluster, w *workload) {
 	if err := awaitConvergence(ctx, c); err != nil {
 		r.Failures = append(r.Failures, err)
@@ -100,12 +100,12 @@ func count(ops []Operation) map[Kind]*Count {
 	return counts
 }
 
-// Linearizable reports whether the state that administrators change behaved like one copy.
+// Linearizable reports whether key versions and grants were linearizable.
 func (r *Report) Linearizable() bool {
 	return r.NotLinearisable == nil && r.Versions != porcupine.Illegal && r.Rights != porcupine.Illegal
 }
 
-// Err joins all broken promises, nil if every one was kept. It shows the first ones of each kind.
+// Err returns the first few violations of each kind as one error, or nil if there are none.
 func (r *Report) Err() error {
 	failed := slices.Clone(r.Failures)
 	if n := len(r.Lost); n > 0 {
@@ -136,7 +136,7 @@ func (r *Report) Err() error {
 	return fmt.Errorf("seed %d: %w", r.Seed, errors.Join(failed...))
 }
 
-// String is the table that a run ends with.
+// String formats the report as a summary table.
 func (r *Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "chaos: seed %d, %d nodes, %v of faults\n\n", r.Seed, r.Nodes, r.Duration)

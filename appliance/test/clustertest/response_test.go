@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestCallerSendsOnce asks a server that reads each second request and then drops the connection, which makes net/http try again by itself
-// when it may.
+// TestCallerSendsOnce checks that Caller never repeats a request. The server reads every second request and then drops
+// the connection, which makes net/http retry automatically where it can.
 func TestCallerSendsOnce(t *testing.T) {
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut} {
 		t.Run(method, func(t *testing.T) {

@@ -14,13 +14,12 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// REST is the Service of real nodes: their API, with the requests of an administrator and of applications. There are three kinds of
-// rights, in turn: an application that is disabled and enabled, a grant that is removed and given again, and a key version that is
-// suspended and resumed. Each has a context of its own, and an application that keeps its right whatever happens, to decrypt
-// everything in the end.
+// REST implements Service with the REST API of real nodes. It cycles through three kinds of revocable access: disabling
+// an application, removing a grant, and suspending a key version. Each instance has its own context and a second
+// application, never revoked, that decrypts all data at the end of the run.
 type REST struct {
 	Caller *Caller
-	// Admin is the token of a user who may do everything in the tenant.
+	// Admin is the session token of a user with all permissions in the tenant.
 	Admin string
 
 	mu     sync.Mutex
@@ -30,10 +29,10 @@ type REST struct {
 
 type restGrant struct {
 	kind        grantKind
-	application string // id
-	token       string // of it
-	keeper      string // token of the application that keeps its right
-	version     string // id of the context's key version
+	application string // application ID
+	token       string // the application's access token
+	keeper      string // access token of the application that is never revoked
+	version     string // ID of the context's key version
 }
 
 type grantKind int
@@ -50,7 +49,6 @@ const (
 	applications = "/api/v1/applications"
 )
 
-// send makes a request to a node.
 func (s *REST) send(ctx context.Context, n *Node, method, path, token string, body any) Response {
 	url := n.URL()
 	if url == "" {
@@ -59,7 +57,7 @@ func (s *REST) send(ctx context.Context, n *Node, method, path, token string, bo
 	return s.Caller.Do(ctx, method, url+path, token, body)
 }
 
-// created makes something with an administrator's POST and reads what was made.
+// created sends a POST request as the administrator and decodes the created resource.
 func created[T any](ctx context.Context, s *REST, n *Node, path string, body any) (out T, a Result) {
 	reply := s.send(ctx, n, http.MethodPost, path, s.Admin, body)
 	if a = reply.Result(); a.Outcome != OK {
@@ -72,7 +70,7 @@ func created[T any](ctx context.Context, s *REST, n *Node, path string, body any
 	return out, a
 }
 
-// NewKey makes a context, whose own key is the one to be rotated.
+// NewKey creates a context, whose key Rotate then rotates.
 func (s *REST) NewKey(ctx context.Context, n *Node) (string, error) {
 	name := "rotated-" + strings.ToLower(rand.Text()[:10])
 	if _, a := created[wire.Context](ctx, s, n, contexts, wire.CreateContextRequest{Name: name}); a.Outcome != OK {
@@ -87,7 +85,7 @@ func (s *REST) NewKey(ctx context.Context, n *Node) (string, error) {
 	return name, nil
 }
 
-// Create makes the context and the two applications of a right. It exists when all three are made.
+// Create creates the context and both applications of a grant. The grant exists once all three do.
 func (s *REST) Create(ctx context.Context, n *Node, name string) Result {
 	s.mu.Lock()
 	right := &restGrant{kind: grantKind(s.made) % rightKinds}
@@ -136,7 +134,7 @@ func (s *REST) right(name string) *restGrant {
 	return &restGrant{}
 }
 
-// Missing looks for the applications of rights.
+// Missing returns the named grants whose applications do not exist on the node.
 func (s *REST) Missing(ctx context.Context, n *Node, names []string) ([]string, error) {
 	list, err := Read[wire.ApplicationsResponse](s.send(ctx, n, http.MethodGet, applications, s.Admin, nil))
 	if err != nil {
@@ -149,7 +147,7 @@ func (s *REST) Missing(ctx context.Context, n *Node, names []string) ([]string, 
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return known[s.right(name).application] }), nil
 }
 
-// Encrypt encrypts something new with a right.
+// Encrypt encrypts a random plaintext using a grant.
 func (s *REST) Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Result) {
 	made := Ciphertext{Right: right, Plaintext: []byte("plaintext " + rand.Text())}
 	reply := s.send(ctx, n, http.MethodPost, "/api/v1/crypto/encrypt", s.right(right).token,
@@ -165,7 +163,6 @@ func (s *REST) Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, 
 	return made, a
 }
 
-// Decrypt decrypts with a right.
 func (s *REST) Decrypt(ctx context.Context, n *Node, right string, c Ciphertext) Result {
 	return s.open(ctx, n, s.right(right).token, c)
 }
@@ -181,10 +178,10 @@ func (s *REST) open(ctx context.Context, n *Node, token string, c Ciphertext) Re
 	return a
 }
 
-// maxBatchItems is how many frames go into one batch: far below what a request may hold.
+// maxBatchItems is the number of ciphertexts per batch request, well below the API limit.
 const maxBatchItems = 100
 
-// Unreadable decrypts with the applications that keep their rights. A key version that was left suspended is resumed first.
+// Unreadable decrypts with the applications that are never revoked. It resumes any key version that was left suspended.
 func (s *REST) Unreadable(ctx context.Context, n *Node, list []Ciphertext) (unreadable []Ciphertext, err error) {
 	of := map[string][]Ciphertext{}
 	for _, c := range list {
@@ -202,7 +199,7 @@ func (s *REST) Unreadable(ctx context.Context, n *Node, list []Ciphertext) (unre
 			}
 			out, err := send()
 			if right.kind == byVersion && (err != nil || out.Failed > 0) {
-				// Whether it was suspended is told by the second try.
+				// The version may be suspended, so resume it and retry.
 				s.Grant(ctx, n, name)
 				out, err = send()
 			}
@@ -222,12 +219,11 @@ func (s *REST) Unreadable(ctx context.Context, n *Node, list []Ciphertext) (unre
 	return unreadable, nil
 }
 
-// Revoke takes a right away.
 func (s *REST) Revoke(ctx context.Context, n *Node, right string) Result {
 	return s.change(ctx, n, right, false)
 }
 
-// Grant gives a right back.
+// Grant restores revoked access.
 func (s *REST) Grant(ctx context.Context, n *Node, right string) Result {
 	return s.change(ctx, n, right, true)
 }
@@ -279,7 +275,7 @@ func (s *REST) ReadGrant(ctx context.Context, n *Node, name string) Result {
 	return a
 }
 
-// ReadVersion reads which version of a key protects.
+// ReadVersion returns the active version of a key.
 func (s *REST) ReadVersion(ctx context.Context, n *Node, key string) Result {
 	reply := s.send(ctx, n, http.MethodGet, contexts, s.Admin, nil)
 	a := reply.Result()

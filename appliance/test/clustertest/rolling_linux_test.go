@@ -11,17 +11,17 @@ import (
 	"cryptoserve/tools/compat"
 )
 
-// rollingChange is a cluster whose nodes change their program one at a time.
+// rollingChange is a cluster whose nodes are upgraded or rolled back one at a time.
 type rollingChange struct {
 	*testing.T
 	*realCluster
 
 	right, key string
-	sealed     []Ciphertext // by every program, on every node
-	repeated   atomic.Int64 // requests under load that the first node did not do
+	sealed     []Ciphertext // produced by every binary on every node
+	repeated   atomic.Int64 // requests under load that had to be retried
 }
 
-// requireServing wants every node to read what any node ever encrypted, to encrypt, and to change things.
+// requireServing checks that every node can decrypt all earlier ciphertexts, encrypt, and accept writes.
 func (r *rollingChange) requireServing() {
 	r.Helper()
 	ctx := r.Context()
@@ -46,8 +46,8 @@ func (r *rollingChange) requireServing() {
 	}
 }
 
-// retry repeats something until it succeeds, for three minutes: on a busy machine a node can lose its leader for a moment, and a client of load changes
-// the same things.
+// retry repeats try until it succeeds, for up to three minutes. On a busy host a node can briefly lose its leader, and
+// the load clients modify the same objects.
 func (r *rollingChange) retry(what string, try func() (says string, ok bool)) {
 	r.Helper()
 	for late := time.Now().Add(3 * time.Minute); ; {
@@ -61,9 +61,9 @@ func (r *rollingChange) retry(what string, try func() (says string, ok bool)) {
 	}
 }
 
-// load has clients encrypt, decrypt and rotate all the time, and returns how to end that. Each request goes to one node after the other
-// until one does it, as clients do that know several addresses, and fails when none has for a minute. They rest between their
-// rounds, because the processors are for the nodes.
+// load starts clients that continuously encrypt, decrypt and rotate, and returns a function that stops them. Each
+// request fails over from node to node, and fails the test if none handles it within a minute. Clients pause between
+// rounds to leave CPU time for the nodes.
 func (r *rollingChange) load(what string) (end func()) {
 	ctx, stop := context.WithCancel(r.Context())
 	var clients sync.WaitGroup
@@ -78,7 +78,7 @@ func (r *rollingChange) load(what string) (end func()) {
 					r.retryAcrossNodes(ctx, n, func(at *Node) Result { return r.Rotate(ctx, at, r.key) })
 				}
 				served.Add(1)
-				_ = sleep(ctx, 20*time.Millisecond) // the loop looks at ctx
+				_ = sleep(ctx, 20*time.Millisecond) // the loop checks ctx
 			}
 		})
 	}
@@ -105,6 +105,6 @@ func (r *rollingChange) retryAcrossNodes(ctx context.Context, first int, send fu
 			r.Errorf("a client that tries all nodes is not served: %+v", a)
 			return
 		}
-		_ = sleep(ctx, 20*time.Millisecond) // the loop looks at ctx
+		_ = sleep(ctx, 20*time.Millisecond) // the loop checks ctx
 	}
 }

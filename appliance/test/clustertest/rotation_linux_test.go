@@ -12,9 +12,9 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestMasterKeyRotatesUnderLoad replaces the master key of three nodes, and the key of every context, while clients work, and then gives their
-// tenant one of its own. No request may fail that a client repeats at the next node, as after any moment of a busy machine; how many had to be
-// is told.
+// TestMasterKeyRotatesUnderLoad rotates the master key of a three-node cluster and the key of every context under load,
+// and then gives the tenant its own master key. Every request must succeed, possibly after failing over to another
+// node. The test logs the number of retries.
 func TestMasterKeyRotatesUnderLoad(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -36,7 +36,7 @@ func TestMasterKeyRotatesUnderLoad(t *testing.T) {
 	r.requireServing()
 	end := r.load("the master key of three nodes replaced")
 	defer end()
-	for next, tenant := range []string{"", "default"} { // the cluster's, then one of the tenant's own
+	for next, tenant := range []string{"", "default"} { // the cluster's master key, then the tenant's
 		r.rotateMasterKey(uint32(next+2), tenant)
 		r.requireServing()
 	}
@@ -46,14 +46,14 @@ func TestMasterKeyRotatesUnderLoad(t *testing.T) {
 	}
 }
 
-// rotateMasterKey has the nodes make the next master key, and returns when nothing protects under the one before.
+// rotateMasterKey rotates the master key and waits until the previous generation is no longer used for encryption.
 func (r *rollingChange) rotateMasterKey(next uint32, tenant string) {
 	r.Helper()
 	const path = "/api/v1/cluster/master-keys"
 	in := wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: tenant}
 	r.retry("rotate the master key", func() (string, bool) {
 		reply := r.send(r.Context(), r.nodes[1], http.MethodPost, path, r.Admin, in)
-		if reply.Status != http.StatusOK && !bytes.Contains(reply.Body, []byte("stale-replica")) { // anything else may have been done
+		if reply.Status != http.StatusOK && !bytes.Contains(reply.Body, []byte("stale-replica")) { // after any other error, the rotation may have started
 			r.Fatalf("rotate: %d %s %v", reply.Status, reply.Body, reply.Err)
 		}
 		return string(reply.Body), reply.Status == http.StatusOK

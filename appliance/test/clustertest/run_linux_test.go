@@ -10,33 +10,38 @@ import (
 	"time"
 )
 
-// Options say how to run chaos. Zero values of the counts and times mean the defaults.
+// Options configures a chaos run. Zero counts and durations select the defaults.
 type Options struct {
-	// Seed decides which faults come when and where, and what each client does next. 0 takes one from the clock.
+	// Seed determines the fault schedule and the actions of each client. If it is 0, a seed is derived from the clock.
 	Seed     uint64
-	Duration time.Duration // of the faults; what follows takes some more
-	// LeastFaults is how many faults come, and LeastCalls how many calls of each kind succeed, however long that takes a busy machine.
+	Duration time.Duration // of the fault phase, excluding verification
+	// LeastFaults is the minimum number of faults, and LeastCalls the minimum number of successful calls of each kind.
+	// The run is extended until both are reached.
 	LeastFaults, LeastCalls int
-	// Faults are those to choose from; nil means all that the cluster has the parts for. Each comes once before any comes again.
+	// Faults lists the faults to choose from; nil means all that the cluster supports. Each is injected once before any
+	// is repeated.
 	Faults []Fault
-	// Lease is how long a node may serve without hearing from the others; faults last up to 1.8 of it. Default 2 s.
+	// Lease is how long a node may serve without contact with its peers. Faults last up to 1.8 times as long. The
+	// default is 2 s.
 	Lease time.Duration
 	// Quiet is the longest time between two faults. Default 1 s.
 	Quiet time.Duration
-	// Users is the number of clients of each node that encrypt and decrypt (default 3), Rights that of rights in use at a time, each with
-	// a client that takes it away and gives it back (default 4), Keys that of keys with a client that rotates them (default 2).
+	// Users is the number of clients per node that encrypt and decrypt (default 3). Rights is the number of grants in
+	// use at a time, each with a client that revokes and restores it (default 4). Keys is the number of keys, each with
+	// a client that rotates it (default 2).
 	Users, Rights, Keys int
-	// Artifacts is where the history goes when a check fails; empty for nowhere.
+	// Artifacts is where the history is saved if a check fails. If it is empty, the history is not saved.
 	Artifacts string
-	// Log tells of each fault, such as t.Logf; nil for nobody. It is called by one goroutine.
+	// Log, if not nil, logs each fault. It is called from a single goroutine.
 	Log func(format string, args ...any)
 }
 
 const (
 	settleTimeout = 60 * time.Second
-	// rightLife is how long a right is used before another takes its place: histories of one right stay short enough to be checked.
+	// rightLife is how long a grant is used before it is replaced, which keeps each grant's history short enough to
+	// check.
 	rightLife = 20 * time.Second
-	// modelTimeout is how long porcupine may search. The scans have decided by then what they can decide.
+	// modelTimeout limits porcupine's search. The scan-based checks do not depend on it.
 	modelTimeout = 30 * time.Second
 )
 
@@ -74,9 +79,9 @@ func orDefault[T comparable](value, otherwise T) T {
 	return value
 }
 
-// Run lets clients use a cluster while faults are injected, then undoes all faults, waits until the cluster has settled, and checks
-// everything that was promised. The report says whether the promises were kept; the error is for runs that could not be made.
-// The first thing it logs is the seed.
+// Run drives a workload against a cluster while injecting faults. It then heals all faults, waits for the cluster to
+// settle, and checks its guarantees. Violations are listed in the report; an error means that the run could not be
+// completed. Run logs the seed first.
 func Run(ctx context.Context, c Cluster, o Options) (*Report, error) {
 	o, err := o.withDefaults(c.Nodes())
 	if err != nil {
@@ -91,7 +96,7 @@ func Run(ctx context.Context, c Cluster, o Options) (*Report, error) {
 	exits := exitsOf(c)
 	w.start(ctx)
 	report.Injected, err = injectAll(ctx, c, o, w.history)
-	// The cluster must serve again while the clients go on.
+	// The cluster must recover while the clients are still running.
 	err = errors.Join(err, healAll(ctx, c.Nodes()))
 	if err == nil {
 		err = errors.Join(sleep(ctx, min(o.Lease, time.Second)), c.Settle(ctx), w.await(ctx, o.LeastCalls))
@@ -127,7 +132,7 @@ func exitsOf(c Cluster) map[string]int {
 	return exits
 }
 
-// injectAll injects one fault after the other until the time is over.
+// injectAll injects faults one at a time until the fault phase ends.
 func injectAll(ctx context.Context, c Cluster, o Options, h *History) ([]Injected, error) {
 	rng := rand.New(rand.NewPCG(o.Seed, 0)) // #nosec G404 -- a schedule that can be repeated
 	var injected []Injected
@@ -146,12 +151,12 @@ func injectAll(ctx context.Context, c Cluster, o Options, h *History) ([]Injecte
 		}
 		fault := deck[0]
 		deck = deck[1:]
-		// Half of the faults are over before a lease is, the other half are not.
+		// Half of the faults are shorter than a lease, and half are longer.
 		hold := time.Duration((0.05 + 0.85*rng.Float64()) * float64(o.Lease))
 		if rng.IntN(2) == 0 {
 			hold += o.Lease * 9 / 10
 		}
-		// Between two leaders it is the last one that is broken.
+		// During an election, target the previous leader.
 		if now, err := c.Leader(ctx); err == nil {
 			leader = now
 		}
@@ -177,7 +182,7 @@ func inject(ctx context.Context, f Fault, at injection, hold time.Duration, h *H
 	return one, errors.Join(err, at.undo(ctx))
 }
 
-// sleep waits, unless the context ends.
+// sleep waits for d or until ctx is canceled.
 func sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -19,58 +19,59 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Spec says how to run a program.
+// Spec describes how to run a program.
 type Spec struct {
 	Name string
 	Path string
 	Args []string
-	Env  []string // besides that of the test
-	Host *Host    // if nil, the program runs where the test does
-	Disk *Disk    // if nil, its disk cannot be made slow
-	Logs string   // directory of its log, NAME.log
-	// Restarts is how often the program is started again, after RestartDelay, when it ends by itself: so many times within
-	// Window, as StartLimitBurst of systemd counts. 0 means never, and a window of RestartWindow.
+	Env  []string // added to the test's environment
+	Host *Host    // if nil, the program runs in the test's network namespace
+	Disk *Disk    // if nil, disk faults cannot be injected
+	Logs string   // directory for the log file NAME.log
+	// Restarts is the maximum number of automatic restarts within Window, like systemd's StartLimitBurst. Zero disables
+	// restarts, and a zero Window means RestartWindow.
 	Restarts int
 	Window   time.Duration
 }
 
 const (
-	// RestartDelay is how long a program stays down that ended by itself: RestartSec of systemd.
+	// RestartDelay is the delay before an automatic restart, like systemd's RestartSec.
 	RestartDelay = 100 * time.Millisecond
-	// RestartWindow is the time in which restarts are counted.
+	// RestartWindow is the default period over which restarts are counted.
 	RestartWindow = 10 * time.Second
 
 	readyPrefix = "ready "
-	// stopTimeout is far above what a clean stop takes: it ends a test that hangs.
+	// stopTimeout is much longer than a clean shutdown takes. It only keeps a test from hanging.
 	stopTimeout = 2 * time.Minute
 )
 
-// Process keeps one program running, the way a service manager does, and takes it through faults. Its signals go to the program and
-// its children alike, except SIGTERM. Goroutines may share it.
+// Process supervises a program like a service manager and injects process faults. All signals except SIGTERM also go to
+// the program's children. Process is safe for concurrent use.
 type Process struct {
 	logs *os.File
 
 	mu       sync.Mutex
 	spec     Spec
 	run      *run
-	held     bool // down on purpose: not started again by itself
+	held     bool // stopped deliberately; not restarted automatically
 	paused   bool
 	restarts []time.Time // within the window
-	exits    int         // by itself, in all
-	err      error       // why it is not started again any more
+	exits    int         // total number of unexpected exits
+	err      error       // why automatic restarts have stopped
 }
 
-// run is one life of the program.
+// run is one execution of the program.
 type run struct {
 	cmd   *exec.Cmd
 	ready chan struct{} // closed when url is set
 	url   string
 	ended chan struct{} // closed when err is set
 	err   error
-	gone  bool // it has ended, and its process id will be another one's; under the lock of Process
+	gone  bool // exited, so its PID may be reused; guarded by Process.mu
 }
 
-// NewProcess prepares a program. It is killed when the test ends, and the end of its log is shown when the test failed.
+// NewProcess returns a Process that has not been started. When the test ends, the program is killed and, if the test
+// failed, the tail of its log is printed.
 func NewProcess(tb testing.TB, spec Spec) *Process {
 	tb.Helper()
 	p, err := newProcess(spec)
@@ -97,21 +98,21 @@ func newProcess(spec Spec) (*Process, error) {
 	return &Process{spec: spec, logs: logs, held: true}, nil
 }
 
-// SetArgs replaces the arguments from the next start on.
+// SetArgs sets the arguments for subsequent starts.
 func (p *Process) SetArgs(args ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.spec.Args = args
 }
 
-// SetPath replaces the program from the next start on.
+// SetPath sets the executable for subsequent starts.
 func (p *Process) SetPath(path string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.spec.Path = path
 }
 
-// Launch starts the program, unless it runs, and does not wait for it.
+// Launch starts the program if it is not running, without waiting for it to become ready.
 func (p *Process) Launch() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,7 +123,7 @@ func (p *Process) Launch() error {
 	return p.launch()
 }
 
-// Start starts the program, unless it runs, and waits until it says that it is ready.
+// Start starts the program if it is not running, and waits until it is ready.
 func (p *Process) Start(ctx context.Context) error {
 	if err := p.Launch(); err != nil {
 		return err
@@ -137,7 +138,8 @@ func (p *Process) launch() error {
 	r.cmd = exec.Command(p.spec.Path, p.spec.Args...) // #nosec G204 -- of the test
 	r.cmd.Env = append(os.Environ(), p.spec.Env...)
 	r.cmd.Stderr = p.logs
-	// A group of its own, to pause and kill it whole. It dies with this process, however that ends.
+	// Use a separate process group, so that the program and its children can be paused and killed together. Pdeathsig
+	// kills the program if this process dies.
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	out, err := r.cmd.StdoutPipe()
 	if err != nil {
@@ -154,7 +156,7 @@ func (p *Process) launch() error {
 			}
 			r.read(out)
 			p.reap(r)
-			return r.cmd.Wait() // Pdeathsig comes when this thread ends, so it outlives the program
+			return r.cmd.Wait() // Pdeathsig fires when this thread exits, so keep it alive
 		})
 		p.end(r, err)
 	}()
@@ -165,7 +167,7 @@ func (p *Process) launch() error {
 	return nil
 }
 
-// begin starts a program from its own thread.
+// begin starts the program. It must run on a dedicated thread.
 func begin(r *run, host *Host, disk *Disk) error {
 	if host != nil {
 		if err := host.space.enter(); err != nil {
@@ -182,7 +184,7 @@ func begin(r *run, host *Host, disk *Disk) error {
 	return r.cmd.Start()
 }
 
-// read takes standard output in until the program closes it.
+// read consumes the program's standard output until EOF.
 func (r *run) read(out io.Reader) {
 	lines := bufio.NewScanner(out)
 	told := false
@@ -192,11 +194,11 @@ func (r *run) read(out io.Reader) {
 			close(r.ready)
 		}
 	}
-	// A line too long for the scanner is none of ours: the program must not stall because of it.
+	// If a line is too long for the scanner, discard the remaining output so that the program does not block.
 	_, _ = io.Copy(io.Discard, out)
 }
 
-// reap waits until the program has ended, and only then lets its id be given to others.
+// reap waits until the program has exited, and only then allows its PID to be reused.
 func (p *Process) reap(r *run) {
 	for {
 		err := unix.Waitid(unix.P_PID, r.cmd.Process.Pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
@@ -209,7 +211,7 @@ func (p *Process) reap(r *run) {
 	r.gone = true
 }
 
-// end notes the end of a life and begins the next one.
+// end records that a run has exited and restarts the program if permitted.
 func (p *Process) end(r *run, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -249,7 +251,7 @@ func (p *Process) end(r *run, err error) {
 	})
 }
 
-// WaitReady waits until the program says that it is ready, over restarts.
+// WaitReady waits until the program reports that it is ready, even across restarts.
 func (p *Process) WaitReady(ctx context.Context) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -277,7 +279,7 @@ func (p *Process) WaitReady(ctx context.Context) error {
 	}
 }
 
-// URL is what the program said after "ready", empty as long as it has not.
+// URL returns the URL from the program's "ready" line, or "" if it has not printed one.
 func (p *Process) URL() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -292,7 +294,7 @@ func (p *Process) URL() string {
 	}
 }
 
-// PID is the program's process id, 0 when it does not run.
+// PID returns the program's process ID, or 0 if it is not running.
 func (p *Process) PID() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -302,14 +304,14 @@ func (p *Process) PID() int {
 	return p.run.cmd.Process.Pid
 }
 
-// Exits counts how often the program ended by itself.
+// Exits returns the number of unexpected exits.
 func (p *Process) Exits() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.exits
 }
 
-// Kill ends the program the way a power cut does, as far as a process goes. It stays down until it is started.
+// Kill sends SIGKILL to simulate a crash. The program stays down until it is started again.
 func (p *Process) Kill() error {
 	r, err := p.signal(true, syscall.SIGKILL)
 	if r == nil {
@@ -319,7 +321,8 @@ func (p *Process) Kill() error {
 	return err
 }
 
-// Stop ends the program with SIGTERM and wants it to end well. It stays down until it is started.
+// Stop sends SIGTERM and returns an error unless the program exits cleanly. The program stays down until it is started
+// again.
 func (p *Process) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
@@ -344,7 +347,7 @@ func (p *Process) Stop(ctx context.Context) error {
 	}
 }
 
-// Pause stops the program where it is (SIGSTOP) and returns when none of its threads runs any more.
+// Pause sends SIGSTOP and waits until all threads of the program have stopped.
 func (p *Process) Pause() error {
 	r, err := p.signal(false, syscall.SIGSTOP)
 	if err != nil || r == nil {
@@ -367,7 +370,7 @@ func (p *Process) Pause() error {
 	return fmt.Errorf("clustertest: %s does not pause", p.spec.Name)
 }
 
-// Resume lets a paused program go on (SIGCONT).
+// Resume sends SIGCONT to a paused program.
 func (p *Process) Resume() error {
 	p.mu.Lock()
 	p.paused = false
@@ -383,7 +386,7 @@ func (p *Process) Paused() bool {
 	return p.paused
 }
 
-// signal sends a signal to the program and its children. It returns nil when it does not run.
+// signal sends a signal to the program and its children. It returns a nil run if the program is not running.
 func (p *Process) signal(hold bool, s syscall.Signal) (*run, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -402,7 +405,7 @@ func (p *Process) Close() {
 	_ = p.Kill()
 }
 
-// LogTail returns the end of the log, at most so many bytes.
+// LogTail returns the end of the log, limited to the given number of bytes.
 func (p *Process) LogTail(most int64) string {
 	info, err := p.logs.Stat()
 	if err != nil {
@@ -416,9 +419,9 @@ func (p *Process) LogTail(most int64) string {
 	return string(raw)
 }
 
-// logEvent writes a line of the harness into the log.
+// logEvent writes a harness event to the program's log.
 func (p *Process) logEvent(format string, args ...any) {
-	// The log is for people who look for the cause of a failure: a line less fails nothing.
+	// The log is only a debugging aid, so ignore write errors.
 	_, _ = fmt.Fprintf(p.logs, "---- %s %s\n", time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
@@ -431,9 +434,9 @@ func stopped(pid int) bool {
 	for _, name := range states {
 		raw, err := os.ReadFile(name)
 		if err != nil {
-			continue // the thread has ended
+			continue // the thread has exited
 		}
-		// proc_pid_stat(5): the name of the program, in parentheses, may hold anything.
+		// proc_pid_stat(5): the program name, in parentheses, may contain any character.
 		_, rest, _ := strings.Cut(string(raw[strings.LastIndexByte(string(raw), ')'):]), " ")
 		if !strings.HasPrefix(rest, "T") && !strings.HasPrefix(rest, "t") {
 			return false

@@ -2,15 +2,15 @@ package clustertest
 
 import "runtime"
 
-// The first thread of a program cannot end. Locked to the main goroutine, it runs nothing of onOwnThread.
+// The main thread cannot exit, so lock it to the main goroutine to keep onOwnThread from using it.
 func init() { runtime.LockOSThread() }
 
-// onOwnThread runs f on a thread that ends with it, so that f may change what belongs to the thread: its namespaces and its system call
-// filter. Processes that f starts inherit both, and with Pdeathsig they die when f returns or the test does.
+// onOwnThread runs f on a thread that exits when f returns, so f may change the thread's namespaces and seccomp filter.
+// Processes started by f inherit both. With Pdeathsig, they die when f returns or the test exits.
 func onOwnThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // never unlocked: the thread ends
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		done <- f()
 	}()
 	return <-done

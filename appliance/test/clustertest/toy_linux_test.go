@@ -23,7 +23,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestMain is also the program of the toy cluster: this binary, started again with the argument "toy".
+// TestMain runs the test binary as a toy node if its first argument is "toy".
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "toy" {
 		fmt.Fprintln(os.Stderr, "toy:", runToy(os.Args[2:]))
@@ -54,24 +54,25 @@ func withQuickPairs(m *testing.M) (code int, err error) {
 	return m.Run(), nil
 }
 
-// toy is a node of a replicated service that is just large enough to have the promises of the real one, and to break them. The first node
-// always leads. Followers ask it for the state again and again, and may serve for a lease from when they asked.
+// toy is a node of a minimal replicated service that offers the same guarantees as the real one and can be made to
+// violate them. The first node is always the leader. Followers poll it for the state and may serve for one lease from
+// the start of each poll.
 type toy struct {
 	name, dir string
-	leader    string // where the leader is; empty on the leader
+	leader    string // the leader's address; empty on the leader
 	lease     time.Duration
 	bug       string
 	client    *http.Client
 
 	mu    sync.Mutex
 	state toyState
-	until time.Time                 // a follower's lease
-	seen  map[string]followerStatus // of each follower, on the leader
+	until time.Time                 // expiry of a follower's lease
+	seen  map[string]followerStatus // follower status, tracked by the leader
 }
 
-// The deliberate bugs. A stale lease never ends, as one that is fed from heartbeats. A lazy leader answers before the disk has the change.
-// A double one makes two versions when it is asked for one and is slow. A false no comes from a follower that does not ask the leader
-// whether a right was given meanwhile.
+// These are the deliberate bugs. A stale lease never expires, as if heartbeats renewed it. A lazy leader responds
+// before a write is durable. A double leader creates two versions for one slow rotation. A false denial comes from a
+// follower that does not ask the leader whether a grant was restored.
 const (
 	bugStaleLease = "stale lease"
 	bugLazy       = "lazy"
@@ -159,7 +160,7 @@ func runToy(args []string) error {
 
 func (t *toy) file() string { return filepath.Join(t.dir, "state.json") }
 
-// persist writes the state in place of the old one.
+// persist replaces the state on disk.
 func (t *toy) persist() error {
 	raw, err := json.Marshal(t.state)
 	if err != nil {
@@ -197,7 +198,7 @@ func (t *toy) follow() {
 	}
 }
 
-// ask asks the leader. Status 0 is no answer.
+// ask sends a request to the leader. Status 0 means that there was no response.
 func (t *toy) ask(q toyRequest) (a toyResponse, status int) {
 	raw, _ := json.Marshal(q)
 	r, err := t.client.Post(t.leader, "application/json", bytes.NewReader(raw))
@@ -245,7 +246,7 @@ func (t *toy) handle(q toyRequest) (toyResponse, int) {
 	return t.change(q)
 }
 
-// allowed is the check of a use: lease, then state, then clock.
+// allowed authorizes a use of a grant by checking the lease, the state and the clock, in that order.
 func (t *toy) allowed(right string) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -259,7 +260,8 @@ func (t *toy) allowed(right string) int {
 	return http.StatusOK
 }
 
-// allowedByLeader is allowed by the newest state. A right that the follower does not know of yet is one to ask for again.
+// allowedByLeader is like allowed but uses the leader's state. If the follower has not replicated the grant yet, the
+// client must retry.
 func (t *toy) allowedByLeader(right string) int {
 	switch a, status := t.ask(toyRequest{Op: "read right", Object: right}); {
 	case status != http.StatusOK || a.Value == 1:
@@ -347,7 +349,8 @@ func (t *toy) change(q toyRequest) (a toyResponse, status int) {
 	return a, http.StatusOK
 }
 
-// fence waits, without the lock that it is called with, until each follower knows the state or has no lease any more.
+// fence waits until every follower has reached index or its lease has expired. The caller must hold the lock, which is
+// released while waiting.
 func (t *toy) fence(index uint64) {
 	for name := range t.seen {
 		for {
@@ -362,7 +365,7 @@ func (t *toy) fence(index uint64) {
 	}
 }
 
-// toyCluster runs three toys in network namespaces, each with its faults.
+// toyCluster runs three toy nodes in network namespaces, with fault injection.
 type toyCluster struct {
 	caller *Caller
 	nodes  []*Node

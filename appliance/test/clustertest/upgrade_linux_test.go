@@ -77,7 +77,7 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for _, n := range r.nodes { // the others learn of it a moment later
+	for _, n := range r.nodes { // followers apply the finalization slightly later
 		for s, err := r.status(ctx, n); err != nil || s.CommandVersion != newest || s.Upgrade != ""; s, err = r.status(ctx, n) {
 			if sleep(ctx, 20*time.Millisecond) != nil {
 				t.Fatalf("%s: %+v, %v", n.Name, s, err)
@@ -86,7 +86,7 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	}
 	r.requireServing()
 	end()
-	// There is no way back now: the released program stops, says why, and has done no harm.
+	// Rollback is no longer possible: the released daemon must exit with an explanation and leave the data intact.
 	last := c.nodes[2]
 	if err := last.Process.Stop(t.Context()); err != nil {
 		t.Fatal(err)

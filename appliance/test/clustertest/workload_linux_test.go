@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// workload is the clients of a run. Each has a number, and draws its own random numbers from the seed and that number.
+// workload manages the clients of a run. Each client seeds its random generator from the run's seed and its own number.
 type workload struct {
 	cluster Cluster
 	options Options
@@ -22,16 +22,16 @@ type workload struct {
 	keys   []string
 
 	mu          sync.Mutex
-	created     []string // rights whose making was acknowledged
+	created     []string // grants whose creation was acknowledged
 	ciphertexts []Ciphertext
-	wrong       []string // what no client should ever have got
+	wrong       []string // responses that no client should ever receive
 }
 
-// slot is the place of one right in use.
+// slot holds one of the grants currently in use.
 type slot struct {
 	mu    sync.Mutex
 	right string
-	made  []Ciphertext // with this right, some of the newest
+	made  []Ciphertext // recent ciphertexts produced with this grant
 }
 
 // samplesPerGrant is the number of ciphertexts that each grant retains for decryption.
@@ -41,7 +41,7 @@ func newWorkload(c Cluster, o Options) *workload {
 	return &workload{cluster: c, options: o, history: NewHistory(), end: make(chan struct{})}
 }
 
-// prepare makes keys and the first rights while the cluster is well.
+// prepare creates the keys and initial grants while the cluster is healthy.
 func (w *workload) prepare(ctx context.Context) error {
 	if err := w.cluster.Settle(ctx); err != nil {
 		return err
@@ -64,7 +64,7 @@ func (w *workload) prepare(ctx context.Context) error {
 	return nil
 }
 
-// name is one that no run before has used.
+// name returns a name that is unique to the seed, the client and the number.
 func (w *workload) name(what string, client, number int) string {
 	return fmt.Sprintf("%s-%d-%d-%d", what, w.options.Seed, client, number)
 }
@@ -79,7 +79,7 @@ func (w *workload) create(ctx context.Context, client int, n *Node, name string)
 	return a
 }
 
-// client is one of them.
+// client is one client of a workload.
 type client struct {
 	*workload
 	id  int
@@ -109,8 +109,7 @@ func (w *workload) start(ctx context.Context) {
 	begin(reads)
 }
 
-// stop lets every client end what it does.
-// await returns when so many calls of each kind have succeeded.
+// await waits until the given number of calls of each kind have succeeded.
 func (w *workload) await(ctx context.Context, calls int) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
@@ -135,7 +134,7 @@ func (w *workload) stop() {
 	w.running.Wait()
 }
 
-// pause waits a random time and reports whether to go on.
+// pause sleeps for a random duration and reports whether the client should continue.
 func (c *client) pause(ctx context.Context, least, most time.Duration) bool {
 	timer := time.NewTimer(least + time.Duration(c.rng.Float64()*float64(most-least)))
 	defer timer.Stop()
@@ -154,7 +153,7 @@ func (c *client) anyNode() *Node {
 	return nodes[c.rng.IntN(len(nodes))]
 }
 
-// use encrypts and decrypts at one node with any of the rights.
+// use encrypts and decrypts on one node with randomly chosen grants.
 func (c *client) use(ctx context.Context, n *Node) {
 	for number := 0; ; number++ {
 		wait := 8 * time.Millisecond
@@ -195,7 +194,7 @@ func (c *client) keep(s *slot, sealed Ciphertext) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.right == sealed.Right {
-		// A new list: users read the old one without the lock.
+		// Copy the slice, because other clients read the old one without the lock.
 		s.made = append(slices.Clone(s.made[max(0, len(s.made)-samplesPerGrant+1):]), sealed)
 	}
 }
@@ -206,8 +205,8 @@ func (w *workload) noteWrong(format string, args ...any) {
 	w.wrong = append(w.wrong, fmt.Sprintf(format, args...))
 }
 
-// revokeAndGrant takes a right away and gives it back, again and again, and puts another in its place after a while. It does that at once
-// when nobody knows whether a right was given back: a use of it would prove nothing.
+// revokeAndGrant repeatedly revokes and restores a grant, and periodically replaces it with a new one. If a re-grant
+// has an unknown outcome, it replaces the grant immediately, because further uses would prove nothing.
 func (c *client) revokeAndGrant(ctx context.Context, s *slot) {
 	for number := 1; ; number++ {
 		for from := time.Now(); time.Since(from) < rightLife; {
@@ -237,13 +236,13 @@ func (c *client) revokeAndGrant(ctx context.Context, s *slot) {
 	}
 }
 
-// Bounds on how often a change is asked for. Of unknown outcomes only a few can be told apart from each other later, in all orders.
+// These constants limit retries of a change. The checker can explore all orderings of only a few unknown outcomes.
 const (
 	mostTries   = 500
 	mostUnknown = 4
 )
 
-// change asks for a change of a right, each time at a random node, as long as the outcome is one of those given.
+// change sends a grant change to a random node and retries while the outcome is listed in again.
 func (c *client) change(ctx context.Context, kind Kind, right string, again ...Outcome) Outcome {
 	call := c.cluster.Revoke
 	if kind == Grant {
@@ -263,7 +262,7 @@ func (c *client) change(ctx context.Context, kind Kind, right string, again ...O
 	}
 }
 
-// rotate rotates the key of one place, and takes another key when too many outcomes are unknown.
+// rotate repeatedly rotates the key at index place, and switches to a new key after too many unknown outcomes.
 func (c *client) rotate(ctx context.Context, place int) {
 	unknown := 0
 	for c.pause(ctx, 50*time.Millisecond, 200*time.Millisecond) {
@@ -288,7 +287,7 @@ func (c *client) rotate(ctx context.Context, place int) {
 	}
 }
 
-// decryptOnOtherNode has another node open at once what the newest version of a key has encrypted.
+// decryptOnOtherNode encrypts with the newest version of a key and immediately decrypts the result on another node.
 func (c *client) decryptOnOtherNode(ctx context.Context, maker *Node, key string, version uint64) {
 	sealed, a := c.cluster.Encrypt(ctx, maker, key)
 	if a.Outcome != OK {
