@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// checkChain returns the number of the first line that a chain refuses, from 0 on, and why; -1 when it takes all.
+// checkChain returns the index of the first line that the chain rejects and the error, or -1 if all lines are accepted.
 func checkChain(lines []string) (int, error) {
 	var c Chain
 	for i, line := range lines {
@@ -19,7 +19,7 @@ func checkChain(lines []string) (int, error) {
 	return -1, nil
 }
 
-// TestChainOutsideOfTheLog: lines that were taken out of several segments, some of them withheld, are a chain without the headers between.
+// Lines exported from several segments, some of them withheld, form a valid chain without the segment headers.
 func TestChainOutsideOfTheLog(t *testing.T) {
 	l, whole := tenants(t, 300)
 	some := strings.SplitAfter(linesOf(t, l, LinesQuery{Tenant: "tenant-1", Appliance: true}), "\n")
@@ -62,7 +62,7 @@ func TestChainOutsideOfTheLog(t *testing.T) {
 	}
 }
 
-// forged returns a line of another record with its right hash.
+// forged returns a line for a different record with a valid hash.
 func forged(line string) string {
 	start, _, _ := strings.Cut(strings.Replace(line, "success", "denied", 1), lineHash)
 	b, _ := appendHash([]byte(start), 0, new([hashHex]byte))
@@ -75,7 +75,7 @@ func header(t *testing.T) string {
 	return line + "\n"
 }
 
-// TestChainOfAnotherNode takes no line of another one, also if nothing else is wrong with it.
+// TestChainOfAnotherNode checks that a chain rejects an otherwise valid line from another node.
 func TestChainOfAnotherNode(t *testing.T) {
 	var c Chain
 	for i, node := range []string{"node-1", "node-2"} {

@@ -23,14 +23,14 @@ func appendBody(b []byte, node string, at time.Time, r *Record) []byte {
 	return append(b, one.text...)
 }
 
-// TestBodyReuse: what is kept from a record never stands in the line of another.
+// Fields cached from one record never leak into the line of another.
 func TestBodyReuse(t *testing.T) {
 	full := Record{
 		RequestID: "r", Tenant: "t", Subject: "s", Kind: "k", Source: "a", UserAgent: "u", Action: "x", Resource: "o", Context: "c", KeyID: "i",
 		Algorithm: "g", Format: 4, In: 5, Out: 6, Result: Denied, Code: "d", Cause: "e", Policies: "p", Latency: time.Second,
 	}
 	all := []Record{full, full, {Result: Success}, full}
-	for i := range reflect.TypeFor[Record]().NumField() { // each differs from the one before and behind it in one field
+	for i := range reflect.TypeFor[Record]().NumField() { // adjacent records differ in one field
 		one := full
 		if field := reflect.ValueOf(&one).Elem().Field(i); field.CanSet() {
 			field.SetZero()
@@ -45,7 +45,7 @@ func TestBodyReuse(t *testing.T) {
 	}
 }
 
-// encodedAt appends the record as line seq after the line whose hash is head, and moves head on.
+// encodedAt appends the record as line seq after the line whose hash is head, and updates head.
 func encodedAt(b []byte, r *Record, seq, synced uint64, head *[hashHex]byte) []byte {
 	from := len(b)
 	b = appendRecordStart(b, seq, synced, head)
@@ -154,7 +154,7 @@ func TestEachBeginningOfALineIsShort(t *testing.T) {
 	}
 }
 
-// Lines whose hash is right, but which no log writes.
+// Lines that the log would never write are rejected even if their hash is valid.
 func TestForeignLinesAreBad(t *testing.T) {
 	good := `{"v":1,"seq":2,"synced":1,"prev":"` + strings.Repeat("0", 64) + `","time":"2026-01-02T03:04:05Z","node":"n","subject":"s",` +
 		`"in":0,"out":0,"result":"success","latency_us":1`
@@ -220,8 +220,8 @@ func TestReceipt(t *testing.T) {
 	}
 }
 
-// FuzzRecord: whatever a caller puts into a record, the line is one line, is JSON and is accepted, and each beginning of
-// it is recognised as one.
+// Any record encodes to a single line of valid JSON that the parser accepts, and every prefix of the line is recognized
+// as truncated.
 func FuzzRecord(f *testing.F) {
 	seeds := []string{"", "app_1", "a\nb\"c\\", "\xff\xfe", "\u2028\u202e", strings.Repeat("é", 300), "🔑\x00", `\u000a`}
 	if len(seeds) != 8 {
@@ -249,7 +249,7 @@ func FuzzRecord(f *testing.F) {
 		if l, v := parseLine(line); v != lineValid || l.items != len(r.Items) {
 			t.Fatalf("verdict %d with %d of %d items: %q", v, l.items, len(r.Items), line)
 		}
-		step := 1 // each beginning of a long line would take too long
+		step := 1 // checking every prefix of a long line is too slow
 		if len(line) > 1<<10 {
 			step = len(line) / 64
 		}
@@ -261,7 +261,7 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// FuzzLine: what the parser accepts is JSON on one line, and changing any one byte of it makes it bad or short.
+// Any accepted line is single-line JSON, and changing any byte makes it invalid or truncated.
 func FuzzLine(f *testing.F) {
 	head := hexOf([HashBytes]byte{})
 	header, _ := appendHash(appendHeaderStart(nil, "node-1", 1, &head), 0, &head)
@@ -292,7 +292,7 @@ func FuzzLine(f *testing.F) {
 	})
 }
 
-// A result that Append takes and the verifier does not would make an honest log look changed.
+// The verifier must accept every result that Append does, or an intact log would look modified.
 func TestEachResultIsALineOfTheLog(t *testing.T) {
 	l := mustOpen(t, smallConfig(t))
 	taken := uint64(0)

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// foreignLog is a log with a statement that another key signed, as a colleague's mistake or a restored folder leaves it.
+// foreignLog returns a log whose retention statement is signed by another key, as after an operator error or a restored
+// directory.
 func foreignLog(t *testing.T, change func(*Statement)) (Config, *Log) {
 	t.Helper()
 	cfg := smallConfig(t)
@@ -24,7 +25,7 @@ func foreignLog(t *testing.T, change func(*Statement)) (Config, *Log) {
 	return cfg, l
 }
 
-// Only what the node itself signed tells the keeper what to remove.
+// The retention worker follows only statements that this node signed.
 func TestForeignStatementIsNotFollowed(t *testing.T) {
 	cfg, l := foreignLog(t, func(*Statement) {})
 	key := newKey(t)
@@ -37,7 +38,7 @@ func TestForeignStatementIsNotFollowed(t *testing.T) {
 	}
 }
 
-// A statement that is wrong does not hide segments from who verifies.
+// An invalid retention statement does not hide segments from verification.
 func TestVerifyDoubtsAForeignStatement(t *testing.T) {
 	cfg, l := foreignLog(t, func(*Statement) {})
 	r, err := Verify(cfg.Dir)
@@ -61,7 +62,7 @@ func TestVerifyDoubtsAForeignStatement(t *testing.T) {
 	}
 }
 
-// A log that is not the one that the node had closed is evidence: no rule removes it, before and after a restart.
+// A log that was replaced while the node was stopped is evidence, so retention never removes it, even after a restart.
 func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 	for name, hours := range map[string]int{"an older copy": 15 * 24, "as long": 20 * 24, "longer": 25 * 24} {
 		t.Run(name, func(t *testing.T) {
@@ -95,7 +96,7 @@ func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 	}
 }
 
-// Between the newest segment and the packed ones one is missing.
+// The segment between the newest one and the compressed ones is missing.
 func TestOpenMissesTheSecondNewest(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -110,7 +111,7 @@ func TestOpenMissesTheSecondNewest(t *testing.T) {
 	}
 }
 
-// A removal whose statement cannot be written leaves one record, however often the keeper comes by.
+// A removal whose statement cannot be written is audited once, however often the retention worker retries.
 func TestRemovalThatCannotBeginIsRecordedOnce(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -135,7 +136,7 @@ func TestRemovalThatCannotBeginIsRecordedOnce(t *testing.T) {
 	}
 }
 
-// What a changed file has cannot steer the terminal that shows it.
+// A modified log file cannot inject terminal control characters.
 func TestPrintShowsNoControlCharacters(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// A failed write or sync refuses everything until the log is opened again, and no file is touched any more.
+// After a failed write or sync, the log rejects all appends and touches no files until it is reopened.
 func TestDiskErrorLatches(t *testing.T) {
 	broken := error(syscall.EIO)
 	tests := []struct {
@@ -44,7 +44,7 @@ func TestDiskErrorLatches(t *testing.T) {
 					t.Fatalf("Append: %v", err)
 				}
 				awaitFailure(l)
-				// The disk works again: that must not matter.
+				// The error stays latched even after the disk recovers.
 				tt.cause(d, nil)
 				writes, syncs := d.writes.Load(), d.syncs.Load()
 				for _, admin := range []bool{false, true} {
@@ -118,8 +118,8 @@ func await(l *Log, done func() bool) {
 	}
 }
 
-// The whole life of a full disk, on a real small file system where the test may mount one, and with a disk that says it
-// is full everywhere.
+// TestFullDisk runs a full-disk scenario on a simulated disk and, if the test can mount one, on a small real file
+// system.
 func TestFullDisk(t *testing.T) {
 	t.Run("injected", func(t *testing.T) {
 		d := newFaultyStorage()
@@ -211,7 +211,7 @@ func TestNoSpaceForTheFirstSegment(t *testing.T) {
 	mustAppend(t, mustOpen(t, cfg), 1)
 }
 
-// When the disk is slower than the callers the queue stays bounded: Append blocks, and goes on afterwards.
+// When the disk is slower than the callers, Append blocks so that the queue stays bounded.
 func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaultyStorage()
@@ -248,7 +248,7 @@ func TestQueueIsBounded(t *testing.T) {
 	})
 }
 
-// What waits behind a failed sync is refused without touching the disk.
+// Records queued behind a failed sync are rejected without touching the disk.
 func TestQueueBehindAFailureIsNotWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaultyStorage()
@@ -284,7 +284,8 @@ func TestQueueBehindAFailureIsNotWritten(t *testing.T) {
 	})
 }
 
-// A new segment gets its name only when all before it is durable: else a power cut could tear a segment in the middle.
+// A new segment is named only after all earlier data is durable. Otherwise a power loss could tear a segment in the
+// middle of the log.
 func TestSegmentsBeginInOrder(t *testing.T) {
 	for _, durability := range []Durability{Strict, Relaxed} {
 		d := newFaultyStorage()

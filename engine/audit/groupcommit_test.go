@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestCallersShareASync lets three callers bring one record after the other, each when the one before was answered. Whoever
-// comes first after a sync waits for those who had a part in it, so a round costs one sync and not two.
+// TestCallersShareASync runs three callers that each append sequentially. The first caller to arrive after a sync waits
+// for the others, so each round costs one sync instead of two.
 func TestCallersShareASync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaultyStorage()
@@ -30,7 +30,7 @@ func TestCallersShareASync(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					<-time.After(time.Duration(caller+1) * 20 * time.Microsecond) // they do not come back at once
+					<-time.After(time.Duration(caller+1) * 20 * time.Microsecond) // stagger the callers
 				}
 			})
 		}
@@ -41,7 +41,8 @@ func TestCallersShareASync(t *testing.T) {
 	})
 }
 
-// TestCallerAloneNeverWaits wants no gathering when nobody else comes, and only one short one when a second caller has left.
+// TestCallerAloneNeverWaits checks that a single caller never waits for a group commit, apart from one short wait after
+// a second caller leaves.
 func TestCallerAloneNeverWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := mustOpen(t, smallConfig(t))

@@ -20,7 +20,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// variedRecord returns record n of a log in which every field that a search knows has some values, of which some are rare.
+// variedRecord returns record n of a log in which every searchable field has several values, some of them rare.
 func variedRecord(n int) *Record {
 	r := sample()
 	r.Time = testStart.Add(time.Duration(n) * time.Hour)
@@ -40,7 +40,7 @@ func variedRecord(n int) *Record {
 	return r
 }
 
-// indexedLog is a log with packed, closed and open segments, and a keeper that made their indexes.
+// indexedLog is a log with compressed, closed, and open segments, and a retention worker that has indexed them.
 type indexedLog struct {
 	*Log
 	keeper *RetentionWorker
@@ -69,7 +69,7 @@ func newIndexedLog(t *testing.T, records int, change func(*RetentionConfig)) *in
 	return x
 }
 
-// index makes all indexes that are missing.
+// index builds all missing indexes.
 func (x *indexedLog) index(t *testing.T) {
 	t.Helper()
 	for more := true; more; {
@@ -111,7 +111,7 @@ var indexQueries = []Query{
 	{To: testStart}, {Before: 100, Subject: "app_1"},
 }
 
-// TestIndexFindsWhatTheRecordsHave: with indexes, searches find what they find without them.
+// Searches return the same results with and without indexes.
 func TestIndexFindsWhatTheRecordsHave(t *testing.T) {
 	x := newIndexedLog(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
@@ -128,7 +128,7 @@ func TestIndexFindsWhatTheRecordsHave(t *testing.T) {
 			}
 		}
 	}
-	// A segment in which nothing can be is not even opened.
+	// A segment that cannot contain a match is not opened.
 	check(t, os.Chmod(refs[2].path, 0))
 	if os.Geteuid() == 0 {
 		info, err := os.Stat(refs[2].path)
@@ -141,7 +141,7 @@ func TestIndexFindsWhatTheRecordsHave(t *testing.T) {
 	}
 }
 
-// TestFullPageSkipsNothing: what has no room among the newest records of a packed segment comes before anything older.
+// Records of a compressed segment that do not fit on a page are returned before any older ones.
 func TestFullPageSkipsNothing(t *testing.T) {
 	x := newIndexedLog(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
@@ -150,14 +150,14 @@ func TestFullPageSkipsNothing(t *testing.T) {
 	check(t, err)
 	check(t, file.file.Close())
 	s, out, end := newSearch(&Query{Limit: 1000}), SearchResult{}, file.blocks[1].start
-	s.size = maxResultBytes // of newer segments
+	s.size = maxResultBytes // as if filled by newer segments
 	_, err = s.segment(refs[0], &candidates{end: end, ranges: []byteRange{{0, end}}}, &out)
 	if err != nil || !refs[0].compressed || !s.full || len(out.Records) != 1 || out.Records[0].Sequence != refs[1].first-1 {
 		t.Errorf("%d records, %v", len(out.Records), err)
 	}
 }
 
-// TestClockThatJumpedHidesNothing: the newest segments begin after a time, and older ones have records of it all the same.
+// A time search finds matching records in older segments even if newer segments start after that time.
 func TestClockThatJumpedHidesNothing(t *testing.T) {
 	x := newIndexedLog(t, 400, nil)
 	q := Query{To: testStart.Add(-200 * 24 * time.Hour), From: testStart.Add(-400 * 24 * time.Hour), Limit: 100}
@@ -166,7 +166,7 @@ func TestClockThatJumpedHidesNothing(t *testing.T) {
 	}
 }
 
-// TestIndexIsTrustedNoMoreThanTheLog: whatever somebody does to an index, a search finds every record, and the index is made anew.
+// A search finds every record however the index is corrupted, and the index is rebuilt.
 func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 	testenv.Slow(t)
 	x := newIndexedLog(t, 75, nil)
@@ -195,14 +195,14 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 	first, after := refs[1].first, refs[2].first
 	for name, b := range changes {
 		check(t, os.WriteFile(path, b, 0o600))
-		x.Log.indexes.invalidate(first, nil) // what was wrong with the one before
+		x.Log.indexes.invalidate(first, nil) // reset after the previous case
 		for _, n := range []uint64{first, after - 1} {
 			if got := x.find(t, Query{RequestID: fmt.Sprint("r-", n), Limit: 1}); !slices.Equal(got, []uint64{n}) {
 				t.Fatalf("an index that is %s hides record %d", name, n)
 			}
 		}
 	}
-	// A check reads no pages and no sums, of which a power cut can leave zeros: whoever needs them notices.
+	// The index check skips pages and totals, which a power loss can leave zeroed. That damage is detected on use.
 	check(t, os.WriteFile(path, good, 0o600))
 	x.Log.indexes.invalidate(first, nil)
 	file, err := x.Log.indexes.openFile(refs[1])
@@ -233,7 +233,7 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 	}
 }
 
-// TestIndexOfAChangedSegment: a segment that was exchanged is searched as it is, not as its index says.
+// A replaced segment is searched by its contents, not by its stale index.
 func TestIndexOfAChangedSegment(t *testing.T) {
 	testenv.Slow(t)
 	x := newIndexedLog(t, 400, nil)
@@ -258,7 +258,7 @@ func TestIndexOfAChangedSegment(t *testing.T) {
 	}
 }
 
-// TestIndexOnAFullDisk: searches go on without the index, and nothing is left of it.
+// On a full disk, searches work without the index and no partial index is left behind.
 func TestIndexOnAFullDisk(t *testing.T) {
 	full := true
 	x := newIndexedLog(t, 100, func(c *RetentionConfig) {
@@ -272,7 +272,7 @@ func TestIndexOnAFullDisk(t *testing.T) {
 	if list := x.indexes(t); len(list) > 0 {
 		t.Errorf("there are %v", list)
 	}
-	for range 3 { // each some time later
+	for range 3 { // simulate successive retries
 		clear(x.keeper.indexer.retryAt)
 		for x.keeper.indexer.next(t.Context()) {
 		}
@@ -284,14 +284,15 @@ func TestIndexOnAFullDisk(t *testing.T) {
 		t.Errorf("found %v", got)
 	}
 	full = false
-	clear(x.keeper.indexer.retryAt) // some time later
+	clear(x.keeper.indexer.retryAt) // skip the retry delay
 	x.index(t)
 	if len(x.indexes(t)) == 0 {
 		t.Error("no index was made when there was room again")
 	}
 }
 
-// TestIndexGoesWithItsSegment also when the process ended between the two.
+// TestIndexGoesWithItsSegment checks that an index is removed with its segment, even if the process crashes between the
+// two removals.
 func TestIndexGoesWithItsSegment(t *testing.T) {
 	cfg := smallConfig(t)
 	l, key := mustOpen(t, cfg), newKey(t)
@@ -311,7 +312,8 @@ func TestIndexGoesWithItsSegment(t *testing.T) {
 	}
 }
 
-// TestSearchesWhileTheLogIsWritten has records written, segments closed, packed, indexed and removed, and two searches at once.
+// TestSearchesWhileTheLogIsWritten runs two concurrent searches while records are written and segments are closed,
+// compressed, indexed, and removed.
 func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 	testenv.Slow(t)
 	x := newIndexedLog(t, 100, nil)
@@ -356,7 +358,7 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 	work.Wait()
 }
 
-// TestUsage: the sums of indexes, of the open segment and of segments without an index are those of the records.
+// Usage totals match the records for indexed, unindexed, and open segments.
 func TestUsage(t *testing.T) {
 	x := newIndexedLog(t, 400, nil)
 	want := usagePage{q: &UsageQuery{Tenant: "tenant-1", Limit: 1000}, usageTotals: usageTotals{}}
@@ -398,7 +400,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// TestFilterResultsOfOlderNodes: it does not know all fields of a query.
+// Results from an older node are filtered again because it does not support all query fields.
 func TestFilterResultsOfOlderNodes(t *testing.T) {
 	found := SearchResult{Next: 7, Records: []Entry{
 		{Sequence: 9, Action: "key.rotate", Subject: "user_1", Time: "2026-01-03T00:00:00Z"}, {Sequence: 8, Action: "key.rotate", Time: "2026-01-02T00:00:00Z"},
@@ -431,14 +433,15 @@ func FuzzDecodeIndex(f *testing.F) {
 			}
 		}
 		for blocks := range 20 {
-			_ = findTerm(b, 7<<16, newBitmap(blocks), blocks) // whatever it says, it does not panic
+			_ = findTerm(b, 7<<16, newBitmap(blocks), blocks) // must not panic
 		}
 	})
 }
 
 var update = flag.Bool("update", false, "write the golden file of indexes")
 
-// TestIndexFormat holds the bytes of an index: those that nodes have must stay readable, or get another version in their first line.
+// TestIndexFormat pins the index format. Existing indexes must stay readable, or the version in the first line must
+// change.
 func TestIndexFormat(t *testing.T) {
 	x := newIndexBuilder(segmentRef{first: 1}, "node-1")
 	check(t, x.add(bytes.TrimRight(buildOf(variedRecord(1), variedRecord(31), variedRecord(41), variedRecord(37)).bytes, "\x00")))

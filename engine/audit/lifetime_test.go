@@ -18,7 +18,7 @@ import (
 
 var lifeBytes = flag.Int64("life", 64<<20, "how many bytes of records TestLogOutlivesItsDisk writes")
 
-// smallDisk is the real storage with a budget: a folder may take so many bytes.
+// smallDisk wraps the real storage with a size limit for the directory.
 type smallDisk struct {
 	disk
 	dir    string
@@ -29,7 +29,7 @@ func (d *smallDisk) space(string) (free, total int64, err error) {
 	entries, err := os.ReadDir(d.dir)
 	free = d.budget
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil { // one that is gone takes nothing
+		if info, err := e.Info(); err == nil { // ignore files removed meanwhile
 			free -= info.Size()
 		}
 	}
@@ -43,9 +43,9 @@ func (d *smallDisk) create(ctx context.Context, path string, size int64) (segmen
 	return d.disk.create(ctx, path, size)
 }
 
-// TestLogOutlivesItsDisk writes many times what the disk holds: old records are packed and removed by rule, nobody waits for an
-// operator, and what is there verifies. The clock goes on by a second for each record, so that the rules do not depend on the speed of
-// the machine. `make longlog` does it with more.
+// TestLogOutlivesItsDisk writes many times the disk's capacity. Retention must compress and remove old records without
+// operator action, and the remaining log must verify. The clock advances one second per record so that the result does
+// not depend on host speed. `make longlog` runs a larger version.
 func TestLogOutlivesItsDisk(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -85,7 +85,7 @@ func TestLogOutlivesItsDisk(t *testing.T) {
 						return
 					}
 					refused.Add(1)
-					time.Sleep(time.Millisecond) // as a client that tries again
+					time.Sleep(time.Millisecond) // retry as a client would
 				}
 			}
 		})

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// linesOf returns what Log.Lines gives for a query, answer by answer.
+// linesOf returns all pages of Log.Lines for a query.
 func linesOf(t *testing.T, l *Log, q LinesQuery) string {
 	t.Helper()
 	var all strings.Builder
@@ -29,7 +29,7 @@ func linesOf(t *testing.T, l *Log, q LinesQuery) string {
 	}
 }
 
-// tenants writes a log of records of two tenants and of the appliance, an hour each.
+// tenants writes a log with hourly records from two tenants and the appliance.
 func tenants(t *testing.T, n int) (*Log, []string) {
 	t.Helper()
 	cfg := smallConfig(t)
@@ -64,7 +64,7 @@ func TestLinesAreThoseOfTheLog(t *testing.T) {
 	}
 }
 
-// TestLinesOfOthersAreWithheld: what somebody may not see has only number and hash.
+// Records that the caller cannot view are reduced to their sequence number and hash.
 func TestLinesOfOthersAreWithheld(t *testing.T) {
 	l, lines := tenants(t, 60)
 	for _, appliance := range []bool{false, true} {

@@ -20,12 +20,12 @@ import (
 // smallSegment is the size of segments in tests whose lines are short.
 const smallSegment = 16 << 10
 
-// smallConfig gives segments of 16 KiB with a reserve of 4 KiB.
+// smallConfig returns a config with 16 KiB segments and a 4 KiB reserve.
 func smallConfig(t *testing.T) Config {
 	return Config{Dir: t.TempDir(), Node: "node-1", SegmentBytes: smallSegment, minSegment: smallSegment}
 }
 
-// longConfig gives the smallest segments that take any line, with a reserve of a quarter.
+// longConfig returns a config with the smallest segments that fit any line, and a reserve of a quarter segment.
 func longConfig(t *testing.T) Config {
 	return Config{Dir: t.TempDir(), Node: "node-1", SegmentBytes: minSegmentBytes}
 }
@@ -70,7 +70,7 @@ func mustVerify(t *testing.T, dir string, records, last uint64) Report {
 	return r
 }
 
-// sample is a record as an encrypt call makes it: about 500 bytes in the log.
+// sample returns a typical encrypt record, about 500 bytes in the log.
 func sample() *Record {
 	return &Record{
 		Time: time.Date(2026, 11, 23, 12, 0, 0, 123456789, time.UTC), RequestID: "0123456789abcdef0123456789abcdef",
@@ -80,7 +80,7 @@ func sample() *Record {
 	}
 }
 
-// awaitSpare waits until the spare is made.
+// awaitSpare waits until the spare segment exists.
 func awaitSpare(l *Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,7 +110,7 @@ func TestRestartWithoutClose(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	mustAppend(t, l, 50)
-	// What a killed process leaves is what the files hold now.
+	// A copy of the files simulates a killed process.
 	copied := smallConfig(t)
 	if err := os.CopyFS(copied.Dir, os.DirFS(cfg.Dir)); err != nil {
 		t.Fatal(err)
@@ -180,7 +180,7 @@ func readAll(t *testing.T, dir string) (all []byte) {
 	return all
 }
 
-// Invariant 3: a record that was answered for outlives a power cut.
+// Invariant 3: an acknowledged record survives a power loss.
 func TestStrictAnswersOnlyAfterTheSync(t *testing.T) {
 	d := newFaultyStorage()
 	cfg := smallConfig(t)
@@ -237,7 +237,7 @@ func TestRelaxedSyncsWithin50ms(t *testing.T) {
 	})
 }
 
-// TestRelaxedSyncsUnderLoad: records that never cease are synced as soon as others.
+// Continuous appends do not delay syncs in relaxed mode.
 func TestRelaxedSyncsUnderLoad(t *testing.T) {
 	testenv.Slow(t)
 	for _, pause := range []time.Duration{50 * time.Microsecond, 900 * time.Microsecond, 3 * time.Millisecond} {

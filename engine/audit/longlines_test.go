@@ -30,7 +30,7 @@ func (r *countingReader) ReadAt(b []byte, off int64) (int, error) {
 	return r.ReaderAt.ReadAt(b, off)
 }
 
-// Lines of all lengths are read across the ends of windows. That a line may be long costs a log of short ones nothing.
+// Lines of any length are read across window boundaries, with no extra cost for a log of short lines.
 func TestLinesAcrossWindows(t *testing.T) {
 	testenv.Slow(t)
 	tests := []struct {
@@ -72,7 +72,7 @@ func TestLinesAcrossWindows(t *testing.T) {
 	}
 }
 
-// switchingReader shows other bytes from some read on, as a file does that is being written.
+// switchingReader returns different bytes after a given read, simulating a file that is being written.
 type switchingReader struct {
 	now, then []byte
 	reads, at int
@@ -85,7 +85,8 @@ func (r *switchingReader) ReadAt(b []byte, off int64) (int, error) {
 	return bytes.NewReader(r.now).ReadAt(b, off)
 }
 
-// A line that was being written while it was read, its end before its middle, is read again and is no finding.
+// A line that is read while partially written, with its end visible before its middle, is reread instead of reported as
+// damage.
 func TestLineThatIsBeingWritten(t *testing.T) {
 	testenv.Slow(t)
 	seg := buildOf(append(slices.Repeat([]*Record{sample()}, 200), longest(), sample())...)
@@ -104,7 +105,7 @@ func TestLineThatIsBeingWritten(t *testing.T) {
 		for _, share := range []int{1, 2, 3, 50} { // of the line, in sixtieths
 			now := bytes.Clone(seg.bytes)
 			from := seg.starts[line] + (ends[line]-seg.starts[line])*share/60
-			clear(now[from : from+7]) // no sector of a disk, so it would be damage
+			clear(now[from : from+7]) // not a whole sector, so it would count as damage
 			if _, found := walk(now, math.MaxInt); len(found) == 0 {
 				t.Errorf("line %d, hole at %d: no finding though it stays", line, from)
 			}
@@ -132,7 +133,7 @@ func TestEachFlippedBitOfABatchIsFound(t *testing.T) {
 	}
 }
 
-// A long line that was cut off anywhere is a torn tail.
+// A long line truncated at any point is a torn tail.
 func TestEachCutPointOfALongLineIsATornTail(t *testing.T) {
 	testenv.Slow(t)
 	for name, r := range map[string]*Record{"small batch": manyOf(20), "hostile": {Result: Denied, Items: hostileItems}, "longest": longest()} {
@@ -157,7 +158,7 @@ func TestEachCutPointOfALongLineIsATornTail(t *testing.T) {
 	}
 }
 
-// Sectors of a long line that did not reach the disk are a torn tail if its write was the last, and damage if not.
+// Lost sectors in a long line are a torn tail if it was the last write, and damage otherwise.
 func TestLostSectorsOfALongLine(t *testing.T) {
 	seg := buildGroups([]*Record{sample(), sample()}, []*Record{sample(), longestOf(60), manyOf(300), sample()}, []*Record{sample()})
 	last := buildGroups([]*Record{sample(), sample()}, []*Record{sample(), longestOf(60), manyOf(300), sample()})
@@ -220,7 +221,7 @@ func TestOpenCutsATornLongLine(t *testing.T) {
 	}
 }
 
-// The chain goes on from short lines to long ones and from segment to segment, and no line passes its segment's end.
+// The hash chain continues across short and long lines and across segments, and no line overruns its segment.
 func TestMixedLines(t *testing.T) {
 	for _, d := range []Durability{Strict, Relaxed} {
 		cfg := longConfig(t)
@@ -253,7 +254,7 @@ func TestMixedLines(t *testing.T) {
 				t.Errorf("%s has %d bytes", ref.name(), info.Size())
 			}
 		}
-		// What happened to one item of a batch cannot be changed unseen.
+		// Tampering with a single batch item is detected.
 		for _, change := range [][2]string{{"[32,262],[32,262]", "[32,262],[33,262]"}, {"[32,262],[32,262]", "[32,262]"}} {
 			changed := false
 			rewrite(t, refs[1], func(lines [][]byte) [][]byte {
@@ -273,7 +274,7 @@ func TestMixedLines(t *testing.T) {
 	}
 }
 
-// A write that fails inside a long line latches; what is left of the line is cut when the log is opened again.
+// A write failure inside a long line is latched, and the partial line is truncated when the log is reopened.
 func TestDiskFullInALongLine(t *testing.T) {
 	full := error(syscall.ENOSPC)
 	for _, durability := range []Durability{Strict, Relaxed} {
@@ -306,8 +307,8 @@ func TestDiskFullInALongLine(t *testing.T) {
 	}
 }
 
-// On a full disk no ordinary line, however long, takes anything from the reserve; a short one still goes where a long one
-// does not. An administrative one of any length fits into half a segment.
+// On a full disk, ordinary lines never use the reserve, and a short line can still fit where a long one does not. An
+// administrative line of any length fits in half a segment.
 func TestReserveIsKeptFromLongLines(t *testing.T) {
 	d := newFaultyStorage()
 	cfg := longConfig(t)
@@ -372,7 +373,7 @@ func TestReserveIsKeptFromLongLines(t *testing.T) {
 	mustVerify(t, cfg.Dir, accepted+6, accepted+6)
 }
 
-// Long lines wait in a bounded queue as short ones do.
+// The queue is bounded for long lines too.
 func TestQueueOfLongLinesIsBounded(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -42,7 +42,7 @@ func appendHours(t *testing.T, l *Log, n int) {
 	}
 }
 
-// workerAt returns a keeper of a log with a large disk, at a time that many days after the first record.
+// workerAt returns a retention worker with a large disk whose clock is the given number of days after the first record.
 func workerAt(t *testing.T, l *Log, key crypto.Signer, days int, change func(*RetentionConfig)) *RetentionWorker {
 	t.Helper()
 	c := RetentionConfig{
@@ -58,7 +58,8 @@ func workerAt(t *testing.T, l *Log, key crypto.Signer, days int, change func(*Re
 	return k
 }
 
-// verified returns the report of a log without findings in which no record is missing but those that were removed by rule.
+// verified verifies the log and returns the report. There must be no findings, and only retention may have removed
+// records.
 func verified(t *testing.T, dir string, last uint64) Report {
 	t.Helper()
 	r, err := Verify(dir)
@@ -81,7 +82,7 @@ func TestSegmentsAreCompressedAndRemovedByAge(t *testing.T) {
 	if removal == nil || r.Packed < 2 || r.Packed > r.Segments-4 {
 		t.Fatalf("got\n%s", r)
 	}
-	// Nothing of the last ten days is gone, and less than a segment of what is older is left.
+	// The last ten days are intact, and less than one segment of older records remains.
 	if limit := testStart.Add(10 * day); removal.From != testStart || !removal.To.Before(limit) || removal.To.Before(limit.Add(-3*day)) {
 		t.Errorf("removed %s to %s", removal.From, removal.To)
 	}
@@ -106,7 +107,7 @@ func printed(t *testing.T, dir string) string {
 	return b.String()
 }
 
-// A log without a time to keep stays whole, whatever its age.
+// A log with no retention period is never pruned.
 func TestZeroKeepsAll(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -117,7 +118,7 @@ func TestZeroKeepsAll(t *testing.T) {
 	}
 }
 
-// What somebody needs stays, and all behind it, until they need it no more.
+// A segment that is still needed is kept, along with all later ones, until it is released.
 func TestNeededSegmentsStay(t *testing.T) {
 	cfg := smallConfig(t)
 	l, key := mustOpen(t, cfg), newKey(t)
@@ -139,7 +140,7 @@ func TestNeededSegmentsStay(t *testing.T) {
 	}
 }
 
-// The room that a hold takes is foreseen: while it lasts nothing makes room.
+// The forecast accounts for a hold, which prevents space from being freed.
 func TestForecastCountsWhatIsNeeded(t *testing.T) {
 	l, key := mustOpen(t, smallConfig(t)), newKey(t)
 	appendHours(t, l, 20*24)
@@ -159,7 +160,7 @@ func TestForecastCountsWhatIsNeeded(t *testing.T) {
 	}
 }
 
-// A record is needed by its own time, also when a step of the clock put it among others.
+// A hold covers a record by its own timestamp, even if a clock jump put it out of order.
 func TestNeededRecordOutOfOrderStays(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -181,8 +182,8 @@ func TestNeededRecordOutOfOrderStays(t *testing.T) {
 
 var errCrash = errors.New("the process has ended")
 
-// The process ends before each step of packing and removing in turn. Nothing is lost, the log verifies as it was left, and the next
-// run does the rest.
+// TestCrashAtEachStep crashes before each step of compression and removal. No data is lost, the log still verifies, and
+// the next run finishes the work.
 func TestCrashAtEachStep(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -232,7 +233,7 @@ func TestCrashAtEachStep(t *testing.T) {
 	}
 }
 
-// retainedLog is a closed log of which some segments were removed by rule, some are packed and some are not.
+// retainedLog returns a closed log with removed, compressed, and uncompressed segments.
 func retainedLog(t *testing.T) (Config, []segmentRef) {
 	t.Helper()
 	cfg := smallConfig(t)
@@ -245,7 +246,7 @@ func retainedLog(t *testing.T) (Config, []segmentRef) {
 	return cfg, refs
 }
 
-// What somebody removes by hand is told by its name.
+// Verification names the segments that were deleted manually.
 func TestVerifyNamesWhatWasRemovedByHand(t *testing.T) {
 	cfg, refs := retainedLog(t)
 	n := len(refs)
@@ -268,7 +269,7 @@ func TestVerifyNamesWhatWasRemovedByHand(t *testing.T) {
 	}
 }
 
-// A log whose segments were all removed by hand goes on, and the gap stays visible.
+// A log whose segments were all deleted manually resumes, and the gap stays visible.
 func TestEmptiedLogResumesAfterGap(t *testing.T) {
 	cfg := smallConfig(t)
 	cfg.StatementCopy = filepath.Join(t.TempDir(), "copy")
@@ -292,7 +293,7 @@ func TestEmptiedLogResumesAfterGap(t *testing.T) {
 	}
 }
 
-// A flipped bit in a packed segment or a statement is found, or changes nothing that they say.
+// A bit flip in a compressed segment or a statement is either detected or has no effect on the content.
 func TestFlippedBitsOfCompressedSegmentsAndStatements(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -331,7 +332,7 @@ func lastOf(t *testing.T, dir string) uint64 {
 	return r.Last
 }
 
-// A segment that was changed is evidence: no rule removes it.
+// A modified segment is evidence, so retention does not remove it.
 func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	testenv.Slow(t)
 	cfg := smallConfig(t)
@@ -347,7 +348,7 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	if removed := k.statement.Removed; removed == nil || removed.Sequence != refs[1].first-1 {
 		t.Errorf("removed %+v", removed)
 	}
-	// Once it was moved away the rule goes on, and the last word says that something was missing.
+	// Once the segment is moved away, retention resumes and the retention statement records the gap.
 	check(t, os.Remove(refs[1].path+compressedSuffix))
 	k = workerAt(t, l, k.Key, 4000, nil)
 	check(t, k.runOnce(t.Context()))
@@ -357,7 +358,7 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	verified(t, cfg.Dir, l.Status().Sequence)
 }
 
-// A record that came late keeps its segment until it has expired itself, and no longer.
+// A late record keeps its segment only until that record expires.
 func TestLateRecordKeepsItsSegment(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -423,7 +424,7 @@ func TestFutureRecordsDoNotBlockRetention(t *testing.T) {
 	}
 }
 
-// On a full disk segments are packed before their time, and nothing that must be kept is removed.
+// On a full disk, segments are compressed early, but nothing within the retention period is removed.
 func TestFullDiskCompressesEarly(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -438,7 +439,7 @@ func TestFullDiskCompressesEarly(t *testing.T) {
 	}
 }
 
-// A keeper stops at once, also while it rests.
+// The retention worker stops immediately, even while it is sleeping.
 func TestRetentionWorkerStops(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)

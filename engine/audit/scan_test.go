@@ -12,14 +12,14 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// builtLog is a segment of node-1 made by hand, so that a test knows which records shared a sync.
+// builtLog is a hand-built segment of node-1, so that tests know which records shared a sync.
 type builtLog struct {
 	bytes  []byte
 	starts []int // offset of each line, header first
 	end    int   // of the last line
 }
 
-// build makes a first segment with groups of records: groupSizes[i] records share sync i.
+// build returns a first segment in which groupSizes[i] records share sync i.
 func build(groupSizes ...int) builtLog {
 	groups := make([][]*Record, len(groupSizes))
 	for i, n := range groupSizes {
@@ -28,7 +28,7 @@ func build(groupSizes ...int) builtLog {
 	return buildGroups(groups...)
 }
 
-// buildOf makes a first segment with records of which each had a sync of its own.
+// buildOf returns a first segment in which each record has its own sync.
 func buildOf(records ...*Record) builtLog {
 	return buildGroups(slices.Collect(slices.Chunk(records, 1))...)
 }
@@ -62,7 +62,7 @@ func scanned(t testing.TB, b []byte) (*scan, []Finding) {
 	return s, found
 }
 
-// Every bit of a closed log counts, in its last line and in the zeros behind it too.
+// Any bit flip in a closed log is detected, including in the last line and the trailing zeros.
 func TestEachFlippedBitIsFound(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -73,7 +73,7 @@ func TestEachFlippedBitIsFound(t *testing.T) {
 	for i := range seg.bytes {
 		for bit := range 8 {
 			if i > seg.end+2*sectorBytes && bit != i%8 {
-				continue // far in the zeros one bit a byte is enough
+				continue // one bit per byte is enough deep in the padding
 			}
 			seg.bytes[i] ^= 1 << bit
 			if _, found := scanned(t, seg.bytes); len(found) == 0 {
@@ -84,7 +84,7 @@ func TestEachFlippedBitIsFound(t *testing.T) {
 	}
 }
 
-// A write that was cut off anywhere is told from damage, and the log goes on.
+// A write truncated at any point is distinguished from damage, and the log resumes.
 func TestEachCutPointIsATornTail(t *testing.T) {
 	seg := build(1, 1, 3)
 	for cut := seg.starts[0]; cut <= seg.end; cut++ {
@@ -133,7 +133,7 @@ func TestOpenCutsATornTail(t *testing.T) {
 	}
 }
 
-// Sectors of the last write that did not reach the disk are a torn tail; the same hole in what was durable is not.
+// Lost sectors are a torn tail in the last write, but damage in data that was already durable.
 func TestLostSectors(t *testing.T) {
 	seg := build(6, 12)
 	firstOfLast := seg.starts[7]
@@ -168,7 +168,7 @@ func TestLostSectors(t *testing.T) {
 	}
 }
 
-// A line of the last write that is whole but wrong was changed: no cut-off write leaves that.
+// A complete but invalid line in the last write indicates tampering, because a torn write cannot produce one.
 func TestOpenRefusesWhatWasChanged(t *testing.T) {
 	seg := build(1, 1, 1)
 	for i, start := range seg.starts {
@@ -193,7 +193,7 @@ func TestOpenRefusesWhatWasChanged(t *testing.T) {
 	}
 }
 
-// A crash between the naming of a segment and its first write leaves it empty.
+// A crash between naming a segment and its first write leaves the segment empty.
 func TestOpenWithAnEmptyNewestSegment(t *testing.T) {
 	newLog := func(t *testing.T) (Config, uint64) {
 		cfg := smallConfig(t)
@@ -246,8 +246,8 @@ func TestOpenWithAnEmptyNewestSegment(t *testing.T) {
 	})
 }
 
-// FuzzScan: whatever a segment holds, walking it ends, and what is accepted without a finding is lines in order, then a
-// tail that is reported.
+// Scanning terminates on any input, and a segment accepted without findings consists of ordered lines and a reported
+// tail.
 func FuzzScan(f *testing.F) {
 	seg := build(2, 1)
 	torn := bytes.Clone(seg.bytes)

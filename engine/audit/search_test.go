@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// searchFixture writes a log of several segments, some of them packed, and returns its folder. Record n is one of hour n.
+// searchFixture writes a log of several segments, some compressed, and returns its directory. Record n is from hour n.
 func searchFixture(t *testing.T, n int) string {
 	t.Helper()
 	cfg := smallConfig(t)
@@ -44,7 +44,7 @@ func searchFixture(t *testing.T, n int) string {
 	return cfg.Dir
 }
 
-// sequences returns those of all records that a query finds, page by page.
+// sequences returns the sequence numbers from all result pages of a query.
 func sequences(t *testing.T, dir string, q Query) (all []uint64) {
 	t.Helper()
 	for {
@@ -62,7 +62,7 @@ func sequences(t *testing.T, dir string, q Query) (all []uint64) {
 	}
 }
 
-// want returns the numbers up to n that are wanted, the highest first.
+// want returns the numbers up to n that satisfy wanted, in descending order.
 func want(n uint64, wanted func(uint64) bool) (all []uint64) {
 	for i := n; i > 0; i-- {
 		if wanted(i) {
@@ -100,8 +100,8 @@ func TestSearch(t *testing.T) {
 	}
 }
 
-// TestSearchOfLongRecordsEndsSooner: batches of 300 KB do not fill the memory, and a search goes on behind them, also to the short records
-// between them.
+// Pages of 300 KB batch records are bounded in size, and the search resumes without skipping the short records between
+// them.
 func TestSearchOfLongRecordsEndsSooner(t *testing.T) {
 	testenv.Slow(t)
 	l := mustOpen(t, longConfig(t))
@@ -130,7 +130,7 @@ func TestSearchOfLongRecordsEndsSooner(t *testing.T) {
 			size += len(text)
 			all = append(all, e.Sequence)
 		}
-		if size > 3<<20 { // of the 4 MiB of a message
+		if size > 3<<20 { // the message limit is 4 MiB
 			t.Errorf("%d bytes at once", size)
 		}
 		if q.Before = found.Next; q.Before == 0 {
@@ -145,8 +145,7 @@ func TestSearchOfLongRecordsEndsSooner(t *testing.T) {
 	}
 }
 
-// TestSearchOfTheApplianceLeavesOutWhatTenantsLookFor: operators see what was done to the appliance in the name of another tenant, and
-// not what its people searched the log for.
+// Operators see appliance operations performed under another tenant, but not the searches of that tenant's users.
 func TestSearchOfTheApplianceLeavesOutWhatTenantsLookFor(t *testing.T) {
 	l := mustOpen(t, smallConfig(t))
 	for _, r := range []Record{
@@ -167,7 +166,7 @@ func TestSearchOfTheApplianceLeavesOutWhatTenantsLookFor(t *testing.T) {
 	}
 }
 
-// TestSearchEndsInTime says how far a search got that had no time for the whole log, and goes on from there.
+// TestSearchEndsInTime checks that a search that runs out of time reports its position and can resume from there.
 func TestSearchEndsInTime(t *testing.T) {
 	dir := searchFixture(t, 400)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -181,7 +180,7 @@ func TestSearchEndsInTime(t *testing.T) {
 	}
 }
 
-// slowContext has more than a second pass whenever somebody asks whether it has ended.
+// slowContext lets more than a second pass on each cancellation check.
 type slowContext struct{ context.Context }
 
 func (c slowContext) Err() error {
@@ -189,7 +188,7 @@ func (c slowContext) Err() error {
 	return c.Context.Err()
 }
 
-// TestSearchAnswersBeforeItsDeadline: whoever asked from another node has gone at the deadline, and would never see any part of a long log.
+// A search must return partial results before its deadline, or a remote caller would never see any part of a long log.
 func TestSearchAnswersBeforeItsDeadline(t *testing.T) {
 	dir := searchFixture(t, 400)
 	synctest.Test(t, func(t *testing.T) {
@@ -202,7 +201,7 @@ func TestSearchAnswersBeforeItsDeadline(t *testing.T) {
 	})
 }
 
-// TestSearchByHash finds a record only as it was written: not one that was changed, whatever it says about its hash.
+// TestSearchByHash checks that a search by hash does not match a modified record, whatever hash the record claims.
 func TestSearchByHash(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -230,13 +229,13 @@ func TestSearchByHash(t *testing.T) {
 	}
 }
 
-// TestSearchesWaitForTheirTurn: two run at once. The next waits, and learns in time that it had no turn.
+// Two searches run concurrently. A third waits, and fails before its deadline if it gets no slot.
 func TestSearchesWaitForTheirTurn(t *testing.T) {
 	l := mustOpen(t, smallConfig(t))
 	defer mustClose(t, l)
 	receipt := mustAppend(t, l, 1)
 	synctest.Test(t, func(t *testing.T) {
-		l.searches = make(chan struct{}, maxSearches) // of this bubble
+		l.searches = make(chan struct{}, maxSearches) // recreate inside the synctest bubble
 		for range maxSearches {
 			l.searches <- struct{}{}
 		}
@@ -249,7 +248,7 @@ func TestSearchesWaitForTheirTurn(t *testing.T) {
 			time.Sleep(time.Second)
 			<-l.searches
 		}()
-		for range 2 { // the first leaves its place to the second
+		for range 2 { // the first search releases its slot for the second
 			found, err := l.Search(t.Context(), Query{Limit: 1})
 			if err != nil || len(found.Records) != 1 || found.Records[0].Sequence != receipt.Sequence {
 				t.Errorf("%+v, %v", found, err)
@@ -258,7 +257,7 @@ func TestSearchesWaitForTheirTurn(t *testing.T) {
 	})
 }
 
-// TestSearchFindsWhatWasJustWritten has a relaxed log, whose writer puts records on the disk a moment after their Append.
+// TestSearchFindsWhatWasJustWritten uses relaxed durability, where records reach the disk shortly after Append returns.
 func TestSearchFindsWhatWasJustWritten(t *testing.T) {
 	cfg := smallConfig(t)
 	cfg.Durability = Relaxed

@@ -6,12 +6,12 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// emptyLog keeps nothing.
+// emptyLog discards records.
 type emptyLog struct{}
 
 func (emptyLog) Append(*audit.Record) (audit.Receipt, error) { return audit.Receipt{}, nil }
 
-// TestRecordsStayOnTheStack: the record of a use case is not moved to the heap by the call of an interface.
+// The interface call does not make an operation's audit record escape to the heap.
 func TestRecordsStayOnTheStack(t *testing.T) {
 	b := &Base{audit: emptyLog{}}
 	if n := testing.AllocsPerRun(100, func() {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestKeyedLock: a key has one turn at a time. The next waits for it, for a while; others do not.
+// Each key has one holder at a time. Other callers wait a limited time for that key, and different keys do not block.
 func TestKeyedLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const wait = 5 * time.Second

@@ -8,7 +8,8 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// TestDenialCounterIsBounded counts refusals of more addresses than are remembered: the rest share a row, and none is lost.
+// TestDenialCounterIsBounded checks that denials from more addresses than the counter tracks share one row, and none
+// are lost.
 func TestDenialCounterIsBounded(t *testing.T) {
 	c := &denialCounter{byKey: map[string]*denialCount{}}
 	now := time.Unix(1_700_000_000, 0)

@@ -12,7 +12,8 @@ const (
 	flood  = 1_000_000
 )
 
-// TestFlood makes up a million keys while one is held back: it stays held back, and memory stays bounded.
+// TestFlood sends a million distinct keys while one key is throttled. That key must stay throttled and memory must stay
+// bounded.
 func TestFlood(t *testing.T) {
 	keys := flood
 	if testing.Short() {
@@ -39,7 +40,7 @@ func TestFlood(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			before := inUse()
-			for tt.call("victim", start) { // until it is held back
+			for tt.call("victim", start) { // until it is throttled
 			}
 			passed := 0
 			for i := range keys {
@@ -50,7 +51,7 @@ func TestFlood(t *testing.T) {
 			if tt.call("victim", start) {
 				t.Error("the flood freed a key")
 			}
-			// Every place and the shared record of every shard may have passed a burst.
+			// Each entry and each shard's overflow record may have allowed one burst.
 			if most := (places + maxShards) * 2; passed > most {
 				t.Errorf("%d of the flood passed, at most %d should", passed, most)
 			}
@@ -74,7 +75,7 @@ func inUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestEvictsFullBucketsFirst fills two places, one of which is as good as new by the time a third key comes.
+// TestEvictsFullBucketsFirst fills a two-entry table. One bucket has refilled by the time a third key arrives.
 func TestEvictsFullBucketsFirst(t *testing.T) {
 	slow, fast := Rate{PerSecond: 0.01, Burst: 1}, Rate{PerSecond: 1, Burst: 1}
 	b := NewBuckets[string](2)
@@ -117,7 +118,7 @@ func TestSharedRecord(t *testing.T) {
 	}
 }
 
-// TestNewEntryInheritsOverflowRecord lets a key use up the shared record and then get a place of its own.
+// TestNewEntryInheritsOverflowRecord lets a key exhaust the overflow record before it gets its own entry.
 func TestNewEntryInheritsOverflowRecord(t *testing.T) {
 	t.Run("buckets", func(t *testing.T) {
 		b, slow := NewBuckets[string](1), Rate{PerSecond: 0.01, Burst: 3}
@@ -156,7 +157,7 @@ func TestNewEntryInheritsOverflowRecord(t *testing.T) {
 	})
 }
 
-// TestSuccessMakesEntryEvictable: who has succeeded is worth no place for a quarter of an hour.
+// A key that succeeded does not hold its entry for the full 15 minutes.
 func TestSuccessMakesEntryEvictable(t *testing.T) {
 	f := NewFailures[string](1)
 	now := fail(f, "k", 3, start)
@@ -181,7 +182,7 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestFailuresKeepEntry: the wait is over long before the failures are forgotten, and the place is kept till then.
+// An entry is kept until its failures expire, long after the backoff has ended.
 func TestFailuresKeepEntry(t *testing.T) {
 	f := NewFailures[string](1)
 	now := fail(f, "k", 7, start).Add(FailureTTL - time.Second)
@@ -195,7 +196,7 @@ func TestFailuresKeepEntry(t *testing.T) {
 	}
 }
 
-// len returns how many keys have a place.
+// len returns the number of keys with their own entry.
 func (t *table[K, V, P]) len() int {
 	n := 0
 	for i := range t.shards {
@@ -207,7 +208,7 @@ func (t *table[K, V, P]) len() int {
 	return n
 }
 
-// find returns the record that counts for a key without giving it a place: its own, the shared one, or nil.
+// find returns the key's own record, the overflow record, or nil, without allocating an entry.
 func (s *shard[K, V, P]) find(key K) *V {
 	if e, ok := s.entries[key]; ok {
 		return &e.value

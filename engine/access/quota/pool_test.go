@@ -36,7 +36,8 @@ func refused(t *testing.T, p *Pool, caller *Caller, n int64, kind fault.Kind, wo
 	}
 }
 
-// TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext has callers take as much as they get, one after the other.
+// TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext checks that capacity remains for the next caller even if
+// each earlier caller takes as much as it can.
 func TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext(t *testing.T) {
 	p := NewPool(Resource{Name: "places", Capacity: 1024, Shares: fairShares})
 	for i, least := range []int{512, 256, 128, 64} {
@@ -63,7 +64,7 @@ func TestApplicationsShareTheirCreatorsQuota(t *testing.T) {
 	take(t, p, app("another"), 80)
 }
 
-// TestOthersOfTheSameTenantFindRoom: what is free is of use to the applications of a tenant that is alone.
+// The applications of a sole tenant can use the free capacity.
 func TestOthersOfTheSameTenantFindRoom(t *testing.T) {
 	p := NewPool(Resource{Name: "places", Capacity: 1000, Shares: fairShares})
 	of := func(name string) *Caller { return &Caller{Subject: name, Creator: "admin", Tenant: "only"} }
@@ -80,7 +81,7 @@ func TestOthersOfTheSameTenantFindRoom(t *testing.T) {
 	take(t, p, &Caller{Subject: "foreign", Creator: "she", Tenant: "second"}, 50)
 }
 
-// TestIdleHoldsAreEvictedWithinTenant: not only the newcomer's own.
+// Eviction considers all idle holds in the tenant, not only those of the new caller.
 func TestIdleHoldsAreEvictedWithinTenant(t *testing.T) {
 	p := NewPool(Resource{Name: "places", Capacity: 1000, Shares: Shares{Tenant: 10}})
 	ended := 0
@@ -136,7 +137,7 @@ func TestHoldResize(t *testing.T) {
 	}
 }
 
-// TestEvictionOrder fills the places and has newcomers come.
+// TestEvictionOrder fills the pool and then adds new callers.
 func TestEvictionOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(Resource{Name: "places", Capacity: 5, Preemptive: true})
@@ -186,7 +187,7 @@ func TestTransferringHoldIsNotIdle(t *testing.T) {
 	})
 }
 
-// TestConcurrentHolds has the race detector look, and adds up.
+// TestConcurrentHolds checks the accounting under the race detector.
 func TestConcurrentHolds(t *testing.T) {
 	p := NewPool(Resource{Name: "places", Capacity: 50, Shares: fairShares, Preemptive: true})
 	var all sync.WaitGroup
@@ -212,7 +213,7 @@ func TestConcurrentHolds(t *testing.T) {
 	}
 }
 
-// TestAccountsAreBounded has a million networks come and go.
+// TestAccountsAreBounded cycles through a million networks.
 func TestAccountsAreBounded(t *testing.T) {
 	p := NewPool(Resource{Name: "places", Capacity: 10})
 	networks := 1_000_000

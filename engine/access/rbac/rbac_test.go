@@ -18,7 +18,7 @@ var update = flag.Bool("update", false, "write the golden file of the roles")
 // actions are all actions, and one that is not in the table.
 var actions = append(All(), "unknown")
 
-// TestRoles holds the table role x action: who may do what changes in the golden file, where a review sees it.
+// TestRoles pins the role/action matrix in a golden file so that permission changes show up in review.
 func TestRoles(t *testing.T) {
 	var b strings.Builder
 	for _, a := range slices.Compact(slices.Sorted(slices.Values(actions))) {
@@ -54,7 +54,7 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-// TestRoleAssignment: who may give a role, or take it away.
+// TestRoleAssignment checks which roles can assign and revoke each role.
 func TestRoleAssignment(t *testing.T) {
 	may := map[directory.Role][]directory.Role{
 		directory.Admin:    {directory.Viewer, directory.Developer},
@@ -84,7 +84,7 @@ func TestAppliance(t *testing.T) {
 	}
 }
 
-// TestApplicationNeeds writes out which grant each action asks for.
+// TestApplicationNeeds lists the grant that each action requires.
 func TestApplicationNeeds(t *testing.T) {
 	protect := []Action{Encrypt, EncryptStream, EncryptBatch, DataKey, DataKeyWrapped, MessageKey, Sign, MAC, KeyEncrypt}
 	process := []Action{Decrypt, DecryptStream, DecryptBatch, Decapsulate, Agree, KeyDecrypt}
@@ -183,7 +183,7 @@ func TestApplications(t *testing.T) {
 	}
 }
 
-// TestMayExempt: only administrators let an application get round a safeguard.
+// Only administrators can exempt an application from a safeguard.
 func TestMayExempt(t *testing.T) {
 	for _, r := range directory.Roles {
 		if got, want := MayExempt([]directory.Role{r}), r == directory.Admin || r == directory.Owner; got != want {
@@ -192,7 +192,7 @@ func TestMayExempt(t *testing.T) {
 	}
 }
 
-// TestEveryWriteIsClassified: whoever looks for what has changed finds a new action, unless it is one of those that they need not see.
+// Every write action appears in searches for changes unless it is explicitly excluded.
 func TestEveryWriteIsClassified(t *testing.T) {
 	others := map[Action]bool{"unknown": true}
 	for _, a := range slices.Concat(withTrait(signIn), []Action{

@@ -35,7 +35,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// cluster is some nodes whose notaries know each other.
+// cluster is a set of nodes whose notaries are connected to each other.
 type cluster struct {
 	t *testing.T
 
@@ -180,7 +180,7 @@ func TestNodesCosignEachOther(t *testing.T) {
 	}
 }
 
-// TestIdleNodeIsKnown: a node that has no record, and writes none, cosigns for the others as soon as the cluster takes its key.
+// A node with an empty log cosigns for the others as soon as the cluster accepts its key.
 func TestIdleNodeIsKnown(t *testing.T) {
 	c := newCluster(t, "a")
 	n := c.nodes["a"]
@@ -200,7 +200,7 @@ func TestIdleNodeIsKnown(t *testing.T) {
 	}
 }
 
-// TestRollbackIsDetected puts the disk of a node back to an older copy. Its first checkpoint after that is enough.
+// TestRollbackIsDetected rolls a node's disk back to an older copy. The next checkpoint reveals the rollback.
 func TestRollbackIsDetected(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	for _, n := range c.nodes {
@@ -238,7 +238,7 @@ func TestRollbackIsDetected(t *testing.T) {
 	}
 }
 
-// TestLogRestartsAfterGap: what the manual says brings a log that was put back to cosignatures again.
+// The documented procedure restores cosigning for a log that was rolled back.
 func TestLogRestartsAfterGap(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	for _, n := range c.nodes {
@@ -355,7 +355,7 @@ func TestProofWaitsForACheckpoint(t *testing.T) {
 	}
 }
 
-// outside is a witness that is not of the cluster, over HTTP. Its answers can be replaced.
+// outside is an external witness served over HTTP. Tests can override its responses.
 type outside struct {
 	Witness
 	dir      string
@@ -385,7 +385,7 @@ func newOutside(t *testing.T, keys func(origin string) []note.Verifier) *outside
 	return o
 }
 
-// TestOutsideWitnessHasToProveItsClaim: a refusal is anybody's word, and a checkpoint with the log's signature is not.
+// An external witness must back its rejection with a checkpoint that the log signed.
 func TestOutsideWitnessHasToProveItsClaim(t *testing.T) {
 	c := newCluster(t, "a")
 	n := c.nodes["a"]
@@ -441,7 +441,7 @@ func TestOutsideWitnessHasToProveItsClaim(t *testing.T) {
 	n.append(t, 20)
 	round("an old copy that has grown past what the witness knows", true)
 
-	// Whoever runs the witness has it begin anew with the log.
+	// The witness operator resets its state for this log.
 	kept, err := filepath.Glob(filepath.Join(o.dir, "*.checkpoint"))
 	check(t, err)
 	for _, file := range kept {
@@ -450,7 +450,7 @@ func TestOutsideWitnessHasToProveItsClaim(t *testing.T) {
 	round("cosigned again", false)
 }
 
-// TestIdleLogIsShownAgain, so that an old checkpoint that somebody shows to an outside witness is not taken for a rollback.
+// An idle log is resubmitted, so that an old checkpoint replayed to an external witness is not mistaken for a rollback.
 func TestIdleLogIsShownAgain(t *testing.T) {
 	c := newCluster(t, "a")
 	n := c.nodes["a"]
@@ -484,7 +484,7 @@ func TestIdleLogIsShownAgain(t *testing.T) {
 	}
 }
 
-// TestTooFewCosignatures: a node says for how long fewer than half of the nodes have cosigned its log.
+// A node reports how long its log has been cosigned by fewer than half of the nodes.
 func TestTooFewCosignatures(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	n := c.nodes["a"]
@@ -503,7 +503,7 @@ func TestTooFewCosignatures(t *testing.T) {
 	}
 }
 
-// unavailableHSM is a token that is taken away and put back.
+// unavailableHSM simulates an HSM outage and recovery.
 type unavailableHSM struct {
 	crypto.Signer
 
@@ -517,7 +517,7 @@ func (s *unavailableHSM) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) (
 	return s.Signer.Sign(r, digest, o)
 }
 
-// TestHSMUnavailable: a node without its token signs nothing, still cosigns for the others, and goes on with one checkpoint for all that it missed.
+// A node without its HSM signs no checkpoints but still cosigns for others. It catches up with a single checkpoint.
 func TestHSMUnavailable(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	a, b := c.nodes["a"], c.nodes["b"]

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// taken counts the records that a collector of a test has.
+// taken counts the records that a test collector has received.
 type taken struct {
 	t     *testing.T
 	mu    sync.Mutex
@@ -63,17 +63,17 @@ func (c *taken) all(last uint64) bool {
 	return true
 }
 
-// fault is what a collector does wrong with a record; none keeps it.
+// fault is a way in which a collector mishandles a record.
 type fault int
 
 const (
 	none   fault = iota
-	hang         // keeps it and never says so
+	hang         // stores the record but never acknowledges it
 	reset        // the connection breaks
-	lose         // ends the connection without the record
-	closes       // keeps it and ends the connection
-	refuse       // says no
-	babble       // says what is no answer
+	lose         // closes the connection without storing the record
+	closes       // stores the record and closes the connection
+	refuse       // rejects the record
+	babble       // sends a malformed response
 )
 
 var errClosed = errors.New("closed")
@@ -113,7 +113,7 @@ func listen(t testing.TB, serve func(c net.Conn) error) string {
 	return l.Addr().String()
 }
 
-// commit does what a fault says with a record, and returns what the collector answers.
+// commit handles a record according to f and returns the collector's response.
 func (c *taken) commit(conn net.Conn, f fault, line string) (response string, err error) {
 	if c.unwanted(line) {
 		if c.hangsUp {
@@ -137,7 +137,7 @@ func (c *taken) commit(conn net.Conn, f fault, line string) (response string, er
 	return "200 OK", nil
 }
 
-// relpServer speaks RELP. next says what is wrong with the next record.
+// relpServer runs a RELP collector. next returns the fault to inject for the next record.
 func relpServer(t *testing.T, c *taken, next func() fault) string {
 	return listen(t, func(conn net.Conn) error {
 		r := bufio.NewReader(conn)
@@ -183,7 +183,7 @@ func relpServer(t *testing.T, c *taken, next func() fault) string {
 	})
 }
 
-// syslogServer takes messages with their lengths.
+// syslogServer runs a collector for length-prefixed syslog messages.
 func syslogServer(t *testing.T, c *taken, next func() fault) string {
 	return listen(t, func(conn net.Conn) error {
 		return readSyslog(t, bufio.NewReader(conn), func(line string) error {
@@ -199,7 +199,7 @@ func syslogServer(t *testing.T, c *taken, next func() fault) string {
 	})
 }
 
-// readSyslog gives the record of each message to a function, until that fails or the connection ends.
+// readSyslog passes each message's record to took until took fails or the connection closes.
 func readSyslog(t *testing.T, r *bufio.Reader, took func(line string) error) error {
 	for {
 		length, err := r.ReadString(' ')
@@ -256,7 +256,7 @@ func httpServer(t *testing.T, c *taken, next func() fault) string {
 	return s.URL
 }
 
-// TestCollectorsFail has each kind of collector do wrong again and again. In the end it has every record.
+// TestCollectorsFail checks that every record is eventually delivered to each kind of collector despite repeated faults.
 func TestCollectorsFail(t *testing.T) {
 	testenv.Slow(t)
 	for kind, to := range map[string]func(c *taken, next func() fault) Target{
@@ -268,7 +268,7 @@ func TestCollectorsFail(t *testing.T) {
 	} {
 		for name, f := range map[string]fault{"hang": hang, "reset": reset, "lose": lose, "closes": closes, "refuse": refuse, "babble": babble} {
 			if kind == "syslog" && (f == hang || f == refuse || f == babble) {
-				continue // nobody would hear of it
+				continue // the sender cannot detect this fault
 			}
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				t.Parallel()
@@ -286,7 +286,7 @@ func TestCollectorsFail(t *testing.T) {
 				l := newLog(t)
 				appendRecords(t, l, 20)
 				config := config(l, t.TempDir(), to(c, next))
-				config.timeout = time.Second // a busy machine answers within it; if not, the record only comes again
+				config.timeout = time.Second // a timeout only causes a resend
 				s, _ := run(t, config)
 				last := appendRecords(t, l, 20)
 				for !c.all(last) || kind != "syslog" && s.Needs(last) { // whose records settle later
@@ -297,7 +297,8 @@ func TestCollectorsFail(t *testing.T) {
 	}
 }
 
-// TestRejectedRecordGetsPlaceholder has a collector that never takes one record. It gets all others, and the number and hash of that one.
+// TestRejectedRecordGetsPlaceholder checks that a record that the collector always rejects is replaced by its sequence
+// number and hash. All other records are delivered.
 func TestRejectedRecordGetsPlaceholder(t *testing.T) {
 	testenv.Slow(t)
 	for kind, to := range map[string]func(c *taken, next func() fault) Target{

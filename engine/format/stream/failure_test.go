@@ -11,7 +11,7 @@ import (
 	"testing/iotest"
 )
 
-// brokenWriter takes some bytes and then fails, or takes half and says nothing.
+// brokenWriter accepts some bytes and then fails, or makes a short write without an error.
 type brokenWriter struct {
 	left  int
 	err   error
@@ -74,7 +74,7 @@ func TestClosedWriter(t *testing.T) {
 	}
 }
 
-// TestHalfAnInput: an input that fails must not become a whole stream, even if the caller closes the writer.
+// A failed input does not produce a complete stream, even if the caller closes the writer.
 func TestHalfAnInput(t *testing.T) {
 	for _, cause := range []error{errors.New("connection lost"), io.ErrUnexpectedEOF, io.ErrClosedPipe} {
 		for _, size := range borders(small) {
@@ -94,7 +94,7 @@ func TestHalfAnInput(t *testing.T) {
 	}
 }
 
-// TestErrorsOfTheSource: an error of the input is never mistaken for the end of the stream, wherever it comes.
+// A source error at any position is never mistaken for the end of the stream.
 func TestErrorsOfTheSource(t *testing.T) {
 	want := pattern(300)
 	stream := sealed(t, small, want)
@@ -118,7 +118,7 @@ func TestErrorsOfTheSource(t *testing.T) {
 	}
 }
 
-// TestEOFOfOthers: an error that wraps io.EOF, such as that of a source which is a stream itself, is not the end.
+// An error that wraps io.EOF, such as one from a nested stream, is not treated as the end of input.
 func TestEOFOfOthers(t *testing.T) {
 	other := fmt.Errorf("disk: %w", io.EOF)
 	stream := sealed(t, small, pattern(300))
