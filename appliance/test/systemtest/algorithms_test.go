@@ -26,7 +26,7 @@ func keyNameOf(algorithm, protection string) string {
 	return protection + "-" + strings.ToLower(strings.ReplaceAll(algorithm, "+", "-"))
 }
 
-// newKey makes a key object in the context general.
+// newKey creates a named key in the context "general".
 func newKey(owner *caller, algorithm, protection string) string {
 	owner.d.t.Helper()
 	name := keyNameOf(algorithm, protection)
@@ -34,8 +34,8 @@ func newKey(owner *caller, algorithm, protection string) string {
 	return name
 }
 
-// TestInvariant06WhatWasMadeBeforeARestartServesAfterIt makes ciphertexts, streams, signatures, codes and secrets of every kind, ends the
-// node as a power cut would, and uses all of them after the next start.
+// TestInvariant06WhatWasMadeBeforeARestartServesAfterIt creates ciphertexts, streams, signatures, MACs and shared
+// secrets of every kind, kills the node, and checks that all of them still work after a restart.
 func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -112,7 +112,7 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 		use(app)
 	}
 	for _, k := range []struct{ algorithm, protection string }{{"X25519", "host"}, {"ECDH-P256", "hsm"}} {
-		// The key agrees with itself: after the start it must give the same.
+		// Run key agreement with the key's own public key. The result must be the same after the restart.
 		name := newKey(owner, k.algorithm, k.protection)
 		public := requestOK[wire.PublicKeyResponse](app, http.MethodGet, keysPath+"/"+name+"/public", nil).PublicKey
 		agree := wire.AgreeRequest{Key: name, PeerPublicKey: public}
@@ -125,7 +125,7 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 	}
 	data := requestOK[wire.DataKeyResponse](app, http.MethodPost, cryptoPath+"datakey", wire.DataKeyRequest{Context: "general"})
 	later(func(app *caller) { app.requireDecrypts("general", data.Ciphertext, string(data.Plaintext)) })
-	// What older versions made, of a context and of a key, too.
+	// Also cover data produced by older versions of a context key and of a named key.
 	for _, context := range []string{"default", "quantum-ready"} {
 		requestOK[wire.RotateResponse](owner, http.MethodPost, contextsPath+"/"+context+"/rotate", nil)
 	}
@@ -142,18 +142,19 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 	verifyAudit(t, dir)
 }
 
-// slowKeys are the algorithms whose keys take long to make. Of SLH-DSA and of each kind of RSA the smallest size is left.
+// slowKeys matches the algorithms with slow key generation. It excludes the smallest size of SLH-DSA and of each RSA
+// variant.
 var slowKeys = regexp.MustCompile(`^(SLH-DSA-.*(s|192f|256f)|RSA-.*-(3072|4096))$`)
 
-// fipsWalk is one way to name an algorithm to a route.
+// fipsWalk describes one way to pass an algorithm to a route.
 type fipsWalk struct {
 	path    string
-	classes []string // that the route takes; for the others it must answer with some other refusal, never with success
+	classes []string // algorithm classes that the route accepts; others must be rejected
 	body    func(algorithm string) any
 }
 
-// TestInvariant05FIPSRoutesTimesAlgorithms walks every route that takes an algorithm, with every algorithm of the table, on a
-// node in mode enabled; then every route that works with what was made in mode disabled.
+// TestInvariant05FIPSRoutesTimesAlgorithms calls every route that takes an algorithm with every known algorithm, on a
+// node with FIPS mode enabled. It then calls every route that uses objects created while FIPS mode was disabled.
 func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -225,12 +226,12 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 		}
 		for _, row := range rows {
 			if row.ApprovedAlgorithm == "yes" && path == keysPath && slowKeys.MatchString(row.Name) {
-				continue // their approval is that of the ones that are quick to make
+				continue // same approval status as the faster variants
 			}
 			takes := slices.Contains(w.classes, row.Class)
 			code, _, raw := w.who.do(http.MethodPost, path, w.body(row.Name))
 			for code == http.StatusServiceUnavailable && bytes.Contains(raw, []byte(`"retryable":true`)) {
-				code, _, raw = w.who.do(http.MethodPost, path, w.body(row.Name)) // on a busy machine an RSA pair can take longer than a request may
+				code, _, raw = w.who.do(http.MethodPost, path, w.body(row.Name)) // RSA key generation can time out on a busy host
 			}
 			walked++
 			var p wire.Problem
@@ -299,7 +300,7 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 	t.Logf("%d combinations of route and algorithm", walked)
 }
 
-// kdfRequest has lawful and approved parameters for any algorithm.
+// kdfRequest returns a request with valid, FIPS-approved parameters for the algorithm.
 func kdfRequest(algorithm string) any {
 	r := wire.KDFRequest{Algorithm: algorithm, Secret: make([]byte, 32), OutputBytes: 32}
 	switch {
@@ -315,7 +316,8 @@ func kdfRequest(algorithm string) any {
 	return r
 }
 
-// TestFIPSEnabledRefusesToStart: mode enabled needs the frozen module in its FIPS mode, and one word about the mode.
+// TestFIPSEnabledRefusesToStart checks that FIPS mode "enabled" requires the frozen module running in FIPS mode, and an
+// unambiguous mode setting.
 func TestFIPSEnabledRefusesToStart(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

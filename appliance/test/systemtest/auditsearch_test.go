@@ -15,7 +15,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestAuditSearch finds the record of a call by the receipt that its answer had, and shows each tenant its own.
+// TestAuditSearch finds an audit record by the receipt in the response, and checks that each tenant sees only its own
+// records.
 func TestAuditSearch(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
@@ -83,7 +84,8 @@ func TestAuditSearch(t *testing.T) {
 	}
 }
 
-// TestAuditLines reads a log over the API as it stands on the disk. Another tenant gets the hashes of what it may not see.
+// TestAuditLines checks that the API returns audit log lines exactly as stored on disk, and that another tenant gets
+// only the hashes of records that it may not read.
 func TestAuditLines(t *testing.T) {
 	testenv.Slow(t)
 	dir := filepath.Join(t.TempDir(), "D")
@@ -97,7 +99,7 @@ func TestAuditLines(t *testing.T) {
 	query := url.Values{"node": {logs[0].Node}, "last": {strconv.FormatUint(logs[0].Last, 10)}}
 	printed, err := exec.Command(binary, "audit", "print", filepath.Join(dir, "audit")).Output()
 	noError(t, err)
-	written := strings.SplitAfter(string(printed), "\n")[1:] // behind the header
+	written := strings.SplitAfter(string(printed), "\n")[1:] // skip the header
 	for name, c := range map[string]*caller{"owner": owner, "owner of another tenant": blue} {
 		status, _, body := c.do(http.MethodGet, "/api/v1/audit/lines?"+query.Encode(), nil)
 		lines := strings.SplitAfter(string(body), "\n")

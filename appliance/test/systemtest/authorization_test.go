@@ -23,22 +23,22 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// walker is somebody who walks all routes.
+// walker is a caller that exercises every route.
 type walker struct {
 	name   string
 	token  string
-	roles  []string // as x-roles names them; empty for nobody
+	roles  []string // as named in x-roles; empty for an anonymous caller
 	tenant string
-	// foreign are the path parameters of things of another tenant.
+	// foreign holds path parameters that identify another tenant's resources.
 	foreign map[string]string
 }
 
-// may reports whether an operation is for the walker, as the document says.
+// may reports whether the OpenAPI document allows the walker to call op.
 func (w *walker) may(op *apitest.Operation) bool {
 	return slices.ContainsFunc(op.Roles, func(r string) bool { return slices.Contains(w.roles, r) })
 }
 
-// missing are path parameters that name nothing.
+// missing holds path parameters that identify no resource.
 var missing = map[string]string{
 	"context": "zz-missing", "key": "zz-missing", "policy": "zz-missing", "import": "import_0000000000000000",
 	"application": "app_missing_0000000000000000", "user": "user_0000000000000000", "tenant": "tenant_0000000000000000",
@@ -49,10 +49,10 @@ var missing = map[string]string{
 	"hold": "zz-missing", "node": "node_0000000000000000", "sequence": "1", "hash": "0000000000000000000000000000000000000000000000000000000000000000",
 }
 
-// TestInvariant08RoutesTimesRolesTimesTenants calls every operation of the document as every role, every pair of roles, an
-// application and nobody, for things that do not exist and for things of another tenant. Who may call it at all is what the
-// document says, which a test holds equal to the policy's table; and what belongs to another tenant answers as what does not
-// exist.
+// TestInvariant08RoutesTimesRolesTimesTenants calls every API operation as each role, each pair of roles, an
+// application and an anonymous caller, both on nonexistent resources and on another tenant's. Access must match the
+// OpenAPI document, which another test compares with the policy table. Another tenant's resources must be
+// indistinguishable from nonexistent ones.
 func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
@@ -79,7 +79,7 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if op.ID == "seal" || op.ID == "upgradeNode" { // without a name it is the node of the walk
+		if op.ID == "seal" || op.ID == "upgradeNode" { // these default to the node under test
 			body = []byte(`{"node":"` + missing["member"] + `"}`)
 		}
 		for i := range walkers {
@@ -88,10 +88,10 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 				continue // it would stop the node: the planned-shutdown drill covers it
 			}
 			if op.ID == "logout" && w.may(&op) {
-				continue // it would end the walk: TestSessionsEnd is about it
+				continue // it would revoke the walker's session; see TestSessionsEnd
 			}
 			if op.ID == "createImport" && w.may(&op) && len(w.roles) > 1 {
-				continue // each makes an RSA pair, which takes a second: one role at a time is enough
+				continue // each call generates an RSA key pair, so test only single roles
 			}
 			combinations++
 			status, absent := call(t, client, d, w, op.Method, filled(op.Path, missing), body)
@@ -126,20 +126,20 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 	}
 }
 
-// narrowed are the operations that the table allows and a record can still refuse: the context of an application's grant, the
-// roles that a user may give, the contexts that he may grant.
+// narrowed reports whether an operation that the policy table allows may still be denied because of the caller's own
+// record: an application's grants, or the roles and contexts that a user may assign.
 func narrowed(op *apitest.Operation, w *walker) bool {
 	switch op.ID {
-	case "createUser", "createInvitation": // an administrator of the appliance alone gives no role of a tenant
+	case "createUser", "createInvitation": // an appliance operator alone cannot assign tenant roles
 		return !slices.Contains(w.roles, "admin") && !slices.Contains(w.roles, "owner")
-	case "registerApplication", "createApplication", "planAct": // only who may do an act is told what it would do
+	case "registerApplication", "createApplication", "planAct": // planning an operation requires permission to perform it
 		return true
 	default:
-		return slices.Contains(w.roles, "application") // it was granted no such context
+		return slices.Contains(w.roles, "application") // it has no grant for the context
 	}
 }
 
-// filled puts parameters into a path, and returns "" when one is not there.
+// filled substitutes parameters into a path. It returns "" if a parameter is missing.
 func filled(path string, with map[string]string) string {
 	whole := true
 	path = regexp.MustCompile(`\{(\w+)\}`).ReplaceAllStringFunc(path, func(p string) string {
@@ -155,7 +155,7 @@ func filled(path string, with map[string]string) string {
 
 var requestIDs = regexp.MustCompile(`"(request_id|instance)":"[^"]*"`)
 
-// call makes a request and returns its status, and its body without the request's id.
+// call sends a request and returns the status and the body with the request ID removed.
 func call(t *testing.T, client *http.Client, d *daemon, w *walker, method, path string, body []byte) (int, string) {
 	t.Helper()
 	if strings.HasPrefix(path, "/api/v1/key-usage") || strings.HasSuffix(path, "/public") {
@@ -183,10 +183,10 @@ func call(t *testing.T, client *http.Client, d *daemon, w *walker, method, path 
 	return answer.StatusCode, requestIDs.ReplaceAllString(string(text), "")
 }
 
-// candidates are texts of which some one fits each pattern of the document.
+// candidates contains at least one match for each pattern in the OpenAPI document.
 var candidates = []string{"walk-sample", "viewer", "AAAA", "2031-01-01T00:00:00Z", "BBBB-BBBB", "enforce"}
 
-// sample is the smallest value that a schema allows.
+// sample returns a minimal value that satisfies the schema.
 func sample(t *testing.T, name string, s *jsonschema.Schema) any {
 	t.Helper()
 	for s.Ref != nil {
@@ -239,8 +239,8 @@ func sample(t *testing.T, name string, s *jsonschema.Schema) any {
 	}
 }
 
-// createUsers makes users with every role and every pair of roles in the first tenant, and with the roles of a tenant in a
-// second one, an application in each, and nobody.
+// createUsers returns the walkers: a user for each role and pair of roles in the first tenant, users with tenant roles
+// in a second tenant, an application in each tenant, and an anonymous caller.
 func createUsers(t *testing.T, d *daemon) []walker {
 	t.Helper()
 	owner := d.as("owner.token")
@@ -274,7 +274,8 @@ func createUsers(t *testing.T, d *daemon) []walker {
 	return walkers
 }
 
-// acceptInvitation accepts an invitation and returns the session's token. Of strangers, an address may only so many a second.
+// acceptInvitation accepts an invitation and returns the session token. Unauthenticated requests are rate limited per
+// source address.
 func acceptInvitation(t *testing.T, d *daemon, code, name string) string {
 	t.Helper()
 	body := wire.AcceptInvitationRequest{Code: code, Name: name, Password: "correct horse battery"}
@@ -296,7 +297,7 @@ func tenantOf(c *caller) string {
 	return requestOK[wire.WhoAmIResponse](c, http.MethodGet, "/api/v1/session", nil).Tenant
 }
 
-// createResources makes one of everything in a tenant, and returns the path parameters that name it.
+// createResources creates one resource of each kind in a tenant and returns the path parameters that identify them.
 func createResources(t *testing.T, c *caller) map[string]string {
 	t.Helper()
 	name := "walk-" + tenantOf(c)

@@ -15,8 +15,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestFirstRunOnABadDisk sets a node up whose disk is full, read-only, or has a folder of another user. Each refusal says what to do, and then
-// the same command makes the node.
+// TestFirstRunOnABadDisk runs initial setup on a disk that is full, is read-only, or has a directory owned by another
+// user. Each error must state the fix, and the same command must succeed afterward.
 func TestFirstRunOnABadDisk(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

@@ -20,12 +20,12 @@ import (
 func segment(v any) string {
 	raw, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // maps of text and numbers
+		panic(err) // maps of strings and numbers always encode
 	}
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
-// parts returns header and claims of a token.
+// parts returns the header and claims of a JWT.
 func parts(t *testing.T, token string) (header, claims map[string]any) {
 	t.Helper()
 	pieces := strings.Split(token, ".")
@@ -102,7 +102,7 @@ func TestForgedTokens(t *testing.T) {
 	}
 }
 
-// TestBadRequests sends what a careless or hostile caller sends.
+// TestBadRequests checks the responses to malformed and hostile requests.
 func TestBadRequests(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -154,8 +154,8 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// TestInvariant09EveryEditedHeaderGetsOneAnswer flips one bit in each byte of a ciphertext frame, its header included, and compares
-// whole answers.
+// TestInvariant09EveryEditedHeaderGetsOneAnswer flips one bit in each byte of a ciphertext frame, including its header,
+// and checks that the error responses are identical.
 func TestInvariant09EveryEditedHeaderGetsOneAnswer(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -187,7 +187,8 @@ func TestInvariant09EveryEditedHeaderGetsOneAnswer(t *testing.T) {
 	d.stop()
 }
 
-// TestInvariant07NothingSecretIsWritten looks for payloads and tokens in the node's log and the audit log.
+// TestInvariant07NothingSecretIsWritten checks that neither the node's log nor the audit log contains payloads or
+// tokens.
 func TestInvariant07NothingSecretIsWritten(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

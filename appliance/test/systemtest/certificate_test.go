@@ -19,7 +19,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// testCA is the CA of a company: a root, and an intermediate that issues.
+// testCA is an external CA with a root and an issuing intermediate.
 type testCA struct {
 	t            *testing.T
 	key          *ecdsa.PrivateKey
@@ -60,7 +60,7 @@ func (ca *testCA) sign(c, by *x509.Certificate, key any) *x509.Certificate {
 	return signed
 }
 
-// issue answers a request, for its names of DNS only, with the intermediate behind the certificate.
+// issue signs a CSR for its DNS names only, and returns the certificate followed by the intermediate.
 func (ca *testCA) issue(request []byte, life time.Duration) []byte {
 	ca.t.Helper()
 	block, _ := pem.Decode(request)
@@ -80,7 +80,8 @@ func encodePEM(c *x509.Certificate) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 }
 
-// TestCompanyCertificate follows the five steps of docs/operate/tls.md, renews the certificate, and has a wrong one refused.
+// TestCompanyCertificate follows the five steps in docs/operate/tls.md, renews the certificate, and checks that an
+// invalid certificate is rejected.
 func TestCompanyCertificate(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -140,7 +141,8 @@ func TestCompanyCertificate(t *testing.T) {
 		return err == nil
 	})
 
-	// Who has both CAs trusts the node under every name; who has that of the cluster alone, under the others.
+	// A client that trusts both CAs can use every name. A client that trusts only the cluster CA can use the names that
+	// the external certificate does not cover.
 	follow([]string{strings.Replace(status, "company-ca.pem", "ca.pem", 1), "cryptoserve status"})
 	if out, err := types("cryptoserved doctor --config " + f.config); !strings.Contains(out, " is running version ") {
 		t.Errorf("doctor: %v\n%s", err, out)
@@ -149,7 +151,7 @@ func TestCompanyCertificate(t *testing.T) {
 		t.Errorf("the command line does not reach the node of this machine:\n%s", out)
 	}
 
-	// The next one, for the same request, ends soon.
+	// Issue a short-lived certificate for the same CSR.
 	f.write(file("node-1.pem"), string(ca.issue(request, 15*time.Minute)))
 	follow([]string{install})
 	waitFor(t, "certificate-ends", func() bool {

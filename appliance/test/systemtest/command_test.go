@@ -11,7 +11,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// run runs the daemon's program to its end and returns its output and exit code.
+// run runs cryptoserved until it exits and returns its output and exit code.
 func run(t *testing.T, args ...string) (output string, code int) {
 	t.Helper()
 	out, err := exec.Command(binary, args...).CombinedOutput()

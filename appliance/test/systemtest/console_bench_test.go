@@ -19,15 +19,15 @@ import (
 	"cryptoserve/cluster"
 )
 
-// shownPage is what one page of the console took.
+// shownPage is the load time and size of one console page.
 type shownPage struct {
 	path  string
-	took  time.Duration // the shortest of some tries, on which other work has little influence
+	took  time.Duration // the minimum of several attempts, to reduce noise
 	bytes int           // compressed
 }
 
-// BenchmarkConsole opens every page and the form of every act of a node with 10,000 contexts and 100,000 applications, and tells which took
-// longest and which is largest, with the files that it needs; and what a refresh of the first page costs in processor time.
+// BenchmarkConsole opens every page and operation form on a node with 10,000 contexts and 100,000 applications. It
+// reports the slowest page, the largest page including its assets, and the CPU time to refresh the overview page.
 func BenchmarkConsole(b *testing.B) {
 	dir := filepath.Join(b.TempDir(), "large")
 	dev(b, dir, "--audit", "relaxed").stop()
@@ -65,7 +65,7 @@ func BenchmarkConsole(b *testing.B) {
 	b.Logf("%d pages; the largest is %s", len(pages), largest.path)
 	b.ReportMetric(float64(largest.bytes+files)/1000, "largest-KB")
 
-	// What a page takes of a processor does not depend on what else the machine does.
+	// CPU time does not depend on other load on the host.
 	processor := func(path string, times int) float64 {
 		before := cpuTime(b, d.cmd.Process.Pid)
 		for range times {
@@ -84,7 +84,7 @@ func BenchmarkConsole(b *testing.B) {
 	b.ReportMetric(processor("/console/", 100), "refresh-processor-ms")
 }
 
-// openEvery follows the links of the console to one page of each kind.
+// openEvery follows the console's links and opens one page of each kind.
 func openEvery(b *testing.B, open func(string) string) []shownPage {
 	b.Helper()
 	const tries = 3
@@ -121,7 +121,7 @@ func openEvery(b *testing.B, open func(string) string) []shownPage {
 	return pages
 }
 
-// kindOf is the same for pages that differ only in the thing that they are about.
+// kindOf returns the same value for pages that differ only in the resource that they show.
 func kindOf(path string) string {
 	path, query, _ := strings.Cut(path, "?")
 	parts := strings.Split(path, "/")

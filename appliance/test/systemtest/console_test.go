@@ -21,7 +21,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// browser is somebody who looks at the console, without scripts.
+// browser is a console client without JavaScript.
 type browser struct {
 	t      *testing.T
 	d      *daemon
@@ -38,7 +38,7 @@ func browse(t *testing.T, d *daemon, token string) *browser {
 	}}
 }
 
-// open asks for a page, or sends a form to it.
+// open requests a page or submits a form to it.
 func (b *browser) open(path string, form url.Values, header ...string) (*http.Response, string) {
 	b.t.Helper()
 	method, body := http.MethodGet, io.Reader(http.NoBody)
@@ -76,7 +76,7 @@ var (
 	planField = regexp.MustCompile(`name="plan" value="([^"]*)"`)
 )
 
-// plan opens the page of an act and returns the form that it begins with.
+// plan opens the page of an operation and returns its initial form values.
 func (b *browser) plan(path string) url.Values {
 	b.t.Helper()
 	_, text := b.open(path, nil)
@@ -87,7 +87,7 @@ func (b *browser) plan(path string) url.Values {
 	return url.Values{"plan": {found[1]}}
 }
 
-// signIn sends the form until it is looked at: strangers may only so many a second.
+// signIn submits the login form, retrying while unauthenticated requests are rate limited.
 func (b *browser) signIn(form url.Values) (*http.Response, string) {
 	b.t.Helper()
 	for {
@@ -127,7 +127,7 @@ func TestConsoleLifeActs(t *testing.T) {
 			form[name] = value
 		}
 		resp, text := b.open(act, form)
-		if planned := planField.FindStringSubmatch(text); planned != nil && planned[1] != form.Get("plan") { // it says what it will do now
+		if planned := planField.FindStringSubmatch(text); planned != nil && planned[1] != form.Get("plan") { // the page shows an updated plan
 			form.Set("plan", planned[1])
 			resp, text = b.open(act, form)
 		}
@@ -139,8 +139,8 @@ func TestConsoleLifeActs(t *testing.T) {
 
 const hostile = `<script>alert(1)</script>'"&{{.}}=cmd()`
 
-// TestConsoleEveryPage follows every link of the console as each role. Nobody is led to a page that they may not see, and what others
-// typed is only ever text.
+// TestConsoleEveryPage follows every console link as each role. No link may lead to a page that the role cannot access,
+// and user input must always be escaped.
 func TestConsoleEveryPage(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
@@ -161,7 +161,7 @@ func TestConsoleEveryPage(t *testing.T) {
 		for len(queue) > 0 {
 			path := queue[0]
 			queue = queue[1:]
-			// Each page that is opened leaves audit records, and each of them has a page: a few are enough.
+			// Every page view creates audit records, and every record has its own page, so visit only a few.
 			kind, _, _ := strings.Cut(path, "?")
 			if seen[path] || strings.HasPrefix(kind, "/console/audit") && seen[kind] {
 				continue
@@ -193,7 +193,7 @@ func TestConsoleEveryPage(t *testing.T) {
 	}
 }
 
-// TestConsoleActs carries acts out as a person without scripts does.
+// TestConsoleActs performs operations through the console without JavaScript.
 func TestConsoleActs(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
@@ -220,7 +220,7 @@ func TestConsoleActs(t *testing.T) {
 	if resp, _ := b.open("/console/do/rotate-context/invoices", rotate); resp.StatusCode != http.StatusSeeOther || versions() != 2 {
 		t.Errorf("rotate: %s, %d versions", resp.Status, versions())
 	}
-	// What the page said is no longer so when the button is pressed.
+	// Make the displayed plan stale before the form is submitted.
 	postCreated[wire.IssuedApplication](d.as("owner.token"), "/api/v1/applications", wire.CreateApplicationRequest{
 		Name: "till", Grants: []wire.Grant{{Context: "invoices", Encrypt: true}},
 	})
@@ -228,7 +228,7 @@ func TestConsoleActs(t *testing.T) {
 		t.Errorf("a page that went stale rotated: %d versions", versions())
 	}
 
-	// A colleague changes what a form shows, before it is sent.
+	// Another user changes the resource before the form is submitted.
 	change := b.plan("/console/do/change-context/invoices")
 	change.Set("description", "what the colleague wrote")
 	if resp, _ := b.open("/console/do/change-context/invoices", change); resp.StatusCode != http.StatusSeeOther {
@@ -258,7 +258,7 @@ func TestConsoleActs(t *testing.T) {
 	}
 }
 
-// TestConsoleSignIn signs in and out, and is sent nowhere else by an address that somebody else made.
+// TestConsoleSignIn checks login and logout, and that a crafted URL cannot redirect the user to another site.
 func TestConsoleSignIn(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -297,7 +297,7 @@ func TestConsoleSignIn(t *testing.T) {
 	}
 }
 
-// TestConsoleCallsToCopy runs lines that the pages about the API give, as they stand there.
+// TestConsoleCallsToCopy runs the example commands from the console's API pages verbatim.
 func TestConsoleCallsToCopy(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")

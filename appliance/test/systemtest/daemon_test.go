@@ -28,7 +28,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// binary is the daemon, built once.
+// binary is the path of the daemon, which is built once for all tests.
 var binary string
 
 func TestMain(m *testing.M) {
@@ -57,21 +57,21 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// startTimeout is far above what a start takes: it ends a test that hangs.
+// startTimeout is much longer than startup takes. It only keeps a test from hanging.
 const startTimeout = 5 * time.Minute
 
-// daemon is a running process.
+// daemon is a running cryptoserved process.
 type daemon struct {
 	t      testing.TB
 	dir    string
 	url    string
 	cmd    *exec.Cmd
 	stderr *lockedBuffer
-	done   chan struct{} // closed when the process has ended
-	err    error         // of the process, once done
+	done   chan struct{} // closed when the process has exited
+	err    error         // the exit error; valid after done
 }
 
-// lockedBuffer collects what a process writes while a test reads it.
+// lockedBuffer collects process output and is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -89,19 +89,19 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-// launch starts the daemon and does not wait for it to be ready. Its standard output comes on the channel, line by line.
+// launch starts the daemon without waiting for it to be ready. The channel delivers its standard output line by line.
 func launch(t testing.TB, args ...string) (*daemon, <-chan string) {
 	t.Helper()
 	return launchAs(t, nil, args...)
 }
 
-// launchAs starts the daemon as another user, nil for that of the test.
+// launchAs is like launch but runs the daemon as user. A nil user means the current user.
 func launchAs(t testing.TB, user *syscall.Credential, args ...string) (*daemon, <-chan string) {
 	t.Helper()
 	return launchProgram(t, binary, user, args...)
 }
 
-// launchProgram starts another program than the one that was built.
+// launchProgram is like launchAs but runs the given executable.
 func launchProgram(t testing.TB, program string, user *syscall.Credential, args ...string) (*daemon, <-chan string) {
 	t.Helper()
 	d := &daemon{t: t, cmd: exec.Command(program, args...), stderr: &lockedBuffer{}, done: make(chan struct{})}
@@ -133,7 +133,7 @@ func launchProgram(t testing.TB, program string, user *syscall.Credential, args 
 	return d, lines
 }
 
-// start starts the daemon and waits until it says that it is ready.
+// start starts the daemon and waits until it is ready.
 func start(t testing.TB, dir string, args ...string) *daemon {
 	t.Helper()
 	return startAs(t, nil, dir, args...)
@@ -162,10 +162,11 @@ func dev(t testing.TB, dir string, more ...string) *daemon {
 	return start(t, dir, append([]string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, more...)...)
 }
 
-// nobody is a user without privilege. Whoever runs the tests as root has every privilege, and no file is closed to him.
+// nobody is the ID of an unprivileged user. It is needed because file permissions do not apply when the tests run as
+// root.
 const nobody = 65534
 
-// startUnprivileged runs the node of a dev directory as a user without privilege, with its config file.
+// startUnprivileged runs the node in a development directory from its configuration file, as an unprivileged user.
 func startUnprivileged(t *testing.T, dir string) *daemon {
 	t.Helper()
 	var user *syscall.Credential
@@ -202,7 +203,8 @@ func edit(t *testing.T, path, from, to string) {
 	}
 }
 
-// serve runs the node of a dev directory from a config file, changed by edits of the form "old", "new".
+// serve runs the node in a development directory from its configuration file, after applying edits given as old, new
+// pairs.
 func serve(t *testing.T, dir string, edits ...string) *daemon {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(dir, "config.yaml"))
@@ -222,7 +224,7 @@ func serve(t *testing.T, dir string, edits ...string) *daemon {
 	return start(t, dir, "serve", "--config", file)
 }
 
-// requireStartFails starts the daemon and wants it to end by itself with an error that contains each text.
+// requireStartFails checks that the daemon exits with an error that contains each of texts.
 func requireStartFails(t *testing.T, args []string, texts ...string) {
 	t.Helper()
 	requireStartFailsWith(t, 1, args, texts...)
@@ -255,7 +257,7 @@ func requireStartFailsWith(t *testing.T, code int, args []string, texts ...strin
 	}
 }
 
-// stop ends the daemon with SIGTERM and wants it to end well.
+// stop sends SIGTERM and checks that the daemon exits cleanly.
 func (d *daemon) stop() {
 	d.t.Helper()
 	if err := d.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -271,7 +273,7 @@ func (d *daemon) stop() {
 	}
 }
 
-// kill ends the daemon the way a power cut does, as far as a process goes.
+// kill sends SIGKILL to simulate a crash.
 func (d *daemon) kill() {
 	if err := d.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		d.t.Error(err)
@@ -288,7 +290,7 @@ func (d *daemon) file(name string) string {
 	return strings.TrimSpace(string(raw))
 }
 
-// memory returns a size in the status of the process in MiB: VmRSS is the memory that it holds now, VmHWM the most that it ever held.
+// memory returns a field of the process status in MiB: VmRSS for the current resident size, or VmHWM for the peak.
 func (d *daemon) memory(field string) float64 {
 	d.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.cmd.Process.Pid))
@@ -303,7 +305,7 @@ func (d *daemon) memory(field string) float64 {
 	return float64(kib) / 1024
 }
 
-// caller makes requests with one token. Every answer is checked against the API's document.
+// caller sends requests with one token and validates every response against the OpenAPI document.
 type caller struct {
 	d     *daemon
 	token string
@@ -335,7 +337,8 @@ func (d *daemon) with(token string) *caller {
 	return &caller{d: d, token: token, http: &http.Client{Transport: apitest.NewTransport(d.t, transport), Timeout: startTimeout}}
 }
 
-// do makes a request and returns status, headers and body. A body that is not a string or bytes goes out as JSON.
+// do sends a request and returns the status, headers and body. A body other than a string or byte slice is encoded as
+// JSON.
 func (c *caller) do(method, path string, body any) (int, http.Header, []byte) {
 	c.d.t.Helper()
 	status, header, answer, err := c.try(method, path, body)
@@ -349,7 +352,7 @@ func (c *caller) try(method, path string, body any) (int, http.Header, []byte, e
 	return c.tryAs("", method, path, body)
 }
 
-// tryAs makes a request with a media type; empty means none.
+// tryAs sends a request with the given media type, or with none if mediaType is empty.
 func (c *caller) tryAs(mediaType, method, path string, body any) (int, http.Header, []byte, error) {
 	var raw []byte
 	switch b := body.(type) {
@@ -411,7 +414,7 @@ func postCreated[T any](c *caller, path string, body any) T {
 	return out
 }
 
-// stream sends data of any size to a streaming route and returns the whole answer.
+// stream sends data of any size to a streaming route and returns the complete response.
 func (c *caller) stream(path string, data []byte) (int, []byte) {
 	c.d.t.Helper()
 	status, _, answer, err := c.tryAs("application/octet-stream", http.MethodPost, path, data)
@@ -421,7 +424,7 @@ func (c *caller) stream(path string, data []byte) (int, []byte) {
 	return status, answer
 }
 
-// requireProblem makes a request that must answer with a problem of this status and code, and returns the problem.
+// requireProblem sends a request that must fail with the given status and code, and returns the problem document.
 func (c *caller) requireProblem(status int, code, method, path string, body any) wire.Problem {
 	c.d.t.Helper()
 	got, header, raw := c.do(method, path, body)
@@ -454,7 +457,7 @@ func (c *caller) requireDecrypts(context string, ciphertext []byte, want string)
 	}
 }
 
-// verifyAudit runs the verifier over the audit log of a directory and wants no findings.
+// verifyAudit verifies the audit log in dir and fails the test on any finding.
 func verifyAudit(t *testing.T, dir string) {
 	t.Helper()
 	out, err := exec.Command(binary, "audit", "verify", filepath.Join(dir, "audit")).CombinedOutput()
@@ -463,14 +466,14 @@ func verifyAudit(t *testing.T, dir string) {
 	}
 }
 
-// copyTree copies the directory of a node and puts its new place into the config.
+// copyTree copies a node's data directory and updates the paths in the copied configuration.
 func copyTree(t *testing.T, from string) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		t.Fatal(err)
 	}
-	// CopyFS keeps no modes; what the daemon checks is put right.
+	// CopyFS does not preserve modes, so restore those that the daemon checks.
 	for _, name := range []string{"token.pin", "token.so-pin"} {
 		if err := os.Chmod(filepath.Join(to, name), 0o600); err != nil {
 			t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestDev is the first quarter of an hour with the product: start, encrypt, decrypt, refresh, rotate, restart.
-// It is the end-to-end encryption test of the short tier.
+// TestDev covers a new user's first steps: start, encrypt, decrypt, refresh, rotate and restart. It is the end-to-end
+// encryption test of the short tier.
 func TestDev(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
@@ -76,7 +76,8 @@ func TestDev(t *testing.T) {
 	verifyAudit(t, dir)
 }
 
-// TestDevKeepsTheConfig changes the config that the first run wrote. Later starts go on with it and leave it alone.
+// TestDevKeepsTheConfig edits the configuration written by initial setup, and checks that later starts use it without
+// modifying it.
 func TestDevKeepsTheConfig(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -106,7 +107,7 @@ func TestDevKeepsTheConfig(t *testing.T) {
 	edit(t, filepath.Join(moved, "config.yaml"), dir, moved)
 	dev(t, moved).stop()
 
-	// Without the identity the config may be all that tells what was here.
+	// If the identity file is lost, the configuration may be the only record of the node.
 	lost := t.TempDir()
 	if err := os.WriteFile(filepath.Join(lost, "config.yaml"), written, 0o600); err != nil {
 		t.Fatal(err)
@@ -124,7 +125,7 @@ func TestRefreshRotatesAndNoticesReuse(t *testing.T) {
 	frame := d.with(next.AccessToken).encrypt("default", "x")
 	third := requestOK[wire.RefreshResponse](anyone, http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: next.RefreshToken})
 	anyone.requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: first})
-	// The family is in two hands, so the newest token of it is worth nothing either.
+	// Reuse of a refresh token revokes its whole family, including the newest token.
 	anyone.requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: third.RefreshToken})
 	d.with(third.AccessToken).requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, decryptPath,
 		wire.DecryptRequest{Context: "default", Ciphertext: frame.Ciphertext})
@@ -134,7 +135,8 @@ func TestRefreshRotatesAndNoticesReuse(t *testing.T) {
 	}
 }
 
-// TestInterruptedInitialSetup ends the first run at whatever moment it has reached and wants the next start to finish it.
+// TestInterruptedInitialSetup kills the daemon at an arbitrary point during initial setup and checks that the next
+// start completes the setup.
 func TestInterruptedInitialSetup(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

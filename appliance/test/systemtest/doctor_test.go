@@ -8,7 +8,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestDoctor examines a machine whose node runs, and then does not.
+// TestDoctor runs the doctor command while the node is running and after it has stopped.
 func TestDoctor(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

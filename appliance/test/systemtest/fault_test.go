@@ -21,7 +21,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestHSMUnavailable takes the token directory away while the daemon runs, and gives it back.
+// TestHSMUnavailable removes the SoftHSM2 token directory while the daemon is running, and then restores it.
 func TestHSMUnavailable(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -62,7 +62,7 @@ func TestHSMUnavailable(t *testing.T) {
 			}
 			app.requireProblem(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, decryptPath,
 				wire.DecryptRequest{Context: "default", Ciphertext: frame.Ciphertext})
-			// A caller that connects now gets its answer over TLS, too, although the node's key is away.
+			// New TLS connections must succeed even though the node's key is unavailable.
 			d.as("app.token").requireProblem(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, encryptPath, in)
 			if status, _, _ := d.as("").do(http.MethodGet, "/health/ready", nil); status != http.StatusServiceUnavailable {
 				t.Errorf("ready answers %d", status)
@@ -80,8 +80,8 @@ func TestHSMUnavailable(t *testing.T) {
 	}
 }
 
-// stateOf asks on a connection of its own. The handshake that meets the loss of the token breaks, because its certificate was
-// chosen before; the ones after it get the standby.
+// stateOf fetches the node's state on a new connection. The handshake that first encounters the HSM failure fails,
+// because its certificate was already chosen. Later handshakes use the standby certificate.
 func stateOf(d *daemon) (s wire.State) {
 	if _, _, raw, err := d.as("").try(http.MethodGet, "/health/state", nil); err == nil {
 		if err := json.Unmarshal(raw, &s); err != nil {
@@ -98,7 +98,7 @@ func rename(t *testing.T, from, to string) {
 	}
 }
 
-// TestGraceServesCachedKeys takes the token away for less than the grace.
+// TestGraceServesCachedKeys makes the HSM unavailable for less than the grace period.
 func TestGraceServesCachedKeys(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -122,7 +122,7 @@ func TestGraceServesCachedKeys(t *testing.T) {
 	d.stop()
 }
 
-// TestCachedKeysServeAcrossHelperCrashes kills the process of the PKCS#11 module again and again while applications encrypt.
+// TestCachedKeysServeAcrossHelperCrashes repeatedly kills the PKCS#11 helper process while applications encrypt.
 func TestCachedKeysServeAcrossHelperCrashes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -150,7 +150,7 @@ func TestCachedKeysServeAcrossHelperCrashes(t *testing.T) {
 		})
 	}
 	for range 20 {
-		time.Sleep(300 * time.Millisecond) // a module that ends sooner is started less and less often
+		time.Sleep(300 * time.Millisecond) // a helper that exits sooner is restarted with backoff
 		module := childOf(t, d.cmd.Process.Pid)
 		if err := unix.Kill(module, unix.SIGKILL); err != nil {
 			t.Fatal(err)
@@ -170,7 +170,7 @@ func TestCachedKeysServeAcrossHelperCrashes(t *testing.T) {
 	d.stop()
 }
 
-// childOf returns the id of a process whose parent is this one, zero when there is none.
+// childOf returns the PID of a child of parent, or 0 if there is none.
 func childOf(t *testing.T, parent int) int {
 	t.Helper()
 	paths, err := filepath.Glob("/proc/[0-9]*/stat")
@@ -182,7 +182,7 @@ func childOf(t *testing.T, parent int) int {
 		var name, state string
 		raw, err := os.ReadFile(path)
 		if err != nil {
-			continue // it has ended meanwhile
+			continue // the process has exited
 		}
 		if _, err := fmt.Sscan(string(raw), &pid, &name, &state, &ppid); err == nil && ppid == parent && state != "Z" {
 			return pid
@@ -198,8 +198,8 @@ func chmod(t *testing.T, path string, mode os.FileMode) {
 	}
 }
 
-// TestRejectedPINRequiresOperatorAction puts a token with another PIN in the place of the one that the daemon uses. The node says what is the
-// matter and what to do; started again with the right token it serves.
+// TestRejectedPINRequiresOperatorAction replaces the daemon's PKCS#11 token with one that has a different PIN. The node
+// must report the problem and the fix, and serve again after a restart with the original token.
 func TestRejectedPINRequiresOperatorAction(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -225,8 +225,8 @@ func TestRejectedPINRequiresOperatorAction(t *testing.T) {
 	d.stop()
 }
 
-// TestInvariant01NoCoreDump looks at a running daemon from outside: it leaves no core file, and its memory belongs to root, so that
-// no other process of its user reads it.
+// TestInvariant01NoCoreDump checks that a running daemon has core dumps disabled and that its memory is accessible only
+// to root, so other processes of the same user cannot read it.
 func TestInvariant01NoCoreDump(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -290,8 +290,8 @@ func TestWrongPIN(t *testing.T) {
 	d.stop()
 }
 
-// TestInvariant02NothingReadableWithoutTheToken looks into every file of a node that has worked, and tries a copy of it without its
-// token and with another one. TestInvariant02NoFileHoldsAKey looks into a snapshot too.
+// TestInvariant02NothingReadableWithoutTheToken inspects every file of a used node, and tries to start a copy of the
+// node without its HSM and with a different one. TestInvariant02NoFileHoldsAKey also covers snapshots.
 func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -352,9 +352,8 @@ func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
 	requireStartFails(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "different master key")
 }
 
-// TestInvariant02FlippedBytesAreNamed flips single bytes all over the Raft files of a stopped node. Whatever the byte, the node must
-// not start as if nothing had happened with other data: it refuses and names what is damaged, or the byte was in unused space and
-// everything that was acknowledged is there.
+// TestInvariant02FlippedBytesAreNamed corrupts single bytes throughout the Raft files of a stopped node. The node must
+// either refuse to start and name the damaged item or, if the byte was unused, start with all acknowledged data intact.
 func TestInvariant02FlippedBytesAreNamed(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -408,7 +407,7 @@ func TestInvariant02FlippedBytesAreNamed(t *testing.T) {
 // corruptionPattern matches the damaged item in an error: a log entry, a database page, the database or a record.
 var corruptionPattern = regexp.MustCompile(`raft: (log entry \d+|page \d+ of raft\.db|raft\.db|Raft record \S+|the Raft log) is damaged: `)
 
-// usedBytes returns the places of bytes that are not zero: free pages of the log are mostly zeros.
+// usedBytes returns the offsets of nonzero bytes, because free pages of the Raft log are mostly zero.
 func usedBytes(raw []byte) []int {
 	var used []int
 	for i, b := range raw {
@@ -419,7 +418,7 @@ func usedBytes(raw []byte) []int {
 	return used
 }
 
-// mountSmall puts a file system of its own, of a size in bytes, under a folder of the directory, keeping what is in it.
+// mountSmall mounts a file system of the given size at path, preserving the directory's contents.
 func mountSmall(t *testing.T, path string, bytes int) {
 	t.Helper()
 	testenv.Require(t, testenv.CanMount())
@@ -441,7 +440,7 @@ func mountSmall(t *testing.T, path string, bytes int) {
 	}
 }
 
-// fillDisk takes all space that is left in a folder's file system and returns how to give it back.
+// fillDisk fills the file system that contains path and returns a function that frees the space.
 func fillDisk(t *testing.T, path string) (free func()) {
 	t.Helper()
 	name := filepath.Join(path, "filler")
@@ -465,8 +464,8 @@ func fillDisk(t *testing.T, path string) (free func()) {
 	}
 }
 
-// TestAuditDiskFull fills the disk of the audit folder. Operations go on in the segment that was written in advance and are refused
-// when it is full; nothing answered is without its record, and the node serves again when there is space.
+// TestAuditDiskFull fills the audit disk. Operations continue until the preallocated segment is full and are then
+// rejected. Every acknowledged request must have an audit record, and the node must recover when space is freed.
 func TestAuditDiskFull(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -483,7 +482,7 @@ func TestAuditDiskFull(t *testing.T) {
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport}
 	token := d.file("app.token")
-	// Most of the segment is for the long records of batches. The room that is too small for one more of them is for short ones.
+	// Fill most of the segment with large batch records, and the remainder with small records.
 	batches := 0
 	long := &longLog{daemon: d}
 	long.token.Store(token)
@@ -527,7 +526,7 @@ func TestAuditDiskFull(t *testing.T) {
 	}
 }
 
-// TestRaftDiskFull fills the disk of the Raft log. Changes are refused, encrypt and decrypt go on.
+// TestRaftDiskFull fills the Raft disk and checks that writes are rejected while encryption and decryption continue.
 func TestRaftDiskFull(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

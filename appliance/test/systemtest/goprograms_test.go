@@ -20,7 +20,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// localCluster is three nodes that tools/cluster.sh runs, and the home of a developer who has signed in to the first.
+// localCluster is a three-node cluster run by tools/cluster.sh, with the home directory of a developer who is logged in
+// to the first node.
 type localCluster struct {
 	t         *testing.T
 	dir, home string
@@ -39,7 +40,7 @@ func newLocalCluster(t *testing.T) *localCluster {
 	noError(t, err)
 	noError(t, run.Start())
 	t.Cleanup(func() {
-		_ = syscall.Kill(-run.Process.Pid, syscall.SIGTERM) // it may have ended
+		_ = syscall.Kill(-run.Process.Pid, syscall.SIGTERM) // it may have exited already
 		_ = run.Wait()                                      // likewise
 	})
 	up := false
@@ -49,7 +50,7 @@ func newLocalCluster(t *testing.T) *localCluster {
 	if !up {
 		t.Fatal("the cluster did not start")
 	}
-	go func() { _, _ = io.Copy(io.Discard, out) }() // what the script says later
+	go func() { _, _ = io.Copy(io.Discard, out) }() // discard the script's remaining output
 
 	ca, err := os.ReadFile(filepath.Join(c.dir, "1", "ca.pem"))
 	noError(t, err)
@@ -78,7 +79,7 @@ func (c *localCluster) runCLI(args ...string) {
 	}
 }
 
-// encryptsOn returns the node whose audit log has an encryption.
+// encryptsOn returns the node whose audit log records an encryption.
 func (c *localCluster) encryptsOn() int {
 	c.t.Helper()
 	for n := 1; n <= 3; n++ {
@@ -91,7 +92,7 @@ func (c *localCluster) encryptsOn() int {
 	return 0
 }
 
-// kill ends a node as a power cut does.
+// kill kills node n to simulate a crash.
 func (c *localCluster) kill(n int) {
 	c.t.Helper()
 	text, err := os.ReadFile(filepath.Join(c.dir, strconv.Itoa(n)+".pid"))
@@ -101,7 +102,8 @@ func (c *localCluster) kill(n int) {
 	noError(c.t, syscall.Kill(pid, syscall.SIGKILL))
 }
 
-// TestGoPrograms runs the programs of docs/develop/go-sdk.md on a cluster: the first one registers itself, loses its token and then its node.
+// TestGoPrograms runs the example programs in docs/develop/go-sdk.md against a cluster. The first one registers itself
+// and then loses its token and its node.
 func TestGoPrograms(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -138,7 +140,7 @@ func TestGoPrograms(t *testing.T) {
 	first := seal("first")
 	node := c.encryptsOn()
 
-	app, err := sdk.Open(ctx, sdk.Config{Name: "shop"}) // shares the tokens of the program
+	app, err := sdk.Open(ctx, sdk.Config{Name: "shop"}) // shares the example program's tokens
 	noError(t, err)
 	opens := func(ciphertext, want string) {
 		t.Helper()
@@ -182,14 +184,14 @@ func buildProgram(t *testing.T, source string) string {
 	file, program := filepath.Join(dir, "main.go"), filepath.Join(dir, "program")
 	noError(t, os.WriteFile(file, []byte(source), 0o600))
 	build := exec.Command("go", "build", "-trimpath", "-o", program, file)
-	build.Env = append(os.Environ(), "GOFIPS140=v1.0.0") // as the command line has it: nothing is compiled again
+	build.Env = append(os.Environ(), "GOFIPS140=v1.0.0") // matches the CLI build, to reuse the build cache
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s\n%s", err, out, source)
 	}
 	return program
 }
 
-// runParts runs the other programs of the page as one, and compares what they print with what stands behind each Println.
+// runParts runs the remaining examples as one program and compares the output with the comment after each Println.
 func runParts(t *testing.T, parts []string) {
 	t.Helper()
 	source := `package main

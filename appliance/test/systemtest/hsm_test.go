@@ -19,8 +19,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// writeTokenConfig writes a config file that says no more than which token there is. It also sets SOFTHSM2_CONF
-// for the daemons of the test, as an operator with a SoftHSM2 token of their own does.
+// writeTokenConfig writes a configuration file that specifies only the PKCS#11 token. It also sets SOFTHSM2_CONF for
+// the test's daemons, as an operator with their own SoftHSM2 token would.
 func writeTokenConfig(t *testing.T, c hsm.Config) string {
 	t.Helper()
 	softhsmtest.Setenv(t, c.Env)
@@ -34,7 +34,7 @@ func writeTokenConfig(t *testing.T, c hsm.Config) string {
 	return file
 }
 
-// TestDevOnOtherHSMs makes a node with a token of somebody's own: one that can wrap keys, and one that cannot.
+// TestDevOnOtherHSMs creates nodes on operator-supplied HSMs, one that can wrap keys and one that cannot.
 func TestDevOnOtherHSMs(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -68,7 +68,7 @@ func TestDevOnOtherHSMs(t *testing.T) {
 	}
 }
 
-// TestProbeExitCodes has scripts learn the verdict on a token without reading it.
+// TestProbeExitCodes checks that scripts can get the result of an HSM probe from the exit code alone.
 func TestProbeExitCodes(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

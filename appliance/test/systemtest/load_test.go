@@ -25,7 +25,7 @@ type acknowledged struct {
 	requestID  string
 }
 
-// load encrypts from several connections until stop is closed or the daemon goes away.
+// load encrypts over several connections until stop is closed or the daemon exits.
 type load struct {
 	mu           sync.Mutex
 	acknowledged []acknowledged
@@ -52,7 +52,7 @@ func encryptOnce(client *http.Client, url, token, plaintext string, trace *httpt
 	if trace != nil {
 		r = r.WithContext(httptrace.WithClientTrace(r.Context(), trace))
 	}
-	r.GetBody = nil // no silent repetition
+	r.GetBody = nil // prevent automatic retries
 	r.Header.Set("Authorization", "Bearer "+token)
 	answer, err := client.Do(r)
 	if err != nil {
@@ -69,9 +69,9 @@ func encryptOnce(client *http.Client, url, token, plaintext string, trace *httpt
 	return acknowledged{plaintext, out.Ciphertext, answer.Header.Get("X-Request-ID")}, nil
 }
 
-// TestInvariant03And06KillUnderLoad kills the daemon with SIGKILL while eight connections encrypt and the owner rotates, starts
-// it again and wants everything that was acknowledged: each ciphertext opens, each request has its audit record, the chain
-// holds, and each rotation that was answered is there.
+// TestInvariant03And06KillUnderLoad sends SIGKILL while eight connections encrypt and the owner rotates keys. After a
+// restart, every acknowledged ciphertext must decrypt, every acknowledged request must have an audit record, the audit
+// chain must verify, and every acknowledged rotation must be present.
 func TestInvariant03And06KillUnderLoad(t *testing.T) {
 	testenv.Slow(t)
 	dir := filepath.Join(testenv.DiskDir(t), "D")
@@ -150,8 +150,8 @@ func auditText(t *testing.T, dir string) string {
 	return all.String()
 }
 
-// TestStopLosesNoRequest sends SIGTERM under load. A request that went out on a connection must be answered; a connection
-// that could not be made, or no handshake on it, is no request.
+// TestStopLosesNoRequest sends SIGTERM under load and checks that every request that was sent gets a response. Failed
+// connections and handshakes do not count as requests.
 func TestStopLosesNoRequest(t *testing.T) {
 	testenv.Slow(t)
 	dir := filepath.Join(testenv.DiskDir(t), "D")
