@@ -102,7 +102,7 @@ func TestSharesThatDoNotOpenTheKey(t *testing.T) {
 	}
 }
 
-// TestMistypedGroupsAreNamed makes every error that people make with numbers, at every place.
+// TestMistypedGroupsAreNamed tries each common transcription error at every position.
 func TestMistypedGroupsAreNamed(t *testing.T) {
 	digits := threeOfFive().shares[1].Digits()
 	words := strings.Fields(digits)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// pem is put together so that no scanner takes this file for a leak.
+// pem assembles a PEM block at run time so that secret scanners do not flag this file.
 func pem(kind string) string {
 	return "-----BEGIN " + kind + "-----\nMC4CAQAwBQYDK2VwBCIEIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f\n-----END " + kind + "-----"
 }
@@ -50,7 +50,7 @@ func TestSecretsAreWithheld(t *testing.T) {
 	}
 }
 
-// TestNamesStay: whoever reads a log must find what people called things.
+// User-chosen names are not redacted, so that logs stay useful.
 func TestNamesStay(t *testing.T) {
 	for _, name := range []string{
 		"", "x", "default", "user-pii", "session-tokens", "cs_archive", "cs-session-keys", "password-reset", "private-key-backup", "eyJournal",
@@ -67,7 +67,7 @@ func TestNamesStay(t *testing.T) {
 	}
 }
 
-// TestRandomTextIsWithheld: any 32 random bytes in base64, which is what most tokens are.
+// The typical token, 32 random bytes in base64, is redacted.
 func TestRandomTextIsWithheld(t *testing.T) {
 	missed := 0
 	for range 1000 {

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestReturn: what is put back can be taken again, and no more than the burst.
+// Returned tokens can be taken again, up to the burst.
 func TestReturn(t *testing.T) {
 	b, r := NewBuckets[string](10), Rate{PerSecond: 1, Burst: 3}
 	b.Return("k", 2, start) // nothing was taken
@@ -91,7 +91,7 @@ func TestUnlimitedLeavesNoTrace(t *testing.T) {
 	}
 }
 
-// TestBucketsBound compares with the definition: between any two calls that passed.
+// TestBucketsBound checks the rate bound between every pair of allowed calls.
 func TestBucketsBound(t *testing.T) {
 	type passed struct {
 		at time.Time
@@ -137,7 +137,8 @@ func TestBucketsBound(t *testing.T) {
 	})
 }
 
-// TestBucketsJumps lets the clock jump: what passes is bounded by the forward steps, and waiting helps in the end.
+// TestBucketsJumps checks that with clock jumps, the allowed calls are bounded by the forward steps, and waiting
+// eventually succeeds.
 func TestBucketsJumps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Rate{PerSecond: 1, Burst: 3}

@@ -86,8 +86,8 @@ func TestUsed(t *testing.T) {
 	used("k", start.Add(90*time.Minute), 0, 0)
 }
 
-// TestBudgetBound compares with a list of all spends: no window holds more than the allowance, and what a window that is a
-// sixteenth longer has room for is not refused.
+// TestBudgetBound compares the budget with a list of all spends. No window exceeds the allowance, and a spend that fits
+// in a window one sixteenth longer is never rejected.
 func TestBudgetBound(t *testing.T) {
 	type spent struct {
 		at             time.Time
@@ -176,7 +176,7 @@ func TestBudgetChanges(t *testing.T) {
 	})
 }
 
-// TestManySpendsAreMerged lets the window grow so that nothing ever leaves it: all stays counted, in few groups.
+// TestManySpendsAreMerged grows the window so that no spend expires. All spends must stay counted, in few groups.
 func TestManySpendsAreMerged(t *testing.T) {
 	b, window, groups := NewBudget[string](1), windowSlices*time.Second, 0
 	for i := range int64(2000) {
@@ -227,7 +227,7 @@ func TestAllowanceValidate(t *testing.T) {
 	}
 }
 
-// TestCharge: what was spent elsewhere counts as if it had been spent here, also above the allowance.
+// Usage from other nodes counts like local usage, even above the allowance.
 func TestCharge(t *testing.T) {
 	b, a := NewBudget[string](10), Allowance{Records: 10, Bytes: 1000, Window: time.Hour}
 	b.Charge("k", time.Hour, 6, 100, start)

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// bombs are rules that would take more time or memory than any rule should, each refused when it is compiled.
+// bombs are rules that would use excessive time or memory. Each must be rejected at compile time.
 var bombs = []string{
 	// Deep and long texts.
 	strings.Repeat("(", 2000),
@@ -61,7 +61,7 @@ func TestBombs(t *testing.T) {
 	}
 }
 
-// TestBombReasons holds some of them to the bound that is meant for them, so that no other one hides its loss.
+// TestBombReasons checks that selected bombs hit their intended limit, so that another limit cannot mask its removal.
 func TestBombReasons(t *testing.T) {
 	tests := []struct{ text, detail string }{
 		{strings.Repeat("(", 50) + "true" + strings.Repeat(")", 50), "recursion limit exceeded: 40"},
@@ -86,7 +86,8 @@ func TestBombReasons(t *testing.T) {
 	}
 }
 
-// TestCostAtRunTime evaluates rules that are cheap with inputs of the sizes that Compile estimates with, and not with these.
+// TestCostAtRunTime evaluates rules that are cheap at the input sizes that Compile assumes but expensive with larger
+// inputs.
 func TestCostAtRunTime(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -117,7 +118,7 @@ func TestCostAtRunTime(t *testing.T) {
 	}
 }
 
-// TestCostOfPattern: a short pattern on a long text costs what the text is long, and not what the pattern is.
+// The cost of matching a short pattern against a long string depends on the length of the string.
 func TestCostOfPattern(t *testing.T) {
 	for size, costly := range map[int]bool{CostLimit - 100: false, CostLimit: true} {
 		in := &Input{Context: Context{Name: strings.Repeat("a", size)}}

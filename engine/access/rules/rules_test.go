@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// sample has a value of its own in each field.
+// sample returns an input with a distinct value in each field.
 func sample() *Input {
 	return &Input{
 		Algorithm: Algorithm{
@@ -38,7 +38,7 @@ func compiled(t testing.TB, text string) *Rule {
 	return r
 }
 
-// TestVariables reads each variable, and asks that the table below misses none.
+// TestVariables reads each variable and checks that the table covers all of them.
 func TestVariables(t *testing.T) {
 	tests := map[string]string{
 		"algorithm.name":                    "== 'AES-256-GCM'",
@@ -182,7 +182,7 @@ func TestCompileErrors(t *testing.T) {
 	}
 }
 
-// TestDetailIsPlain asks that a refusal is one short printable line, whatever the text was.
+// TestDetailIsPlain checks that an error detail is one short printable line for any input.
 func TestDetailIsPlain(t *testing.T) {
 	for _, text := range []string{strings.Repeat("\x00", 200), strings.Repeat("x", 3000) + " == 1", "\u202e\x1b[31m", "a.\r\nb("} {
 		_, err := Compile(text)
@@ -217,7 +217,7 @@ func TestEvalErrors(t *testing.T) {
 	}
 }
 
-// TestCompilePanicIsRecovered: a panic of the library refuses the rule and passes on nothing that was made.
+// A panic in the library rejects the rule and returns no partial result.
 func TestCompilePanicIsRecovered(t *testing.T) {
 	r, err := recoverCompile(func() (*Rule, error) { panic("unhandled") })
 	if r != nil || !errors.Is(err, fault.Malformed) {
@@ -225,7 +225,7 @@ func TestCompilePanicIsRecovered(t *testing.T) {
 	}
 }
 
-// TestConcurrentUse has goroutines compile and evaluate at once, each with an input of its own; -race watches.
+// TestConcurrentUse compiles and evaluates concurrently for the race detector.
 func TestConcurrentUse(t *testing.T) {
 	shared := compiled(t, "context.frameworks.exists(f, f == identity.name) && {1: 4, 2: 5}[algorithm.key_bits % 2 + 1] > 3 && "+
 		"identity.name.matches('^F[0-9]$')")
@@ -250,7 +250,8 @@ func TestConcurrentUse(t *testing.T) {
 	wg.Wait()
 }
 
-// FuzzCompile compiles any text and evaluates what compiles: no panic, one of two kinds of error, and the same answer twice.
+// FuzzCompile checks that compiling and evaluating any text never panics, returns only the two expected kinds of error,
+// and is deterministic.
 func FuzzCompile(f *testing.F) {
 	for _, d := range Defaults() {
 		f.Add(d.Expression)

@@ -47,8 +47,8 @@ func TestBodies(t *testing.T) {
 	}
 }
 
-// TestOtherDocumentsHaveOtherIDs: the record itself may still come behind a stand-in, or may have come before somebody changed it. Neither must be
-// taken for there.
+// A placeholder or a modified record gets a different document ID than the original, so that the collector does not
+// drop either as a duplicate.
 func TestOtherDocumentsHaveOtherIDs(t *testing.T) {
 	line := []byte(sampleLines(t)[0])
 	ids := map[string]bool{}
@@ -102,8 +102,8 @@ func TestResponses(t *testing.T) {
 	}
 }
 
-// TestBulkWithFailedItems has a collector that speaks as Elasticsearch does: it answers 200, compressed, and inside of that refuses one record for
-// good, is busy now and then, and says which documents it has already. In the end it has each record once.
+// TestBulkWithFailedItems simulates Elasticsearch, whose compressed 200 responses report permanent rejections,
+// temporary overload, and duplicates per item. Each record must be stored once.
 func TestBulkWithFailedItems(t *testing.T) {
 	testenv.Slow(t)
 	var mu sync.Mutex
@@ -155,8 +155,8 @@ func TestBulkWithFailedItems(t *testing.T) {
 	}
 }
 
-// TestTokenExpires has a collector that redirects, and then takes another token than the one that the node has. Nobody else gets the token, and
-// everything arrives once the file has the new one.
+// TestTokenExpires uses a collector that redirects and then requires a new token. The token must not leak to the
+// redirect target, and delivery resumes once the token file is updated.
 func TestTokenExpires(t *testing.T) {
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the records went where a redirection led") }))
 	defer elsewhere.Close()

@@ -37,7 +37,8 @@ func FuzzCursor(f *testing.F) {
 	})
 }
 
-// fileSink sends to a file. Its function runs a sink until the file has the last record, and returns the text.
+// fileSink returns the config of a file sink and a function that runs the sink to the last record and returns the
+// file's contents.
 func fileSink(t *testing.T, l *audit.Log) (Config, func() string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "audit.ndjson")
@@ -55,7 +56,8 @@ func fileSink(t *testing.T, l *audit.Log) (Config, func() string) {
 	}
 }
 
-// TestRestartResumes has a sink go on behind the last record that its collector took, and begin anew when that is not known.
+// TestRestartResumes checks that a restarted sink resumes after the last acknowledged record, or starts over if that is
+// unknown.
 func TestRestartResumes(t *testing.T) {
 	l := newLog(t)
 	c, deliver := fileSink(t, l)
@@ -87,7 +89,7 @@ func TestRestartResumes(t *testing.T) {
 	}
 }
 
-// TestRemovedRecordsAreReported: what was removed before it was sent is counted, and the sink goes on behind it.
+// Records removed before they were sent are counted, and the sink resumes after them.
 func TestRemovedRecordsAreReported(t *testing.T) {
 	dir := t.TempDir()
 	l, err := audit.Open(audit.Config{Dir: dir, Node: "node-1", SegmentBytes: 1 << 20})

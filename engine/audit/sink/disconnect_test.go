@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// piped is a collector of syslog in the same program, so that a test need not wait for the time that records take to settle.
+// piped is an in-process syslog collector, so that tests need not wait in real time for records to settle.
 type piped struct{ serve func(net.Conn) error }
 
 func (p piped) open(_ context.Context, o options) (collector, error) {
@@ -25,8 +25,8 @@ func (p piped) open(_ context.Context, o options) (collector, error) {
 
 func (piped) ackDelay() time.Duration { return syslogAckDelay }
 
-// TestCollectorDisconnectsOnARecord has a collector that acknowledges nothing and ends the connection whenever it gets one of two records. It gets all
-// others, and the numbers and hashes of those.
+// TestCollectorDisconnectsOnARecord uses a collector without acknowledgments that disconnects on two specific records.
+// It must receive their sequence numbers and hashes, and all other records.
 func TestCollectorDisconnectsOnARecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -53,7 +53,7 @@ func TestCollectorDisconnectsOnARecord(t *testing.T) {
 		last := appendRecords(t, l, 200)
 		s, stop := run(t, config(l, t.TempDir(), piped{serve}))
 		for began := time.Now(); s.Needs(last); time.Sleep(time.Second) {
-			if time.Since(began) > time.Hour { // of the clock here, which nobody waits for
+			if time.Since(began) > time.Hour { // simulated time
 				t.Fatalf("the sink does not get past the record: %+v", s.Status())
 			}
 		}

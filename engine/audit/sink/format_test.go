@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// sampleLines are lines of a log: a batch that was refused in part, and a sign-in that failed.
+// sampleLines returns log lines for a partially rejected batch and a failed login.
 func sampleLines(t *testing.T) []string {
 	t.Helper()
 	l := newLog(t)
@@ -95,7 +95,7 @@ func TestMessage(t *testing.T) {
 	}
 }
 
-// TestTextsStayAsTheyAre: whatever stands in a record, a reader of JSON gets the same from each format.
+// Every format preserves arbitrary strings for a JSON reader.
 func TestTextsStayAsTheyAre(t *testing.T) {
 	l := newLog(t)
 	for i, line := range appendTexts(t, l) {
@@ -118,7 +118,7 @@ func TestTextsStayAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestDamagedLineIsSent: a collector is where it must be seen that somebody changed the log.
+// A damaged line is forwarded so that tampering is visible at the collector.
 func TestDamagedLineIsSent(t *testing.T) {
 	good := sampleLines(t)[0]
 	for _, line := range []string{"", "{", good[:len(good)/2], "x" + good, strings.Replace(good, `"seq"`, `"sqe"`, 1), "\xff\x1b"} {

@@ -15,8 +15,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestCollectorRefusesForAWhile has a collector that takes no large batches, and nothing from some record on until later. In the end it has every
-// record, and no log has what it was sent as a secret.
+// TestCollectorRefusesForAWhile uses a collector that rejects large batches and has a temporary outage. All records
+// must arrive, and the secret must not be logged.
 func TestCollectorRefusesForAWhile(t *testing.T) {
 	testenv.Slow(t)
 	const token = "a1b2-token-of-a-test"

@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// TestCollectorErrorsAreRedacted has collectors send back what they got, in each part of an answer that an error quotes, and far more than anybody reads.
-// An error goes to the log of the node.
+// TestCollectorErrorsAreRedacted uses collectors that echo the request, at excessive length, in each part of the
+// response that an error quotes. These errors end up in the node's log.
 func TestCollectorErrorsAreRedacted(t *testing.T) {
 	const token, most = "6ba7b810-9dad-11d1-80b4-00c04fd430c8", 1 << 10
 	long := strings.Repeat("x", 1<<20)
@@ -45,7 +45,8 @@ func TestCollectorErrorsAreRedacted(t *testing.T) {
 	}
 }
 
-// TestOtherBatchesHaveOtherKeys: a collector passes over a batch whose key it knows, and an older copy of the log can go on with other records.
+// Different batches get different keys. A collector skips a batch whose key it has seen, and a rolled-back log can
+// continue with different records.
 func TestOtherBatchesHaveOtherKeys(t *testing.T) {
 	keys := map[string]bool{}
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { keys[r.Header.Get("Idempotency-Key")] = true }))

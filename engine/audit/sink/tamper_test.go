@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// TestChangedRecordsAreMarked: what somebody changed on the disk before it was sent does not arrive as if the node had written it, and nothing else
-// has a mark, also not where segments and runs of the sink begin.
+// Records modified on disk before they are sent are flagged. No other record is flagged, including at segment
+// boundaries and sink restarts.
 func TestChangedRecordsAreMarked(t *testing.T) {
 	dir := t.TempDir()
 	l, err := audit.Open(audit.Config{Dir: dir, Node: "node-1", SegmentBytes: 1 << 20})

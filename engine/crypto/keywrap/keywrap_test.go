@@ -31,7 +31,7 @@ var testKey = sync.OnceValue(func() *rsa.PrivateKey {
 	return key
 })
 
-// isBadKey tells whether an error is the one answer for what does not unwrap.
+// isBadKey reports whether err is the generic unwrap failure.
 func isBadKey(err error) bool {
 	var f *fault.Error
 	return errors.As(err, &f) && f.Kind == fault.Malformed && f.Detail == "the wrapped key is invalid; check that it was wrapped for this import" &&
@@ -177,7 +177,7 @@ func TestRefusedSettings(t *testing.T) {
 	}
 }
 
-// TestFIPSMode runs this test's program again in Go's FIPS modes: SHA-1 works where FIPS mode is on and not where it is enforced.
+// TestFIPSMode reruns the test binary in Go's FIPS modes. SHA-1 works when FIPS mode is on but not when it is enforced.
 func TestFIPSMode(t *testing.T) {
 	testenv.Sequential(t)
 	if os.Getenv("KEYWRAP_CHILD") != "" {

@@ -44,7 +44,7 @@ func sumParts(name algs.Name, key []byte, o Options, parts ...[]byte) ([]byte, e
 	return c.sum()[:o.OutputBytes], nil
 }
 
-// TestEveryRow keeps the package and the table complete towards each other.
+// TestEveryRow checks that the package and the algorithm table list the same MACs.
 func TestEveryRow(t *testing.T) {
 	if len(names()) != len(algorithms) {
 		t.Errorf("%d rows and %d algorithms", len(names()), len(algorithms))
@@ -108,7 +108,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestLongerKeys: HMAC takes the keys of other programs, which often have the length of a block (RFC 2104 section 2).
+// HMAC accepts keys from other software, which often have the hash's block size (RFC 2104 section 2).
 func TestLongerKeys(t *testing.T) {
 	for _, n := range []int{32, 33, 64, 65, 100, MaxKeyBytes} {
 		key := bytes.Repeat([]byte{7}, n)
@@ -148,7 +148,7 @@ func TestVerifyIsAboutEveryBit(t *testing.T) {
 	}
 }
 
-// TestShorterTagsOnlyWhenAskedFor: a shorter tag is one of its own length alone.
+// A truncated tag verifies only when that length is requested.
 func TestShorterTagsOnlyWhenAskedFor(t *testing.T) {
 	for _, name := range names() {
 		key, message := testKey(name), []byte("message")
@@ -194,7 +194,7 @@ func TestCustomizationSeparates(t *testing.T) {
 	}
 }
 
-// TestStreamIsSum cuts messages anywhere. CMAC's stream is compared with the library's own CMAC of the whole message.
+// TestStreamIsSum splits messages at arbitrary points. Streaming CMAC is compared with the library's one-shot CMAC.
 func TestStreamIsSum(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.SampledFrom(names()).Draw(t, "name")

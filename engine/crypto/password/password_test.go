@@ -13,7 +13,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// cheap holds the least costs that are allowed.
+// cheap holds the minimum allowed costs.
 var cheap = map[algs.Name]kdf.Cost{
 	algs.PBKDF2SHA256: {Iterations: kdf.MinIterations},
 	algs.PBKDF2SHA512: {Iterations: kdf.MinIterations},
@@ -146,7 +146,7 @@ func TestArgon2dIsNamedAndRefused(t *testing.T) {
 	}
 }
 
-// TestReadOnlyNamesAreNotApproved: no mode that asks for approved algorithms may find these in the table.
+// Verify-only algorithms are never listed as approved.
 func TestReadOnlyNamesAreNotApproved(t *testing.T) {
 	for _, name := range []algs.Name{Argon2i, Argon2d, Bcrypt} {
 		if row, ok := algs.Lookup(name); ok || algs.Enabled.Allows(row, algs.Process) {
@@ -193,8 +193,8 @@ func TestNeedsRehash(t *testing.T) {
 	}
 }
 
-// TestWeakHashesAreVerified: whoever has them can only be moved off them by verifying them once more. The strings are those of
-// Debian's argon2, and of Python's hashlib in the spellings of PHC and passlib.
+// Weak hashes must still verify so that users can be migrated off them. The hashes come from Debian's argon2 and from
+// Python's hashlib, in PHC and passlib encodings.
 func TestWeakHashesAreVerified(t *testing.T) {
 	for name, hash := range map[string]string{
 		"argon2 with its defaults": "$argon2id$v=19$m=4096,t=3,p=1$c29tZXNhbHRzb21lc2FsdA$acbZCckOfABB/s2U/eE8vrM+V9HWTIj4syKxzIwhax8",

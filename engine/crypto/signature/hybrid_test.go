@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/crypto/vectortest"
 )
 
-// TestHybridLayout makes and takes apart a signature with nothing but the description in the package comment.
+// TestHybridLayout builds and parses a signature using only the description in the package comment.
 func TestHybridLayout(t *testing.T) {
 	p := testPair(t, algs.Ed25519MLDSA65)
 	message, context := []byte("a message"), []byte("a context")
@@ -45,7 +45,7 @@ func TestHybridLayout(t *testing.T) {
 	}
 }
 
-// TestHybridWantsBothHalves pairs halves of valid signatures with others, and tries them alone.
+// TestHybridWantsBothHalves mixes the components of valid signatures and also tries each one alone.
 func TestHybridWantsBothHalves(t *testing.T) {
 	const name = algs.Ed25519MLDSA65
 	private, public := testKeys(t, name)
@@ -72,7 +72,7 @@ func TestHybridWantsBothHalves(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	// A half that is cut off is no signature of the single algorithm, with whatever context that allows.
+	// A stripped component is not a valid signature for its own algorithm under any context.
 	classical := mustPublic(t, algs.Ed25519, public.Bytes()[:32])
 	lattice := mustPublic(t, algs.MLDSA65, public.Bytes()[32:])
 	digest := sha512.Sum512(message)
@@ -89,7 +89,7 @@ func TestHybridWantsBothHalves(t *testing.T) {
 	}
 }
 
-// TestVectorsComposite reads the composite of the LAMPS draft, whose halves are the other way round.
+// TestVectorsComposite reads the LAMPS draft's composite signature, whose components are in the opposite order.
 func TestVectorsComposite(t *testing.T) {
 	v := fromTestdata[struct {
 		Message, Context, Public, Private, Signature vectortest.Hex

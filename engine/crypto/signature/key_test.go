@@ -45,7 +45,7 @@ var sizes = map[algs.Name]struct{ public, private, signature int }{
 	algs.Ed25519MLDSA65: {1984, 64, 3373},
 }
 
-// TestRoundTripAndSizes signs once with every algorithm and then tries what must not verify.
+// TestRoundTripAndSizes signs once with every algorithm and checks that invalid variants do not verify.
 func TestRoundTripAndSizes(t *testing.T) {
 	testenv.Sequential(t)
 	message := []byte("a message")
@@ -77,7 +77,7 @@ func TestRoundTripAndSizes(t *testing.T) {
 	}
 }
 
-// refusesAllElse tries what is close to a good signature and is none.
+// refusesAllElse checks that near misses of a valid signature are rejected.
 func refusesAllElse(t *testing.T, public *PublicKey, message, signature []byte, o Options) {
 	t.Helper()
 	for what, try := range map[string]struct{ message, signature []byte }{
@@ -108,7 +108,7 @@ func flip(b []byte, bit int) []byte {
 	return c
 }
 
-// TestAnyMessageSigns tries messages, contexts and hashes at random with the algorithms that are quick.
+// TestAnyMessageSigns signs random messages, contexts, and hashes with the fast algorithms.
 func TestAnyMessageSigns(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -150,7 +150,7 @@ func TestAnyMessageSigns(t *testing.T) {
 	}
 }
 
-// mangled returns strings that are never a key when b is one.
+// mangled returns invalid variants of the key b.
 func mangled(b []byte) [][]byte {
 	return [][]byte{nil, {0}, b[1:], b[:len(b)-1], append(bytes.Clone(b), 0), make([]byte, 1<<20)}
 }
@@ -257,7 +257,7 @@ func TestOptionsThatDoNotFit(t *testing.T) {
 	}
 }
 
-// TestPrehashed shows what the digest of a message stands for: the same signature, except with Ed25519.
+// TestPrehashed checks that signing a digest is equivalent to signing the message, except with Ed25519.
 func TestPrehashed(t *testing.T) {
 	message := []byte("a message")
 	for name, same := range map[algs.Name]bool{
@@ -383,7 +383,8 @@ func TestInvariant07PrivateKeysAreNotPrinted(t *testing.T) {
 	}
 }
 
-// TestGenerate makes pairs, which other tests partly take from vectors. RSA with more bits differs in nothing but time.
+// TestGenerate generates key pairs, which some other tests take from vectors. Larger RSA sizes are skipped because they
+// differ only in run time.
 func TestGenerate(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

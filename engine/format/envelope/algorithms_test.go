@@ -144,8 +144,8 @@ func TestRoundTripOfEveryAlgorithm(t *testing.T) {
 	})
 }
 
-// TestEveryBitOfAFrame flips each bit of a small frame of each format and algorithm. Format 3 does not authenticate what it
-// claims of context and key id, which engine compares with records.
+// TestEveryBitOfAFrame flips each bit of a small frame of each format and algorithm. Format 3 does not authenticate the
+// context and key ID; package engine checks those against its records.
 func TestEveryBitOfAFrame(t *testing.T) {
 	testenv.Sequential(t)
 	for _, w := range written() {
@@ -196,7 +196,7 @@ func TestFormat3IsNotWrittenWithEverything(t *testing.T) {
 	}
 }
 
-// TestFirstFrames opens what this package wrote when it knew AES-256-GCM alone.
+// TestFirstFrames decrypts frames written when this package supported only AES-256-GCM.
 func TestFirstFrames(t *testing.T) {
 	raw, err := os.ReadFile("testdata/first-frames.json")
 	if err != nil {
@@ -238,8 +238,8 @@ func unhex(t testing.TB, s string) []byte {
 	return b
 }
 
-// TestInvariant09WhatDoesNotFitCostsTheWorkOfAWrongKey compares the allocations of frames that cannot open with those of the
-// same frame under a wrong key: the work is the same, or more.
+// TestInvariant09WhatDoesNotFitCostsTheWorkOfAWrongKey checks that an undecryptable frame costs at least as many
+// allocations as the same frame under a wrong key.
 func TestInvariant09WhatDoesNotFitCostsTheWorkOfAWrongKey(t *testing.T) {
 	testenv.Sequential(t)
 	frame := func(header string) Frame {
@@ -301,7 +301,7 @@ func TestInvariant09WhatDoesNotFitCostsTheWorkOfAWrongKey(t *testing.T) {
 	}
 }
 
-// TestNobodyKnowsTheDecoy wants a key that a frame cannot have been made for.
+// TestNobodyKnowsTheDecoy checks that an attacker cannot craft a frame for the decoy key.
 func TestNobodyKnowsTheDecoy(t *testing.T) {
 	if bytes.Equal(decoy[:32], make([]byte, 32)) || bytes.Equal(decoy[32:], make([]byte, 32)) || bytes.Equal(decoy[:32], decoy[32:]) {
 		t.Fatal("the decoy is not random")

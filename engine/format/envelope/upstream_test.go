@@ -19,7 +19,7 @@ import (
 type originalCiphertext struct {
 	ID           string    `json:"id"`
 	Format       int       `json:"format"`
-	Algorithm    algs.Name `json:"alg"` // what was asked for; the header may say another
+	Algorithm    algs.Name `json:"alg"` // as requested; the header may differ
 	Mode         string    `json:"mode"`
 	KeySize      int       `json:"key_size"`
 	Context      string    `json:"context"`
@@ -73,7 +73,7 @@ func loadOriginals(t testing.TB) originals {
 	return o
 }
 
-// key derives a data key as the original did.
+// key derives a data key the way upstream CryptoServe does.
 func (o *originals) key(t testing.TB, context, tenant string, version, size int) []byte {
 	t.Helper()
 	key, err := hkdf.Expand(sha256.New, unhex(t, o.PRK), fmt.Sprintf("%s:%s:v%d:sz%d", context, tenant, version, size), size)
@@ -133,7 +133,7 @@ func TestOriginalCiphertexts(t *testing.T) {
 			if _, err := f.OpenImported(nil, wrong, aad); err == nil || errors.Is(err, ErrCommitment) != (c.Format == 3) {
 				t.Errorf("another key: %v", err)
 			}
-			// Of the formats before 4, a key of ours opens only what we could have written.
+			// For formats before 4, a native key decrypts only frames that this package could have written.
 			s := f.scheme
 			ours := c.Format == 3 && s.writable
 			if _, err := f.Open(nil, key, aad); (err == nil) != ours {
@@ -153,8 +153,8 @@ func TestOriginalCiphertexts(t *testing.T) {
 	}
 }
 
-// TestOriginalEveryBit flips each bit of the shortest sample of each algorithm, mode and format. The header is not
-// authenticated: what it claims of context and key id is compared with records, in engine.
+// TestOriginalEveryBit flips each bit of the shortest sample of each algorithm, mode, and format. The header is not
+// authenticated; package engine checks its context and key ID against its records.
 func TestOriginalEveryBit(t *testing.T) {
 	testenv.Sequential(t)
 	o := loadOriginals(t)
@@ -190,8 +190,8 @@ func unusedNonce(f *Frame, a, b []byte) bool {
 		bytes.Equal(f.nonceBuf[:NonceBytes], other.nonceBuf[:NonceBytes]) && f.nonceBuf != other.nonceBuf
 }
 
-// TestOriginalNegatives does what engine does: it takes the key by its id, and compares the context of the key's record with
-// that of the request and of the header.
+// TestOriginalNegatives mirrors package engine: it looks up the key by ID and compares the key's context with those in
+// the request and header.
 func TestOriginalNegatives(t *testing.T) {
 	o := loadOriginals(t)
 	records := map[string]originalCiphertext{}
@@ -271,8 +271,8 @@ func TestOriginalSplit(t *testing.T) {
 	}
 }
 
-// TestNoFrameOfOursBecomesAnOlderOne takes format 3 frames of ours and rewrites their headers to formats 1 and 2, which have
-// no commitment, and to the labels that only the original writes.
+// TestNoFrameOfOursBecomesAnOlderOne relabels native format 3 frames as formats 1 and 2, which have no key commitment,
+// and with labels that only upstream writes.
 func TestNoFrameOfOursBecomesAnOlderOne(t *testing.T) {
 	frame := seal(t, 3, []byte("hello"), nil)
 	f, err := Parse(frame)
@@ -294,14 +294,14 @@ func TestNoFrameOfOursBecomesAnOlderOne(t *testing.T) {
 		if _, err := relabelled.Open(nil, testDEK, nil); !errors.Is(err, ErrCommitment) {
 			t.Errorf("%s: %v", header, err)
 		}
-		// Under an imported key the same bytes do open: what keeps ours apart is which of the two the key is.
+		// The same bytes do decrypt under an imported key, so the key's origin is what prevents the downgrade.
 		if _, err := relabelled.OpenImported(nil, testDEK, nil); err != nil {
 			t.Errorf("%s, imported: %v", header, err)
 		}
 	}
 }
 
-// TestImportedAssociatedData goes through the rules for what the original did not authenticate.
+// TestImportedAssociatedData covers the rules for associated data that upstream did not authenticate.
 func TestImportedAssociatedData(t *testing.T) {
 	o := loadOriginals(t)
 	find := func(id string) (Frame, []byte) {
@@ -363,7 +363,7 @@ func TestImportedAssociatedData(t *testing.T) {
 	}
 }
 
-// TestImportedNeverOpensFormat4 gives OpenImported a frame of ours with its own key.
+// TestImportedNeverOpensFormat4 checks that openImported rejects a format 4 frame even with the correct key.
 func TestImportedNeverOpensFormat4(t *testing.T) {
 	f, err := Parse(seal(t, 4, nil, nil))
 	if err != nil {

@@ -18,7 +18,7 @@ func example() Code {
 	}
 }
 
-// golden is example, written once: codes that were handed out must be read by later programs.
+// golden is the fixed encoding of example. Later versions must still parse issued codes.
 const golden = "csj1_AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgIBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQAYY2x1c3Rlcl8wMTIzNDU2Nzg5YWJj" +
 	"ZGVmAwAOMTkyLjAuMi4xOjg0NDQAF25vZGUtMi5leGFtcGxlLmNvbTo4NDQ0ABJbMjAwMTpkYjg6OjNdOjg0NDSh9pFJ"
 
@@ -53,7 +53,7 @@ func TestCodeSince4(t *testing.T) {
 	}
 }
 
-// TestMistyped: each other character in any place, each cut and each exchange of two neighbours is told.
+// Every single-character substitution, truncation, and adjacent transposition is detected.
 func TestMistyped(t *testing.T) {
 	text := mustEncode(t, example())
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
@@ -76,7 +76,7 @@ func TestMistyped(t *testing.T) {
 	}
 }
 
-// encoded is a code with any content and a right checksum.
+// encoded returns a code with payload b and a valid checksum.
 func encoded(b []byte) string {
 	return Prefix + base64.RawURLEncoding.EncodeToString(append(bytes.Clone(b), checksum(b)...))
 }
@@ -114,7 +114,7 @@ func TestBadCodes(t *testing.T) {
 	}
 }
 
-// TestSecretsDoNotPrint, however they are printed.
+// Secrets are hidden in every output format.
 func TestSecretsDoNotPrint(t *testing.T) {
 	c := example()
 	var log bytes.Buffer
@@ -126,7 +126,7 @@ func TestSecretsDoNotPrint(t *testing.T) {
 	}
 }
 
-// FuzzParse: what is read is written as it was read.
+// Any code that parses encodes back to the same text.
 func FuzzParse(f *testing.F) {
 	f.Add(golden)
 	f.Add(Prefix)
@@ -145,7 +145,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzPayload reads contents behind a right checksum, so that the parser is reached.
+// FuzzPayload adds a valid checksum so that the input reaches the payload parser.
 func FuzzPayload(f *testing.F) {
 	c := example()
 	f.Add(c.binary())

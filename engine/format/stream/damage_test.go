@@ -11,7 +11,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// entries are all the ways to open a whole stream.
+// entries returns every way to decrypt a whole stream.
 func entries(l layout, key, aad []byte) map[string]func(stream []byte) ([]byte, error) {
 	run := func(o *Reader, err error) ([]byte, error) {
 		if err != nil {
@@ -32,7 +32,7 @@ func entries(l layout, key, aad []byte) map[string]func(stream []byte) ([]byte, 
 	}
 }
 
-// refused wants ErrDamaged by every way, and nothing released that is not the beginning of the plaintext.
+// refused checks that every entry point returns ErrDamaged and releases at most a prefix of the plaintext.
 func refused(t *testing.T, l layout, what string, at int, stream, plaintext []byte) {
 	t.Helper()
 	for way, open := range entries(l, testKey, testAAD) {
@@ -72,7 +72,7 @@ func TestCutAnywhere(t *testing.T) {
 	}
 }
 
-// TestCutHeader: a header that is cut or has another length byte is refused before there is a Reader.
+// A truncated header or a wrong length byte is rejected before a Reader is created.
 func TestCutHeader(t *testing.T) {
 	stream := sealed(t, standard, nil)
 	for n := range HeaderBytes {
@@ -138,8 +138,8 @@ func join(header []byte, segments [][]byte) []byte {
 	return append(bytes.Clone(header), bytes.Join(segments, nil)...)
 }
 
-// TestSegmentsMoved drops, repeats and swaps every segment and pair of segments of a stream of six, of which the last is full,
-// so that nothing is told by a length.
+// TestSegmentsMoved drops, repeats, and swaps the segments of a six-segment stream. The last segment is full so that
+// length alone reveals nothing.
 func TestSegmentsMoved(t *testing.T) {
 	want := pattern(small.start(6))
 	header, segments := split(sealed(t, small, want))
@@ -187,7 +187,7 @@ func TestSegmentsOfOthers(t *testing.T) {
 		}
 		refused(t, small, "the header of another "+name, 0, join(otherHeader, segments), want)
 	}
-	// Even under the same salt and prefix, which no writer uses twice, the end of a shorter stream ends nothing else.
+	// Even with a reused salt and prefix, the last segment of a shorter stream cannot terminate another stream.
 	_, short := split(sealed(t, small, want[:small.start(2)]))
 	refused(t, small, "the end of a shorter stream", 1, join(header, [][]byte{segments[0], short[1], segments[2], segments[3]}), want)
 }
@@ -208,7 +208,8 @@ func TestOtherKeyOrAssociatedData(t *testing.T) {
 	}
 }
 
-// withEmptyLast returns a stream under the right key that no writer makes: full segments, and an empty one that is the last.
+// withEmptyLast returns a correctly keyed stream that a Writer never produces: full segments followed by an empty final
+// one.
 func withEmptyLast(t *testing.T, l layout, full int64) []byte {
 	t.Helper()
 	var b bytes.Buffer

@@ -56,7 +56,7 @@ func checkRange(l layout, stream, plaintext []byte, from, to int64) error {
 	return nil
 }
 
-// TestEveryRange tries every range of streams around the borders, and ends far behind them.
+// TestEveryRange tries every range of streams with sizes near segment boundaries, including ranges far past the end.
 func TestEveryRange(t *testing.T) {
 	testenv.Sequential(t)
 	tiny := layout{segment: HeaderBytes + tagBytes + 3, header: HeaderBytes} // 3 and 43 bytes of plaintext
@@ -148,7 +148,7 @@ func TestRangeErrorForCallers(t *testing.T) {
 	}
 }
 
-// touched notes what is read of a stream.
+// touched records which parts of a stream are read.
 type touched struct {
 	*bytes.Reader
 	bytes []bool
@@ -162,7 +162,7 @@ func (r *touched) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// TestRandomAccessReadsLittle wants the header and the segments of the range read, and nothing else.
+// TestRandomAccessReadsLittle checks that random access reads only the header and the segments in the range.
 func TestRandomAccessReadsLittle(t *testing.T) {
 	const count = 6
 	size := small.start(count) - 3
@@ -188,8 +188,8 @@ func TestRandomAccessReadsLittle(t *testing.T) {
 	}
 }
 
-// TestSequentialStopsEarly wants nothing read behind the segment where the range ends, but for the one byte that tells
-// whether that is the last.
+// TestSequentialStopsEarly checks that a sequential read stops after the range's last segment, except for one byte that
+// shows whether that segment is final.
 func TestSequentialStopsEarly(t *testing.T) {
 	stream := sealed(t, small, pattern(small.start(6)))
 	for length, more := range map[int64]int64{-1: 1, int64(len(stream)): 0} {
@@ -209,8 +209,8 @@ func TestSequentialStopsEarly(t *testing.T) {
 	}
 }
 
-// TestRangeOfDamaged flips one byte in each segment: a range that holds or ends with that segment is refused, what it released
-// before is right, and another range does not care.
+// TestRangeOfDamaged corrupts one byte in each segment. A range that includes or ends with that segment fails after
+// releasing only correct data. Other ranges are unaffected.
 func TestRangeOfDamaged(t *testing.T) {
 	const count = 4
 	want := pattern(small.start(count) - 5)
@@ -236,8 +236,8 @@ func TestRangeOfDamaged(t *testing.T) {
 	}
 }
 
-// TestRangeOfCut cuts a stream anywhere: a range is released or refused, never shortened, and none that ends behind the cut
-// stream's end or at it is released.
+// TestRangeOfCut truncates a stream at every point. A range is either returned in full or rejected, and is always
+// rejected if it ends at or past the truncation.
 func TestRangeOfCut(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -302,7 +302,7 @@ func TestWrongLength(t *testing.T) {
 	}
 }
 
-// brokenAt fails from an offset on.
+// brokenAt fails reads at or after an offset.
 type brokenAt struct {
 	*bytes.Reader
 	from int64

@@ -25,8 +25,8 @@ func goldenPath(t uint64, name string) string {
 	return filepath.Join("testdata", fmt.Sprintf("v%d-%02d-%s.hex", Version, t, name))
 }
 
-// TestGolden holds the bytes of every command. A golden file may be added, never changed: the logs that were written with
-// it still exist.
+// TestGolden pins the encoding of every command. Golden files can be added but never changed, because existing Raft
+// logs use these encodings.
 func TestGolden(t *testing.T) {
 	for typ := range kinds[1:] {
 		typ := uint64(typ) + 1
@@ -79,8 +79,8 @@ func checkGolden(t *testing.T, c Command, path string) {
 	}
 }
 
-// TestExamplesAreFull: a field that no example has could change its number unseen. The examples before Guarded were written
-// when records had fewer fields; wider has those. Of several examples of a type one is full.
+// TestExamplesAreFull requires a fully populated example of each type, or a field's number could change unnoticed.
+// Examples older than Guarded predate some fields, which extendedExamples covers.
 func TestExamplesAreFull(t *testing.T) {
 	wide := map[uint64][]Command{}
 	for _, c := range extendedExamples {
@@ -229,8 +229,8 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// TestNestedCommands: what a command holds is read with it. What this program does not know stops the node there, and no
-// chain of commands is followed.
+// Nested commands are decoded with their parent. An unknown nested command stops the node, and chains of nested
+// commands are not followed.
 func TestNestedCommands(t *testing.T) {
 	guard := func(c []byte) []byte { return raw(t, envelope{1, numberOf(Guarded{}), raw(t, Guarded{Command: c})}) }
 	request := func(c []byte) []byte {
@@ -273,8 +273,7 @@ func TestNestedCommands(t *testing.T) {
 	}
 }
 
-// TestNestingIsBounded: a chain is refused at its second link, not at its last. The commands below that are never read, so
-// what is wrong with them does not show.
+// A chain of nested commands is rejected at the second level, without decoding the deeper ones.
 func TestNestingIsBounded(t *testing.T) {
 	for name, link := range map[string]func([]byte) Command{
 		"guarded": func(c []byte) Command { return Guarded{Command: c} },

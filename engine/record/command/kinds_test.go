@@ -34,7 +34,7 @@ func TestRequiredVersion(t *testing.T) {
 	}
 }
 
-// TestOlderVersionRejectsNewKinds: a program whose newest version is 1 does not read a command of version 2, also inside another.
+// A binary that supports only version 1 rejects a version 2 command, even a nested one.
 func TestOlderVersionRejectsNewKinds(t *testing.T) {
 	backup, lease := mustEncodeInner(RecordBackup{}), mustEncodeInner(LeaseUsage{Key: "k", Count: 1})
 	guarded := mustEncodeInner(Guarded{Command: backup})
@@ -55,7 +55,7 @@ func TestOlderVersionRejectsNewKinds(t *testing.T) {
 	}
 }
 
-// TestVersions: no type is newer than the program, and each stands in the table once.
+// No command type is newer than the binary, and each appears in the table once.
 func TestVersions(t *testing.T) {
 	for number, k := range kinds[1:] {
 		if k.body == nil || k.since == 0 || k.since > LatestVersion() {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestCommonController: who wants an act and who approves it are two people only if nobody could have acted as both.
+// The requester and approver count as different people only if no single user could have acted as both.
 func TestCommonController(t *testing.T) {
 	person := func(id string, controls ...Control) *User { return &User{ID: id, Controls: controls} }
 	made := func(by string) Control { return Control{User: by, Made: true} }
@@ -46,7 +46,7 @@ func TestCommonController(t *testing.T) {
 	}
 }
 
-// TestControlIsInherited: whoever could act as somebody could do what he did.
+// Control is transitive: a user who could act as another inherits that user's control.
 func TestControlIsInherited(t *testing.T) {
 	bob := &User{ID: "bob", Controls: []Control{{User: "ann"}, {User: "first", Made: true}}}
 	if got := fmt.Sprint(ControlBy(bob, false)); got != "[{bob false} {ann false} {first true}]" {
@@ -65,7 +65,7 @@ func TestControlIsInherited(t *testing.T) {
 	if more := AddControls(many, []Control{{User: "x"}}); len(more) != 1 || more[0].User != anyUser {
 		t.Error(more)
 	}
-	// Nobody hides that they came back behind a long list.
+	// A long list of controllers cannot hide a recovery.
 	if u := (&User{Controls: AddControls(many, []Control{Recovery(5)})}); len(u.Controls) != 2 || u.Recovered(6) != 5 {
 		t.Error(u.Controls)
 	}

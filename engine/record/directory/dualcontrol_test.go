@@ -2,7 +2,8 @@ package directory
 
 import "testing"
 
-// TestDualControl: one operator alone never waits, two do what opens all tenants together, and none of them gets rid of the other first.
+// A sole operator never needs approval. With two, operations that expose all tenants need both, and neither can remove
+// the other first.
 func TestDualControl(t *testing.T) {
 	const now = 10 * dualControlGraceMillis
 	ann, bob, puppet := &User{ID: "ann"}, &User{ID: "bob"}, &User{ID: "puppet", Controls: []Control{{User: "ann", Made: true}}}

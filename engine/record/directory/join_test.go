@@ -37,7 +37,7 @@ func TestNodeTexts(t *testing.T) {
 	}
 }
 
-// TestJoinDigests holds what nodes of two versions must sign alike.
+// TestJoinDigests pins the digests that nodes of different versions must agree on.
 func TestJoinDigests(t *testing.T) {
 	j := Join{
 		Hash: [32]byte{1}, Node: "node_1", Name: "host", Address: "h:1", API: "h:2", Method: JoinWrap, NodeKey: []byte("node"),
@@ -88,7 +88,7 @@ func TestNodeKeys(t *testing.T) {
 	}
 }
 
-// TestCheckValuesEqual: what tells nothing is equal to nothing.
+// Empty check values never compare equal.
 func TestCheckValuesEqual(t *testing.T) {
 	whole := KeyCheckValues{[]byte("m"), []byte("p"), []byte("s")}
 	if !whole.Equal(&KeyCheckValues{[]byte("m"), []byte("p"), []byte("s")}) {
